@@ -15,7 +15,7 @@ import (
 type census struct {
 	t         *topology
 	presences map[uint32]Presence
-	answers   map[uint32]bool
+	responded map[uint32]bool
 	living    map[uint32]bool  // the shards that have living blobs
 	held      map[holder]int64 // good copies of living blobs
 	shards    map[uint32]int   // by volume, with what is planned so far
@@ -28,10 +28,10 @@ type reassignment struct {
 }
 
 func newCensus(t *topology, presences map[uint32]Presence, answers map[uint32]bool) *census {
-	return &census{t: t, presences: presences, answers: answers, living: map[uint32]bool{}, held: map[holder]int64{}}
+	return &census{t: t, presences: presences, responded: answers, living: map[uint32]bool{}, held: map[holder]int64{}}
 }
 
-func (c *census) tally(by map[uint32]*expected) {
+func (c *census) tally(by map[uint32]*volumeCheck) {
 	for v, e := range by {
 		for i, verdict := range e.verdicts {
 			if verdict == object.Good {
@@ -82,7 +82,7 @@ func (c *census) assign(rows ...*metapb.ShardRow) []*seat {
 		for _, v := range row.Members {
 			seats = append(seats, &seat{shard: row.Shard, member: v})
 		}
-		for v := range c.answers {
+		for v := range c.responded {
 			most = max(most, c.held[holder{row.Shard, v}])
 		}
 	}
@@ -92,7 +92,7 @@ func (c *census) assign(rows ...*metapb.ShardRow) []*seat {
 	// Seats are filled in this order: those that must keep their member, then those whose member is
 	// absent or has least, and among these the ones with the least choice.
 	slices.SortStableFunc(seats, func(a, b *seat) int {
-		return cmp.Or(cmp.Compare(min(1, len(a.candidates)), min(1, len(b.candidates))), cmp.Compare(c.worth(a), c.worth(b)),
+		return cmp.Or(cmp.Compare(min(1, len(a.candidates)), min(1, len(b.candidates))), cmp.Compare(c.memberPriority(a), c.memberPriority(b)),
 			cmp.Compare(len(a.candidates), len(b.candidates)))
 	})
 	free := func(v uint32) bool { return !slices.ContainsFunc(seats, func(s *seat) bool { return s.next == v }) }
@@ -110,7 +110,7 @@ func (c *census) assign(rows ...*metapb.ShardRow) []*seat {
 	}
 	for _, s := range seats {
 		if s.next == 0 { // it is vacant, or its member has the pieces of another slot
-			s.next = cmp.Or(c.spare(s, seats, free), s.member)
+			s.next = cmp.Or(c.chooseSpare(s, seats, free), s.member)
 		}
 		c.shards[s.member]--
 		c.shards[s.next]++
@@ -118,9 +118,9 @@ func (c *census) assign(rows ...*metapb.ShardRow) []*seat {
 	return seats
 }
 
-// worth orders members by how much they are needed.
-func (c *census) worth(s *seat) int64 {
-	if !c.answers[s.member] {
+// memberPriority orders members by how much they are needed.
+func (c *census) memberPriority(s *seat) int64 {
+	if !c.responded[s.member] {
 		return -1 - int64(c.presences[s.member])
 	}
 	return c.held[holder{s.shard, s.member}]
@@ -130,11 +130,11 @@ func (c *census) worth(s *seat) int64 {
 // member that may still report gives way only to a volume that has as much as any other.
 func (c *census) candidates(s *seat, most int64) (better []uint32) {
 	row, least := layout.Shard(c.t.Layout, s.shard), c.held[holder{s.shard, s.member}]+1
-	if !c.answers[s.member] && c.presences[s.member] < Down {
+	if !c.responded[s.member] && c.presences[s.member] < Down {
 		least = max(1, most)
 	}
 	for _, v := range c.t.Volumes {
-		if c.joins(v, s.shard) && c.held[holder{s.shard, v.Number}] >= least && !slices.Contains(row.Members, v.Number) {
+		if c.canJoin(v, s.shard) && c.held[holder{s.shard, v.Number}] >= least && !slices.Contains(row.Members, v.Number) {
 			better = append(better, v.Number)
 		}
 	}
@@ -142,9 +142,9 @@ func (c *census) candidates(s *seat, most int64) (better []uint32) {
 	return better
 }
 
-// joins reports whether Apply lets a volume join a shard.
-func (c *census) joins(v *metapb.VolumeRow, shard uint32) bool {
-	return c.answers[v.Number] && v.State == meta.VolumeIn && (!layout.IsSlot(shard) || v.Format >= object.VolumeFormatPieces)
+// canJoin reports whether Apply lets a volume join a shard.
+func (c *census) canJoin(v *metapb.VolumeRow, shard uint32) bool {
+	return c.responded[v.Number] && v.State == meta.VolumeIn && (!layout.IsSlot(shard) || v.Format >= object.VolumeFormatPieces)
 }
 
 // vacant reports whether a seat may go to a volume that has none of its blobs. That needs the word
@@ -156,9 +156,9 @@ func (c *census) vacant(s *seat) bool {
 	return p == Retired || allLost || p == Down && !c.living[s.shard]
 }
 
-// spare chooses a volume for a seat that has no candidate: in the least used zone, then with the
-// fewest shards. It returns 0 if there is none.
-func (c *census) spare(s *seat, seats []*seat, free func(uint32) bool) (best uint32) {
+// chooseSpare chooses a volume for a seat that has no candidate: in the least used zone, then with
+// the fewest shards. It returns 0 if there is none.
+func (c *census) chooseSpare(s *seat, seats []*seat, free func(uint32) bool) (best uint32) {
 	crowding := func(v uint32) (n int) {
 		for _, other := range seats {
 			if other.next != 0 && layout.SameZone(c.t.volumes[other.next], c.t.volumes[v]) {
@@ -169,7 +169,7 @@ func (c *census) spare(s *seat, seats []*seat, free func(uint32) bool) (best uin
 	}
 	for _, row := range c.t.Volumes {
 		v := row.Number
-		if c.joins(row, s.shard) && meta.TakesShards(row) && free(v) &&
+		if c.canJoin(row, s.shard) && meta.TakesShards(row) && free(v) &&
 			(best == 0 || cmp.Or(cmp.Compare(crowding(v), crowding(best)), cmp.Compare(c.shards[v], c.shards[best])) < 0) {
 			best = v
 		}

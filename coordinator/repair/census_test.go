@@ -23,7 +23,7 @@ func censusOf(l *metapb.Layout, count uint32, absent map[uint32]Presence) *censu
 		if p, ok := absent[v]; ok {
 			c.presences[v] = p
 		} else {
-			c.presences[v], c.answers[v] = Present, true
+			c.presences[v], c.responded[v] = Present, true
 		}
 	}
 	return c

@@ -51,7 +51,7 @@ type Comparer struct {
 
 	mu      sync.Mutex // guards what follows
 	boots   map[uint32]boot
-	started map[uint32]*start // to be compared first
+	started map[uint32]*startCheck // to be compared first
 	wake    chan struct{}
 	stats   CompareStats
 }
@@ -62,8 +62,8 @@ type boot struct {
 	at time.Time // by Clock
 }
 
-// start is one of a volume that is to be compared with metadata.
-type start struct {
+// startCheck is one of a volume that is to be compared with metadata.
+type startCheck struct {
 	after []byte // runs up to this one are; nil: none
 }
 
@@ -82,7 +82,7 @@ func (c *Comparer) Stats() CompareStats {
 	return c.stats
 }
 
-func (c *Comparer) wakeUp() chan struct{} {
+func (c *Comparer) wakeChan() chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.wake == nil {
@@ -94,11 +94,11 @@ func (c *Comparer) wakeUp() chan struct{} {
 // Booted hears that a volume runs, under an id drawn at its start. One that has
 // started is compared soon.
 func (c *Comparer) Booted(volume uint32, id []byte, uptime time.Duration) {
-	wake := c.wakeUp()
+	wake := c.wakeChan()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.boots == nil {
-		c.boots, c.started = map[uint32]boot{}, map[uint32]*start{}
+		c.boots, c.started = map[uint32]boot{}, map[uint32]*startCheck{}
 	}
 	last, known := c.boots[volume]
 	if known && bytes.Equal(last.id, id) || len(c.boots) > 1<<16 {
@@ -108,7 +108,7 @@ func (c *Comparer) Booted(volume uint32, id []byte, uptime time.Duration) {
 	if !known && uptime > startedWithin {
 		return
 	}
-	c.started[volume] = &start{}
+	c.started[volume] = &startCheck{}
 	select {
 	case wake <- struct{}{}:
 	default:
@@ -117,11 +117,11 @@ func (c *Comparer) Booted(volume uint32, id []byte, uptime time.Duration) {
 
 // Run compares until ctx ends.
 func (c *Comparer) Run(ctx context.Context) {
-	wake := c.wakeUp()
+	wake := c.wakeChan()
 	next := c.Clock.Now().Add(c.Every)
 	for {
 		wait := next.Sub(c.Clock.Now())
-		if c.waiting() {
+		if c.hasStartChecks() {
 			wait = min(wait, retryStarted)
 		}
 		select {
@@ -138,7 +138,7 @@ func (c *Comparer) Run(ctx context.Context) {
 	}
 }
 
-func (c *Comparer) waiting() bool {
+func (c *Comparer) hasStartChecks() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.started) > 0
@@ -221,7 +221,7 @@ func (c *Comparer) Round(ctx context.Context) error {
 		}
 		digests := c.digests(ctx, t)
 		if differ = t.differing(digests, differ); len(differ) > 0 {
-			if err := c.leftOut(ctx, t, digests, differ); err != nil {
+			if err := c.excludeNotAlive(ctx, t, digests, differ); err != nil {
 				return errs.Wrap(op, err)
 			}
 			differ = t.differing(digests, differ)
@@ -235,7 +235,7 @@ func (c *Comparer) Round(ctx context.Context) error {
 		return errs.Wrap(op, c.walk(ctx))
 	}
 	for _, shard := range differ {
-		if err := c.lists(ctx, t, shard); err != nil {
+		if err := c.compareLists(ctx, t, shard); err != nil {
 			return errs.Wrap(op, err)
 		}
 	}
@@ -246,7 +246,7 @@ func (c *Comparer) Round(ctx context.Context) error {
 func (c *Comparer) digests(ctx context.Context, t *topology) map[uint32][]object.ShardDigest {
 	digests := map[uint32][]object.ShardDigest{}
 	for _, row := range t.Volumes {
-		call, cancel := context.WithTimeout(ctx, checkMax)
+		call, cancel := context.WithTimeout(ctx, callTimeout)
 		all, err := c.Volumes.Digests(call, row, t.Pools[0].Shards)
 		cancel()
 		if err == nil && len(all) >= len(t.Shards) {
@@ -315,9 +315,9 @@ func (t *topology) differing(digests map[uint32][]object.ShardDigest, of []uint3
 	return out
 }
 
-// lists goes through the lists of a shard's members side by side; what one has and another lacks,
-// and is alive, is missing there.
-func (c *Comparer) lists(ctx context.Context, t *topology, shard uint32) error {
+// compareLists goes through the lists of a shard's members side by side; what one has and another
+// lacks, and is alive, is missing there.
+func (c *Comparer) compareLists(ctx context.Context, t *topology, shard uint32) error {
 	var members []holder
 	all := lists.New(object.BlobID{}, listPage)
 	for _, h := range t.holders(shard) {
@@ -326,7 +326,7 @@ func (c *Comparer) lists(ctx context.Context, t *topology, shard uint32) error {
 			continue
 		}
 		err := all.Add(ctx, lists.AsSlot(0, layout.SlotOf(h.shard), func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
-			call, cancel := context.WithTimeout(ctx, checkMax)
+			call, cancel := context.WithTimeout(ctx, callTimeout)
 			defer cancel()
 			return c.Volumes.ListShard(call, at, h.shard, t.Pools[0].Shards, after, limit)
 		}))
@@ -349,18 +349,18 @@ func (c *Comparer) lists(ctx context.Context, t *topology, shard uint32) error {
 			}
 		}
 		if len(suspects) >= clearMax {
-			if err := c.confirmed(ctx, t, suspects); err != nil {
+			if err := c.checkAndReport(ctx, t, suspects); err != nil {
 				return err
 			}
 			suspects = nil
 		}
 	}
-	return c.confirmed(ctx, t, suspects)
+	return c.checkAndReport(ctx, t, suspects)
 }
 
-// confirmed asks the volumes for what their lists did not have, as far as it is alive, and
+// checkAndReport asks the volumes for what their lists did not have, as far as it is alive, and
 // reports what they lack.
-func (c *Comparer) confirmed(ctx context.Context, t *topology, suspects []Finding) error {
+func (c *Comparer) checkAndReport(ctx context.Context, t *topology, suspects []Finding) error {
 	suspects, err := confirm(ctx, c.Metadata, suspects)
 	if err != nil || len(suspects) == 0 {
 		return err
@@ -369,7 +369,7 @@ func (c *Comparer) confirmed(ctx context.Context, t *topology, suspects []Findin
 	for i := range suspects {
 		ids[i] = suspects[i].Blob
 	}
-	known, err := lives(ctx, c.Metadata, ids)
+	known, err := readLiveness(ctx, c.Metadata, ids)
 	if err != nil {
 		return err
 	}
@@ -384,7 +384,7 @@ func (c *Comparer) confirmed(ctx context.Context, t *topology, suspects []Findin
 	}
 	var bad []Finding
 	for v, q := range by {
-		call, cancel := context.WithTimeout(ctx, checkMax)
+		call, cancel := context.WithTimeout(ctx, callTimeout)
 		got, err := c.Volumes.Check(call, t.volumes[v], *q)
 		cancel()
 		if err != nil || len(got.Verdicts) != len(q.IDs) {

@@ -18,9 +18,10 @@ func (c *cluster) comparer() *Comparer {
 	return &Comparer{Metadata: c, Volumes: c, Clock: realClock{}, Log: zap.NewNop(), Every: time.Hour}
 }
 
-// TestRounds: equal replicas are left alone after their digests; a blob that one lacks becomes a
-// missing row, by lists or, when many shards differ, by metadata; strays and the dead become none.
-func TestRounds(t *testing.T) {
+// TestRoundFindsMissingReplicas: equal replicas are left alone after their digests; a blob that one
+// lacks becomes a missing row, by lists or, when many shards differ, by metadata; strays and the
+// dead become none.
+func TestRoundFindsMissingReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(4, 3)
 		for n := range 100 {
@@ -37,7 +38,7 @@ func TestRounds(t *testing.T) {
 		delete(c.runs, stray.Run())
 		c.lose(stray, c.members(stray)[0], object.Missing, false)
 		must(t, x.Round(t.Context()))
-		require.Equal(t, []replica{{lost, c.members(lost)[1]}}, c.known())
+		require.Equal(t, []replica{{lost, c.members(lost)[1]}}, c.missingReplicas())
 		require.EqualValues(t, 1, x.Stats().Found)
 		must(t, x.Round(t.Context()))
 		require.EqualValues(t, 1, x.Stats().Found, "it is known")
@@ -45,19 +46,19 @@ func TestRounds(t *testing.T) {
 		// A member that is away is not compared, and nothing is held against it.
 		c.down[1] = true
 		must(t, x.Round(t.Context()))
-		require.Len(t, c.known(), 1)
+		require.Len(t, c.missingReplicas(), 1)
 	})
 }
 
-func (c *cluster) known() (all []replica) {
+func (c *cluster) missingReplicas() (all []replica) {
 	for r := range c.missing {
 		all = append(all, r)
 	}
 	return all
 }
 
-// TestRoundsWhenManyDiffer walk metadata instead of comparing lists.
-func TestRoundsWhenManyDiffer(t *testing.T) {
+// TestRoundFindsLossesInManyShards walk metadata instead of comparing lists.
+func TestRoundFindsLossesInManyShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
 		want := map[replica]bool{}
@@ -71,15 +72,15 @@ func TestRoundsWhenManyDiffer(t *testing.T) {
 		x := c.comparer()
 		must(t, x.Round(t.Context()))
 		require.Greater(t, x.Stats().Differ, int64(testShards/2))
-		require.Len(t, c.known(), len(want))
-		for _, r := range c.known() {
+		require.Len(t, c.missingReplicas(), len(want))
+		for _, r := range c.missingReplicas() {
 			require.True(t, want[r])
 		}
 	})
 }
 
-// TestLongLists are merged over many pages.
-func TestLongLists(t *testing.T) {
+// TestLongListsAreComparedAcrossPages are merged over many pages.
+func TestLongListsAreComparedAcrossPages(t *testing.T) {
 	c := newCluster(2, 2)
 	for n := range 3 * listPage * testShards / 2 {
 		c.put(n, 9)
@@ -95,9 +96,9 @@ func TestLongLists(t *testing.T) {
 	top, err := readTopology(t.Context(), c)
 	must(t, err)
 	for s := range uint32(testShards) {
-		must(t, x.lists(t.Context(), top, s))
+		must(t, x.compareLists(t.Context(), top, s))
 	}
-	require.ElementsMatch(t, lost, c.known())
+	require.ElementsMatch(t, lost, c.missingReplicas())
 }
 
 // TestStartedVolumesAreComparedFirst, as soon as they answer, once for each start.
@@ -122,14 +123,14 @@ func TestStartedVolumesAreComparedFirst(t *testing.T) {
 		x.Booted(2, []byte("a"), time.Second)
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
-		require.Empty(t, c.known())
+		require.Empty(t, c.missingReplicas())
 		require.Zero(t, x.Stats().Started)
 		c.mu.Lock()
 		delete(c.down, 2)
 		c.mu.Unlock()
 		time.Sleep(retryStarted)
 		synctest.Wait()
-		require.Len(t, c.known(), 6)
+		require.Len(t, c.missingReplicas(), 6)
 		require.Positive(t, repairs)
 		x.Booted(2, []byte("a"), time.Minute)
 		x.Booted(1, []byte("new"), time.Hour)
@@ -142,15 +143,15 @@ func TestStartedVolumesAreComparedFirst(t *testing.T) {
 	})
 }
 
-// TestAStartedVolumeThatIsGone is asked now and then, and no metadata is walked for it; when it is
-// back the walk goes on where it ended.
-func TestAStartedVolumeThatIsGone(t *testing.T) {
+// TestComparisonOfUnreachableVolumeResumes is asked now and then, and no metadata is walked for it;
+// when it is back the walk goes on where it ended.
+func TestComparisonOfUnreachableVolumeResumes(t *testing.T) {
 	c := newCluster(3, 3)
 	for n := range 300 {
 		c.put(n, 9)
 	}
 	x := c.comparer()
-	x.Clock = noClock{}
+	x.Clock = instantClock{}
 	c.down[2] = true
 	x.Booted(2, []byte("a"), time.Second)
 	for range 10 {
@@ -165,9 +166,9 @@ func TestAStartedVolumeThatIsGone(t *testing.T) {
 	require.EqualValues(t, 1, x.Stats().Started)
 }
 
-// TestAVolumeThatStartsWhileItIsCompared is compared again: what it lost by the second start, pages
-// that were read before do not tell.
-func TestAVolumeThatStartsWhileItIsCompared(t *testing.T) {
+// TestVolumeRestartDuringComparisonRepeatsIt is compared again: what it lost by the second start,
+// pages that were read before do not tell.
+func TestVolumeRestartDuringComparisonRepeatsIt(t *testing.T) {
 	c := newCluster(3, 3)
 	first := c.put(0, 9)
 	for n := range 30 {
@@ -176,7 +177,7 @@ func TestAVolumeThatStartsWhileItIsCompared(t *testing.T) {
 		}
 	}
 	x := c.comparer()
-	x.Clock = noClock{}
+	x.Clock = instantClock{}
 	x.Booted(2, []byte("a"), time.Second)
 	pages := 0
 	c.paged = func() {
@@ -186,11 +187,11 @@ func TestAVolumeThatStartsWhileItIsCompared(t *testing.T) {
 		}
 	}
 	must(t, x.compareStarted(t.Context()))
-	require.Empty(t, c.known())
-	require.True(t, x.waiting())
+	require.Empty(t, c.missingReplicas())
+	require.True(t, x.hasStartChecks())
 	must(t, x.compareStarted(t.Context()))
-	require.Equal(t, []replica{{first.Blob(2), 2}}, c.known())
-	require.False(t, x.waiting())
+	require.Equal(t, []replica{{first.Blob(2), 2}}, c.missingReplicas())
+	require.False(t, x.hasStartChecks())
 }
 
 // TestUndecidedBlobsAreNoDifference: whatever failed writes have left on some replicas, a round is
@@ -215,7 +216,7 @@ func TestUndecidedBlobsAreNoDifference(t *testing.T) {
 			}
 		}
 		x := c.comparer()
-		x.Clock = noClock{}
+		x.Clock = instantClock{}
 		if err := x.Round(context.Background()); err != nil {
 			t.Fatal(err)
 		}
@@ -245,11 +246,11 @@ func TestUndecidedBlobsAreNoDifference(t *testing.T) {
 	})
 }
 
-// noClock does not wait.
-type noClock struct{}
+// instantClock does not wait.
+type instantClock struct{}
 
-func (noClock) Now() time.Time { return time.Now() }
-func (noClock) After(time.Duration) <-chan time.Time {
+func (instantClock) Now() time.Time { return time.Now() }
+func (instantClock) After(time.Duration) <-chan time.Time {
 	c := make(chan time.Time, 1)
 	c <- time.Now()
 	return c

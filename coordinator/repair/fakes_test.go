@@ -23,30 +23,30 @@ const (
 
 // cluster is metadata and volumes in memory.
 type cluster struct {
-	mu        sync.Mutex
-	layout    *metapb.Layout
-	runs      map[object.RunBase]*metapb.Run // alive
-	dying     map[object.RunBase]bool
-	missing   map[replica]*metapb.MissingRow
-	index     uint64
-	down      map[uint32]bool
-	full      map[uint32]bool
-	refuses   map[object.BlobID]bool
-	held      map[replica]object.Verdict
-	fetches   []fetched
-	asked     map[uint32]bool // sources
-	running   int             // calls of Fetch
-	most      int
-	slow      time.Duration // of one Fetch
-	deep      int64         // bytes checked deep
-	cleared   int
-	digests   int                    // calls
-	listed    int                    // calls of ListShard, and pages of runs
-	hinted    map[object.BlobID]bool // the volumes know that it is committed
-	paged     func()                 // before each page of runs
-	failCheck int                    // the so many-th Check from now fails
-	audits    []*metapb.AuditAnswer
-	failed    error // of the metadata
+	mu         sync.Mutex
+	layout     *metapb.Layout
+	runs       map[object.RunBase]*metapb.Run // alive
+	dying      map[object.RunBase]bool
+	missing    map[replica]*metapb.MissingRow
+	index      uint64
+	down       map[uint32]bool
+	full       map[uint32]bool
+	refuses    map[object.BlobID]bool
+	held       map[replica]object.Verdict
+	fetches    []fetched
+	asked      map[uint32]bool // sources
+	running    int             // calls of Fetch
+	runningMax int
+	slow       time.Duration // of one Fetch
+	deep       int64         // bytes checked deep
+	cleared    int
+	digests    int                    // calls
+	listed     int                    // calls of ListShard, and pages of runs
+	hinted     map[object.BlobID]bool // the volumes know that it is committed
+	paged      func()                 // before each page of runs
+	failCheck  int                    // the so many-th Check from now fails
+	audits     []*metapb.AuditAnswer
+	failed     error // of the metadata
 }
 
 type fetched struct {
@@ -232,7 +232,7 @@ func (c *cluster) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []objec
 	c.mu.Lock()
 	c.fetches = append(c.fetches, fetched{to.Number, len(wants), time.Now()})
 	c.running++
-	c.most = max(c.most, c.running)
+	c.runningMax = max(c.runningMax, c.running)
 	slow := c.slow
 	c.mu.Unlock()
 	time.Sleep(slow) // of the bubble

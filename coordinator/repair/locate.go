@@ -46,11 +46,11 @@ type Locator struct {
 	// still registering.
 	Presences func(*metapb.Layout) (all map[uint32]Presence, complete bool)
 
-	mu       sync.Mutex    // guards what follows
-	idle     chan struct{} // closed when the search that is due or running has ended; nil: there is none
-	wake     chan struct{} // nil outside a term
-	asked    bool          // a search was requested, and has not begun
-	searched bool          // in this term, the last search has ended or none was needed
+	mu        sync.Mutex    // guards what follows
+	idle      chan struct{} // closed when the search that is due or running has ended; nil: there is none
+	wake      chan struct{} // nil outside a term
+	requested bool          // a search was requested, and has not begun
+	searched  bool          // in this term, the last search has ended or none was needed
 }
 
 // Start runs the locator in a goroutine of wg until ctx, which is that of one term, ends.
@@ -62,7 +62,7 @@ func (l *Locator) Start(ctx context.Context, wg *sync.WaitGroup) {
 	wg.Go(func() {
 		l.run(ctx, wake)
 		l.mu.Lock()
-		l.wake, l.asked = nil, false
+		l.wake, l.requested = nil, false
 		l.mu.Unlock()
 		l.end(false)
 	})
@@ -82,7 +82,7 @@ func (l *Locator) Request() {
 	if l.wake == nil {
 		return
 	}
-	l.asked = true
+	l.requested = true
 	if l.idle == nil {
 		l.idle = make(chan struct{})
 	}
@@ -122,7 +122,7 @@ func (l *Locator) end(searched bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.searched = searched
-	if l.idle != nil && !l.asked {
+	if l.idle != nil && !l.requested {
 		close(l.idle)
 		l.idle = nil
 	}
@@ -131,12 +131,12 @@ func (l *Locator) end(searched bool) {
 func (l *Locator) takeRequest() (asked bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	asked, l.asked = l.asked, false
+	asked, l.requested = l.requested, false
 	return asked
 }
 
-// watch is what the locator remembers within a term.
-type watch struct {
+// locatorState is what the locator remembers within a term.
+type locatorState struct {
 	due     bool
 	awaits  bool                // a volume that may still report did not answer in the last search
 	seen    map[uint32]Presence // as of the last search; a volume that has answered stays Present
@@ -145,7 +145,7 @@ type watch struct {
 }
 
 func (l *Locator) run(ctx context.Context, wake <-chan struct{}) {
-	w := &watch{}
+	w := &locatorState{}
 	for ctx.Err() == nil {
 		var tick <-chan time.Time
 		if l.step(ctx, w) {
@@ -160,7 +160,7 @@ func (l *Locator) run(ctx context.Context, wake <-chan struct{}) {
 }
 
 // step runs a search if one is due, and reports whether it must be called again without a request.
-func (l *Locator) step(ctx context.Context, w *watch) (again bool) {
+func (l *Locator) step(ctx context.Context, w *locatorState) (again bool) {
 	t, err := readTopology(ctx, l.Metadata)
 	if err != nil {
 		return true
@@ -183,11 +183,11 @@ func (l *Locator) step(ctx context.Context, w *watch) (again bool) {
 	s := &search{Locator: l, t: t, presences: w.keepAnswered(presences)}
 	err = s.run(ctx)
 	w.due, w.retryAt = false, time.Time{}
-	w.note(s)
+	w.recordSearch(s)
 	if err != nil && ctx.Err() == nil {
 		l.Log.Warn("cannot finish the search for the data of the restored store; it is repeated", zap.Error(err))
 	}
-	if err != nil || s.undone {
+	if err != nil || s.incomplete {
 		w.pause = locateBackoff.Next(w.pause)
 		w.retryAt = l.Clock.Now().Add(w.pause)
 	}
@@ -198,7 +198,7 @@ func (l *Locator) step(ctx context.Context, w *watch) (again bool) {
 
 // changed reports whether a volume that has not answered in this term has another presence than in
 // the last search.
-func (w *watch) changed(now map[uint32]Presence) bool {
+func (w *locatorState) changed(now map[uint32]Presence) bool {
 	for v, p := range now {
 		if was := w.seen[v]; was != Present && p != was && p != Expected {
 			return true
@@ -209,7 +209,7 @@ func (w *watch) changed(now map[uint32]Presence) bool {
 
 // keepAnswered counts the volumes that have failed since they answered as expected. They belong to
 // the restored store, and out-after decides about them.
-func (w *watch) keepAnswered(now map[uint32]Presence) map[uint32]Presence {
+func (w *locatorState) keepAnswered(now map[uint32]Presence) map[uint32]Presence {
 	for v, p := range now {
 		if w.seen[v] == Present && p != Present {
 			now[v] = Expected
@@ -218,7 +218,7 @@ func (w *watch) keepAnswered(now map[uint32]Presence) map[uint32]Presence {
 	return now
 }
 
-func (w *watch) note(s *search) {
+func (w *locatorState) recordSearch(s *search) {
 	if w.seen == nil {
 		w.seen = map[uint32]Presence{}
 	}

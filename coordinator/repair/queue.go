@@ -17,20 +17,20 @@ import (
 
 // Bounds of the queue.
 const (
-	lookEvery   = 2 * time.Second
-	countEvery  = 5 * time.Second
-	pageRows    = 1024
-	pagesMax    = 16   // in one look
-	targetRows  = 1024 // at hand for one volume
-	targetsMax  = 64   // volumes that are worked for at once
-	batchBlobs  = 64
-	batchBytes  = 16 << 20
-	batchMax    = time.Minute
-	parallelMax = 8 // batches on their way
-	backoffMin  = time.Second
-	backoffMax  = 15 * time.Second
-	stuckMax    = 16384 // rows without a source that are remembered
-	stuckWait   = 30 * time.Second
+	scanEvery    = 2 * time.Second
+	countEvery   = 5 * time.Second
+	pageRows     = 1024
+	pagesMax     = 16   // in one look
+	targetRows   = 1024 // at hand for one volume
+	targetsMax   = 64   // volumes that are worked for at once
+	batchBlobs   = 64
+	batchBytes   = 16 << 20
+	batchTimeout = time.Minute
+	parallelMax  = 8 // batches on their way
+	backoffMin   = time.Second
+	backoffMax   = 15 * time.Second
+	stuckMax     = 16384 // rows without a source that are remembered
+	stuckWait    = 30 * time.Second
 )
 
 // RateDefault is how fast replicas are copied, in bytes per second of the whole cluster.
@@ -57,7 +57,7 @@ type Queue struct {
 
 	mu     sync.Mutex // guards what follows
 	cursor *metapb.MissingRow
-	away   map[uint32]*standing
+	away   map[uint32]*backoffState
 	busy   map[uint32]bool
 	stuck  map[replica]time.Time // until when a row without a source is left alone
 	denied map[replica]refusal
@@ -81,8 +81,8 @@ type refusal struct {
 
 func (r refusal) final() bool { return r.count > 1 }
 
-// standing is how a volume that failed stands.
-type standing struct {
+// backoffState is how a volume that failed stands.
+type backoffState struct {
 	failures int
 	until    time.Time
 }
@@ -106,7 +106,7 @@ type Stats struct {
 func NewQueue(cfg Config) *Queue {
 	return &Queue{
 		cfg: cfg, pace: pace.New(cfg.Clock, cfg.Rate), slots: make(chan struct{}, parallelMax), wake: make(chan struct{}, 1),
-		away: map[uint32]*standing{}, busy: map[uint32]bool{}, stuck: map[replica]time.Time{},
+		away: map[uint32]*backoffState{}, busy: map[uint32]bool{}, stuck: map[replica]time.Time{},
 		denied: map[replica]refusal{},
 	}
 }
@@ -139,8 +139,8 @@ func (q *Queue) Refused(blob object.BlobID, volume uint32) bool {
 }
 
 // Nudge has the queue look now. With anew, it also asks again what failed a moment ago.
-func (q *Queue) Nudge(anew bool) {
-	if anew {
+func (q *Queue) Nudge(retryFailed bool) {
+	if retryFailed {
 		q.mu.Lock()
 		clear(q.away)
 		clear(q.stuck)
@@ -158,7 +158,7 @@ func (q *Queue) Run(ctx context.Context) {
 	defer wg.Wait()
 	last := ""
 	for {
-		err := q.look(ctx, &wg)
+		err := q.scan(ctx, &wg)
 		switch {
 		case err == nil:
 			last = ""
@@ -170,17 +170,17 @@ func (q *Queue) Run(ctx context.Context) {
 		}
 		select {
 		case <-q.wake:
-		case <-q.cfg.Clock.After(lookEvery):
+		case <-q.cfg.Clock.After(scanEvery):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// look reads rows from where the last look ended until there are enough for a volume, and begins to
+// scan reads rows from where the last look ended until there are enough for a volume, and begins to
 // work for volumes that are idle.
-func (q *Queue) look(ctx context.Context, wg *sync.WaitGroup) error {
-	q.forget()
+func (q *Queue) scan(ctx context.Context, wg *sync.WaitGroup) error {
+	q.expireStuck()
 	if err := q.recount(ctx); err != nil {
 		return err
 	}
@@ -202,14 +202,14 @@ func (q *Queue) look(ctx context.Context, wg *sync.WaitGroup) error {
 				found[row.Volume] = append(rows, row)
 			}
 		}
-		if q.turn(page) {
+		if q.advanceCursor(page) {
 			break
 		}
 	}
 	if len(found) == 0 {
 		return nil
 	}
-	begun, err := q.begin(ctx, wg, found)
+	begun, err := q.startWorkers(ctx, wg, found)
 	if full && begun > 0 {
 		q.Nudge(false) // for the others; rows that only wait would have it look without end
 	}
@@ -237,8 +237,8 @@ func (q *Queue) recount(ctx context.Context) error {
 	return nil
 }
 
-// forget lets go of rows without a source that were not met again: they went with their runs.
-func (q *Queue) forget() {
+// expireStuck lets go of rows without a source that were not met again: they went with their runs.
+func (q *Queue) expireStuck() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	old := q.cfg.Clock.Now().Add(-10 * stuckWait)
@@ -272,8 +272,8 @@ func (q *Queue) position() *metapb.MissingRow {
 	return q.cursor
 }
 
-// turn moves the cursor on; true: all rows have been seen, and the next page is the first.
-func (q *Queue) turn(page *metapb.MissingAnswer) bool {
+// advanceCursor moves the cursor on; true: all rows have been seen, and the next page is the first.
+func (q *Queue) advanceCursor(page *metapb.MissingAnswer) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if o := page.GetOldestMs(); o > 0 && (q.oldest == 0 || o < q.oldest) {
@@ -287,9 +287,9 @@ func (q *Queue) turn(page *metapb.MissingAnswer) bool {
 	return true
 }
 
-// begin sorts out rows that mean nothing any more (R1) and works for each volume beside the others.
-// It says for how many.
-func (q *Queue) begin(ctx context.Context, wg *sync.WaitGroup, found map[uint32][]*metapb.MissingRow) (int, error) {
+// startWorkers sorts out rows that mean nothing any more (R1) and works for each volume beside the
+// others. It says for how many.
+func (q *Queue) startWorkers(ctx context.Context, wg *sync.WaitGroup, found map[uint32][]*metapb.MissingRow) (int, error) {
 	var all []*metapb.MissingRow
 	for _, rows := range found {
 		all = append(all, rows...)

@@ -113,7 +113,7 @@ func TestQueueWaitsForVolumes(t *testing.T) {
 		c.mu.Lock()
 		delete(c.down, 1)
 		c.mu.Unlock()
-		time.Sleep(backoffMax + lookEvery)
+		time.Sleep(backoffMax + scanEvery)
 		synctest.Wait()
 		require.Zero(t, c.rows())
 		require.Zero(t, q.Stats().Away)
@@ -156,9 +156,9 @@ func TestQueueWithoutSources(t *testing.T) {
 	})
 }
 
-// TestQueueOfWaitingRows: more rows of one volume than are read for it at once, all of which wait,
-// do not have the queue look again and again (time would stand still here).
-func TestQueueOfWaitingRows(t *testing.T) {
+// TestQueueDoesNotSpinOnWaitingRows: more rows of one volume than are read for it at once, all of
+// which wait, do not have the queue look again and again (time would stand still here).
+func TestQueueDoesNotSpinOnWaitingRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1)
 		for n := range targetRows + 50 {
@@ -172,9 +172,9 @@ func TestQueueOfWaitingRows(t *testing.T) {
 	})
 }
 
-// TestQueueAsksStrangers: what no replica has is looked for on all other volumes: one may have
-// it of an earlier move.
-func TestQueueAsksStrangers(t *testing.T) {
+// TestQueueSearchesVolumesOutsideShard: what no replica has is looked for on all other volumes: one
+// may have it of an earlier move.
+func TestQueueSearchesVolumesOutsideShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(37, 2)
 		id := c.put(1, 9).Blob(2)
@@ -225,8 +225,8 @@ func TestQueueIsBounded(t *testing.T) {
 		took := time.Since(began)
 		require.Greater(t, took, (n<<10)/rate*time.Second*9/10)
 		require.Less(t, took, (n<<10)/rate*time.Second*13/10)
-		require.LessOrEqual(t, c.most, parallelMax)
-		require.Greater(t, c.most, 1)
+		require.LessOrEqual(t, c.runningMax, parallelMax)
+		require.Greater(t, c.runningMax, 1)
 		for _, f := range c.fetches {
 			require.LessOrEqual(t, f.blobs, batchBlobs)
 		}
@@ -234,9 +234,9 @@ func TestQueueIsBounded(t *testing.T) {
 	})
 }
 
-// TestQueueNamesFewSources: however many volumes may have what one lacks, a call names at most
-// object.FetchSourcesMax of them.
-func TestQueueNamesFewSources(t *testing.T) {
+// TestQueueLimitsSourcesPerFetch: however many volumes may have what one lacks, a call names at
+// most object.FetchSourcesMax of them.
+func TestQueueLimitsSourcesPerFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leaving = 60
 		c := newCluster(2+testShards*leaving, 2)
@@ -257,8 +257,8 @@ func TestQueueNamesFewSources(t *testing.T) {
 	})
 }
 
-// TestAnotherLeaderGoesOn: what one queue began another ends (R4).
-func TestAnotherLeaderGoesOn(t *testing.T) {
+// TestNewLeaderContinuesRepair: what one queue began another ends (R4).
+func TestNewLeaderContinuesRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
 		for i := range 500 {

@@ -77,7 +77,7 @@ func (g *regrouping) misplaced(r route) (n int) {
 // allowed reports whether Apply accepts the move of a slot.
 func (g *regrouping) allowed(r route, slot int, volume uint32) bool {
 	shard, from, to := g.group[slot].Shard, g.t.volumes[r.at[slot]], g.t.volumes[volume]
-	if slices.Contains(r.at, volume) || !g.joins(to, shard) {
+	if slices.Contains(r.at, volume) || !g.canJoin(to, shard) {
 		return false
 	}
 	inZoneOf := func(of *metapb.VolumeRow) (n int) {

@@ -62,10 +62,10 @@ func (t *topology) shard(id object.BlobID) *metapb.ShardRow {
 
 // sources are the replicas that may have a blob, but one; where to begin depends on the blob, so
 // that load spreads. Leaving ones come last.
-func (t *topology) sources(id object.BlobID, but uint32, usable func(uint32) bool) []uint32 {
+func (t *topology) sources(id object.BlobID, except uint32, usable func(uint32) bool) []uint32 {
 	row := t.shard(id)
 	var all []uint32
-	seen := map[uint32]bool{but: true}
+	seen := map[uint32]bool{except: true}
 	for i, list := range [][]uint32{row.Members, row.Joining, row.Leaving} {
 		for j := range list {
 			v := list[j]
@@ -81,14 +81,14 @@ func (t *topology) sources(id object.BlobID, but uint32, usable func(uint32) boo
 	return all
 }
 
-// life is what is known of a blob's run.
-type life struct {
+// liveness is what is known of a blob's run.
+type liveness struct {
 	alive  bool
 	length int64 // of the blob
 }
 
-// lives reads which blobs are alive, and their lengths, in order.
-func lives(ctx context.Context, m upkeep.Metadata, ids []object.BlobID) ([]life, error) {
+// readLiveness reads which blobs are alive, and their lengths, in order.
+func readLiveness(ctx context.Context, m upkeep.Metadata, ids []object.BlobID) ([]liveness, error) {
 	q := &metapb.RunStatesQuery{}
 	place := map[object.RunBase]int{}
 	for _, id := range ids {
@@ -106,25 +106,25 @@ func lives(ctx context.Context, m upkeep.Metadata, ids []object.BlobID) ([]life,
 	if len(states) != len(q.Bases) {
 		return nil, errs.E("repair.lives", errs.Other, "%d states of %d runs", len(states), len(q.Bases))
 	}
-	out := make([]life, len(ids))
+	out := make([]liveness, len(ids))
 	for i, id := range ids {
 		s := states[place[id.Run()]]
 		if s.State == meta.RunAlive {
-			out[i] = lifeOf(id, s)
+			out[i] = livenessOf(id, s)
 		}
 	}
 	return out, nil
 }
 
-// lifeOf finds a blob in its living run: all blobs are as long as the run's blobs are, but the
+// livenessOf finds a blob in its living run: all blobs are as long as the run's blobs are, but the
 // last.
-func lifeOf(id object.BlobID, s *metapb.RunState) life {
+func livenessOf(id object.BlobID, s *metapb.RunState) liveness {
 	before, named := layout.Position(s.Ranges, id)
 	from := before * uint64(s.BlobSize)
 	if !named || from >= s.Length {
-		return life{}
+		return liveness{}
 	}
-	return life{alive: true, length: int64(stripe.StoredLen(id.Code(), int(min(uint64(s.BlobSize), s.Length-from))))}
+	return liveness{alive: true, length: int64(stripe.StoredLen(id.Code(), int(min(uint64(s.BlobSize), s.Length-from))))}
 }
 
 // Report proposes missing rows for suspects, those alive and on replicas of their shard, and
@@ -139,7 +139,7 @@ func Report(ctx context.Context, m upkeep.Metadata, rows []*metapb.MissingRow) (
 		}
 		ids = append(ids, id)
 	}
-	known, err := lives(ctx, m, ids)
+	known, err := readLiveness(ctx, m, ids)
 	if err != nil {
 		return 0, errs.Wrap(op, err)
 	}

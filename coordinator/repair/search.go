@@ -25,17 +25,17 @@ type search struct {
 	t         *topology
 	presences map[uint32]Presence
 
-	answers map[uint32]bool
-	holders map[uint32][]uint32 // by shard: the volumes that answer and hold any blob of it
+	responded map[uint32]bool
+	holders   map[uint32][]uint32 // by shard: the volumes that answer and hold any blob of it
 
-	mu      sync.Mutex // guards what follows
-	changed int        // shards
-	undone  bool       // a repeated search may achieve more
+	mu         sync.Mutex // guards what follows
+	changed    int        // shards
+	incomplete bool       // a repeated search may achieve more
 }
 
 func (s *search) run(ctx context.Context) error {
-	s.askDigests(ctx)
-	if slices.ContainsFunc(layout.All(s.t.Layout), s.doubtful) {
+	s.collectDigests(ctx)
+	if slices.ContainsFunc(layout.All(s.t.Layout), s.mayBeMisplaced) {
 		if err := s.correctTable(ctx); err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func (s *search) run(ctx context.Context) error {
 	if err := s.removeRetired(ctx); err != nil {
 		return err
 	}
-	w := &Walker{Metadata: s.Metadata, Volumes: s.Volumes, Clock: s.Clock, asked: s.answeringMembers}
+	w := &Walker{Metadata: s.Metadata, Volumes: s.Volumes, Clock: s.Clock, volumesToCheck: s.answeringMembers}
 	did, err := w.Walk(ctx, Scope{}, func(bad []Finding) error {
 		_, err := ReportFindings(ctx, s.Metadata, bad)
 		return err
@@ -51,31 +51,31 @@ func (s *search) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.undone = s.undone || did.Unchecked > 0
-	s.Log.Info("searched the volumes for the data of the restored store", zap.Int("volumes", len(s.answers)),
+	s.incomplete = s.incomplete || did.Unchecked > 0
+	s.Log.Info("searched the volumes for the data of the restored store", zap.Int("volumes", len(s.responded)),
 		zap.Int("reassigned_shards", s.changed), zap.Int64("missing_replicas", did.Bad))
 	return nil
 }
 
-// askDigests finds out which volumes answer, and of which shards they hold blobs.
-func (s *search) askDigests(ctx context.Context) {
-	s.answers, s.holders = map[uint32]bool{}, map[uint32][]uint32{}
+// collectDigests finds out which volumes answer, and of which shards they hold blobs.
+func (s *search) collectDigests(ctx context.Context) {
+	s.responded, s.holders = map[uint32]bool{}, map[uint32][]uint32{}
 	var wg sync.WaitGroup
 	for _, row := range s.t.Volumes {
 		if s.presences[row.Number] != Present {
 			continue
 		}
 		wg.Go(func() {
-			call, cancel := context.WithTimeout(ctx, checkMax)
+			call, cancel := context.WithTimeout(ctx, callTimeout)
 			defer cancel()
 			all, err := s.Volumes.Digests(call, row, s.t.Pools[0].Shards)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if err != nil {
-				s.undone = true
+				s.incomplete = true
 				return
 			}
-			s.answers[row.Number] = true
+			s.responded[row.Number] = true
 			for _, d := range all {
 				if d.Blobs > 0 {
 					s.holders[d.Shard] = append(s.holders[d.Shard], row.Number)
@@ -86,20 +86,20 @@ func (s *search) askDigests(ctx context.Context) {
 	wg.Wait()
 }
 
-// doubtful reports whether a shard may belong on other volumes.
-func (s *search) doubtful(row *metapb.ShardRow) bool {
+// mayBeMisplaced reports whether a shard may belong on other volumes.
+func (s *search) mayBeMisplaced(row *metapb.ShardRow) bool {
 	return slices.ContainsFunc(row.Members, func(v uint32) bool { return s.presences[v] >= Down }) ||
 		slices.ContainsFunc(s.holders[row.Shard], func(v uint32) bool { return !slices.Contains(row.Members, v) })
 }
 
 func (s *search) answeringMembers(row *metapb.ShardRow) []uint32 {
-	return slices.DeleteFunc(slices.Clone(row.Members), func(v uint32) bool { return !s.answers[v] })
+	return slices.DeleteFunc(slices.Clone(row.Members), func(v uint32) bool { return !s.responded[v] })
 }
 
 // awaitsVolumes reports whether a volume that may still report has not answered.
 func (s *search) awaitsVolumes() bool {
 	return slices.ContainsFunc(s.t.Volumes, func(v *metapb.VolumeRow) bool {
-		return v.State != meta.VolumeRemoved && !s.answers[v.Number] && s.presences[v.Number] != Retired
+		return v.State != meta.VolumeRemoved && !s.responded[v.Number] && s.presences[v.Number] != Retired
 	})
 }
 
@@ -107,8 +107,8 @@ func (s *search) awaitsVolumes() bool {
 // volumes that have most of them.
 func (s *search) correctTable(ctx context.Context) error {
 	const op = "repair.search"
-	c := newCensus(s.t, s.presences, s.answers)
-	w := &Walker{Metadata: s.Metadata, Volumes: s.Volumes, Clock: s.Clock, tally: c.tally, asked: func(row *metapb.ShardRow) []uint32 {
+	c := newCensus(s.t, s.presences, s.responded)
+	w := &Walker{Metadata: s.Metadata, Volumes: s.Volumes, Clock: s.Clock, tally: c.tally, volumesToCheck: func(row *metapb.ShardRow) []uint32 {
 		c.living[row.Shard] = true
 		return s.holders[row.Shard]
 	}}
@@ -154,7 +154,7 @@ func (s *search) clearRows(ctx context.Context, t *topology, plans [][]reassignm
 		for _, row := range a.GetMissing().GetRows() {
 			switch shard := t.shard(replicaOf(row).blob).Shard; {
 			case replicaOf(row).blob.Coded() || !slices.Contains(next[shard], row.Volume):
-			case s.answers[row.Volume]:
+			case s.responded[row.Volume]:
 				clear.Rows = append(clear.Rows, row)
 			default:
 				stays[shard] = true
@@ -188,7 +188,7 @@ func (s *search) carryOut(ctx context.Context, t *topology, steps []reassignment
 		err := s.reassign(ctx, rows, r)
 		if errs.Is(err, errs.Conflict) {
 			s.mu.Lock()
-			s.undone = true
+			s.incomplete = true
 			s.mu.Unlock()
 			return nil
 		}
@@ -230,7 +230,7 @@ func (s *search) reassign(ctx context.Context, rows map[uint32]*metapb.ShardRow,
 	if err == nil {
 		s.changed++
 	} else {
-		s.undone = true
+		s.incomplete = true
 	}
 	s.mu.Unlock()
 	if errs.Is(err, errs.Unavailable) { // a write or a read has just added a missing row
@@ -275,7 +275,7 @@ func findCopies(ctx context.Context, volumes Volumes, at []*metapb.VolumeRow, q 
 	var mu sync.Mutex // guards the results
 	for _, row := range at {
 		wg.Go(func() {
-			e := &expected{ids: q.IDs, lengths: q.Lengths}
+			e := &volumeCheck{ids: q.IDs, lengths: q.Lengths}
 			answered := e.check(ctx, volumes, row, q.Deep, nil)
 			mu.Lock()
 			defer mu.Unlock()

@@ -43,13 +43,13 @@ func (v *Verifier) paritySampler() func(context.Context, *topology, object.BlobI
 		if seen++; seen > 1 && (seen+offset)%paritySample != 0 {
 			return nil
 		}
-		return v.parity(ctx, t, id, length)
+		return v.checkParity(ctx, t, id, length)
 	}
 }
 
-// parity has the volume of each parity piece compute it from the data pieces, and compare the
+// checkParity has the volume of each parity piece compute it from the data pieces, and compare the
 // result with the writer's checksums. Pieces that cannot be read are left to the walk.
-func (v *Verifier) parity(ctx context.Context, t *topology, id object.BlobID, length uint32) error {
+func (v *Verifier) checkParity(ctx context.Context, t *topology, id object.BlobID, length uint32) error {
 	code := id.Code()
 	for slot := code.Data(); slot < code.Pieces(); slot++ {
 		piece := id.Sibling(slot)
@@ -68,12 +68,12 @@ func (v *Verifier) parity(ctx context.Context, t *topology, id object.BlobID, le
 		if err := v.pace.Wait(ctx, int64(code.Data())*int64(length), nil); err != nil {
 			return err
 		}
-		call, cancel := context.WithTimeout(ctx, checkMax)
+		call, cancel := context.WithTimeout(ctx, callTimeout)
 		want := object.Want{ID: piece, Length: int64(length), Siblings: siblings, DryRun: true}
 		got, err := v.Volumes.Fetch(call, t.volumes[t.shard(piece).Members[0]], []object.Want{want}, sources)
 		cancel()
 		if err == nil && len(got) == 1 && errs.Is(got[0].Err, errs.Corrupt) && len(got[0].Away)+len(got[0].LackingSlots) == 0 {
-			v.did.WrongSums++
+			v.result.WrongSums++
 			text := fmt.Sprintf("the parity piece %s does not belong to the data of its stripe: write the object again", piece)
 			return v.problem(Problem{Kind: "checksum", Text: text})
 		}

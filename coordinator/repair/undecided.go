@@ -15,10 +15,10 @@ import (
 // If there are more, shards may count as differing that do not.
 const undecidedMax = 1 << 18
 
-// leftOut takes what is not alive out of the digests of the given shards, so that what is left must
-// be the same on all members. It asks each volume for its prepared blobs, which may take as long as
-// its digests, and metadata for their runs.
-func (c *Comparer) leftOut(ctx context.Context, t *topology, digests map[uint32][]object.ShardDigest, shards []uint32) error {
+// excludeNotAlive takes what is not alive out of the digests of the given shards, so that what is
+// left must be the same on all members. It asks each volume for its prepared blobs, which may take
+// as long as its digests, and metadata for their runs.
+func (c *Comparer) excludeNotAlive(ctx context.Context, t *topology, digests map[uint32][]object.ShardDigest, shards []uint32) error {
 	of := map[uint32]bool{}
 	for _, s := range shards {
 		of[s] = true
@@ -30,15 +30,16 @@ func (c *Comparer) leftOut(ctx context.Context, t *topology, digests map[uint32]
 			continue
 		}
 		var err error
-		if left, err = c.leaveOut(ctx, t, row, all, of, left); err != nil || left == 0 {
+		if left, err = c.excludeNotAliveOn(ctx, t, row, all, of, left); err != nil || left == 0 {
 			return err
 		}
 	}
 	return nil
 }
 
-// leaveOut is leftOut of one volume, of at most so many blobs. It gives how many are left.
-func (c *Comparer) leaveOut(ctx context.Context, t *topology, at *metapb.VolumeRow, digests []object.ShardDigest, of map[uint32]bool, most int) (int, error) {
+// excludeNotAliveOn is excludeNotAlive of one volume, of at most so many blobs. It gives how many
+// are left.
+func (c *Comparer) excludeNotAliveOn(ctx context.Context, t *topology, at *metapb.VolumeRow, digests []object.ShardDigest, of map[uint32]bool, most int) (int, error) {
 	var after object.BlobID
 	for {
 		page, err := c.preparedPage(ctx, at, after)
@@ -53,7 +54,7 @@ func (c *Comparer) leaveOut(ctx context.Context, t *topology, at *metapb.VolumeR
 			}
 		}
 		if ids = ids[:min(len(ids), most)]; len(ids) > 0 {
-			known, err := lives(ctx, c.Metadata, ids)
+			known, err := readLiveness(ctx, c.Metadata, ids)
 			if err != nil {
 				return most, err
 			}
@@ -71,7 +72,7 @@ func (c *Comparer) leaveOut(ctx context.Context, t *topology, at *metapb.VolumeR
 }
 
 func (c *Comparer) preparedPage(ctx context.Context, at *metapb.VolumeRow, after object.BlobID) ([]object.BlobInfo, error) {
-	call, cancel := context.WithTimeout(ctx, checkMax)
+	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return c.Volumes.ListPrepared(call, at, after, listPage)
 }

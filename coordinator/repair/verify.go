@@ -66,11 +66,11 @@ type Verifier struct {
 	Refused  func(blob object.BlobID, volume uint32) bool // see Queue.Refused; may be nil
 
 	refused  [][]byte // bases of the runs with a refused replica, at most lostRunsMax
-	o        VerifyOptions
+	options  VerifyOptions
 	problem  func(Problem) error
 	progress func(Verified) error
 	pace     *pace.Pace
-	did      Verified
+	result   Verified
 	answered map[uint32]bool // the volumes that have listed their blobs
 }
 
@@ -78,32 +78,32 @@ type Verifier struct {
 // comes, progress now and then; an error of theirs ends it.
 func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Problem) error, progress func(Verified) error) (Verified, error) {
 	const op = "repair.Verify"
-	v.o, v.problem, v.progress, v.did = o, problem, progress, Verified{}
+	v.options, v.problem, v.progress, v.result = o, problem, progress, Verified{}
 	v.pace, v.answered = pace.New(v.Clock, o.Rate), map[uint32]bool{}
 	for _, phase := range []struct {
 		name string
 		run  func(context.Context) error
-	}{{"references", v.references}, {"replicas", v.replicas}, {"strays", v.strays}} {
-		v.did.Phase = phase.name
+	}{{"references", v.checkReferences}, {"replicas", v.checkReplicas}, {"strays", v.scanStrays}} {
+		v.result.Phase = phase.name
 		if err := phase.run(ctx); err != nil {
-			return v.did, errs.Wrap(op, err)
+			return v.result, errs.Wrap(op, err)
 		}
 	}
-	v.did.Phase = ""
-	if o.Repair && v.did.Unchecked == 0 {
-		return v.did, errs.Wrap(op, v.acknowledge(ctx))
+	v.result.Phase = ""
+	if o.Repair && v.result.Unchecked == 0 {
+		return v.result, errs.Wrap(op, v.acknowledge(ctx))
 	}
-	return v.did, nil
+	return v.result, nil
 }
 
 // acknowledge tells the volumes that whatever their damaged segments held has a missing row by now,
 // and a source for its repair unless only soft delete keeps it. It does nothing while other data is
 // lost. A volume that is down goes on reporting its damage. The failure of any other is an error.
 func (v *Verifier) acknowledge(ctx context.Context) error {
-	if v.did.Lost > 0 {
+	if v.result.Lost > 0 {
 		a, err := v.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true}}})
 		// Blobs on volumes that were declared lost have no missing rows.
-		if d := a.GetStats().GetDamage(); err != nil || d.GetMore() || d.GetUnreadable() > 0 || int64(d.GetUnreadableKept()) < v.did.Lost {
+		if d := a.GetStats().GetDamage(); err != nil || d.GetMore() || d.GetUnreadable() > 0 || int64(d.GetUnreadableKept()) < v.result.Lost {
 			return err
 		}
 	}
@@ -116,7 +116,7 @@ func (v *Verifier) acknowledge(ctx context.Context) error {
 		if row.State == meta.VolumeRemoved {
 			continue
 		}
-		call, cancel := context.WithTimeout(ctx, checkMax)
+		call, cancel := context.WithTimeout(ctx, callTimeout)
 		_, err := v.Volumes.Check(call, row, object.Check{Acknowledge: true})
 		cancel()
 		if err != nil && v.answered[row.Number] {
@@ -126,30 +126,30 @@ func (v *Verifier) acknowledge(ctx context.Context) error {
 	return cmp.Or(ctx.Err(), errors.Join(failed...))
 }
 
-// references looks whether all that objects point to is alive, and deep whether whole objects have
-// the checksums they came with.
-func (v *Verifier) references(ctx context.Context) error {
-	q := &metapb.AuditQuery{Limit: auditRows, Sums: v.o.Deep}
+// checkReferences looks whether all that objects point to is alive, and deep whether whole objects
+// have the checksums they came with.
+func (v *Verifier) checkReferences(ctx context.Context) error {
+	q := &metapb.AuditQuery{Limit: auditRows, Sums: v.options.Deep}
 	for {
 		a, err := v.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Audit{Audit: q}})
 		if err != nil {
 			return err
 		}
 		page := a.GetAudit()
-		v.did.Objects += int64(page.GetObjects())
-		v.did.Parts += int64(page.GetParts())
+		v.result.Objects += int64(page.GetObjects())
+		v.result.Parts += int64(page.GetParts())
 		for _, d := range page.GetDangling() {
-			v.did.Dangling++
-			if err := v.problem(Problem{Kind: "dangling", Text: short(d.Row) + ": " + d.What}); err != nil {
+			v.result.Dangling++
+			if err := v.problem(Problem{Kind: "dangling", Text: truncateName(d.Row) + ": " + d.What}); err != nil {
 				return err
 			}
 		}
 		for _, s := range page.GetSums() {
-			if err := v.sum(ctx, s); err != nil {
+			if err := v.checkWholeSum(ctx, s); err != nil {
 				return err
 			}
 		}
-		if err := v.progress(v.did); err != nil {
+		if err := v.progress(v.result); err != nil {
 			return err
 		}
 		if q.After = page.GetNext(); len(q.After) == 0 {
@@ -158,11 +158,11 @@ func (v *Verifier) references(ctx context.Context) error {
 	}
 }
 
-func short(s string) string { return s[:min(len(s), problemText)] }
+func truncateName(s string) string { return s[:min(len(s), problemText)] }
 
-// sum compares the checksum of an object with that of all its bytes, each blob from the first
-// replica that has it good.
-func (v *Verifier) sum(ctx context.Context, s *metapb.WholeSum) error {
+// checkWholeSum compares the checksum of an object with that of all its bytes, each blob from the
+// first replica that has it good.
+func (v *Verifier) checkWholeSum(ctx context.Context, s *metapb.WholeSum) error {
 	algorithm := digest.Algorithm(s.Checksum.GetAlgorithm())
 	want, err := digest.New(algorithm, s.Checksum.GetValue())
 	if err != nil {
@@ -182,15 +182,15 @@ func (v *Verifier) sum(ctx context.Context, s *metapb.WholeSum) error {
 		}
 		sum, ok := v.blobSum(ctx, t, id, length, algorithm)
 		if !ok {
-			v.did.SumsUnread++
+			v.result.SumsUnread++
 			return ctx.Err()
 		}
-		v.did.Bytes += int64(length)
+		v.result.Bytes += int64(length)
 		if err := j.Add(sum, uint64(length)); err != nil {
 			return err
 		}
 	}
-	v.did.Sums++
+	v.result.Sums++
 	if got := j.Checksum(); got != want {
 		return v.wrongSum(s, fmt.Sprintf("its data has %s %s, not %s", algorithm, got, want))
 	}
@@ -198,13 +198,13 @@ func (v *Verifier) sum(ctx context.Context, s *metapb.WholeSum) error {
 }
 
 func (v *Verifier) wrongSum(s *metapb.WholeSum, text string) error {
-	v.did.WrongSums++
-	return v.problem(Problem{Kind: "checksum", Text: short(s.Row) + ": " + text})
+	v.result.WrongSums++
+	return v.problem(Problem{Kind: "checksum", Text: truncateName(s.Row) + ": " + text})
 }
 
 func (v *Verifier) blobSum(ctx context.Context, t *topology, id object.BlobID, length uint32, a digest.Algorithm) (digest.Checksum, bool) {
 	for _, number := range t.sources(id, 0, anyVolume) {
-		call, cancel := context.WithTimeout(ctx, checkMax)
+		call, cancel := context.WithTimeout(ctx, callTimeout)
 		got, err := v.Volumes.Check(call, t.volumes[number], object.Check{
 			IDs: []object.BlobID{id}, Lengths: []uint32{length}, Deep: true, Algorithm: uint8(a),
 		})
@@ -219,17 +219,17 @@ func (v *Verifier) blobSum(ctx context.Context, t *topology, id object.BlobID, l
 	return digest.Checksum{}, false
 }
 
-// replicas walks.
-func (v *Verifier) replicas(ctx context.Context) error {
-	w := &Walker{Metadata: v.Metadata, Volumes: v.Volumes, Clock: v.Clock, Rate: v.o.Rate}
-	if v.o.Deep {
+// checkReplicas walks.
+func (v *Verifier) checkReplicas(ctx context.Context) error {
+	w := &Walker{Metadata: v.Metadata, Volumes: v.Volumes, Clock: v.Clock, Rate: v.options.Rate}
+	if v.options.Deep {
 		w.stripe = v.paritySampler()
 	}
-	read := v.did.Bytes
-	_, err := w.Walk(ctx, Scope{Deep: v.o.Deep}, func(bad []Finding) error { return v.found(ctx, bad) }, func(did Walked) error {
-		v.did.Walked = did
-		v.did.Bytes += read
-		return v.progress(v.did)
+	read := v.result.Bytes
+	_, err := w.Walk(ctx, Scope{Deep: v.options.Deep}, func(bad []Finding) error { return v.reportFindings(ctx, bad) }, func(did Walked) error {
+		v.result.Walked = did
+		v.result.Bytes += read
+		return v.progress(v.result)
 	})
 	if err != nil {
 		return err
@@ -240,9 +240,9 @@ func (v *Verifier) replicas(ctx context.Context) error {
 	return v.nameObjects(ctx, v.refused, "refused", "it cannot be repaired, because a volume has deleted its data since the restored backup")
 }
 
-// found reports bad replicas, and gives them missing rows: a status shows them until they are
-// repaired.
-func (v *Verifier) found(ctx context.Context, bad []Finding) error {
+// reportFindings reports bad replicas, and gives them missing rows: a status shows them until they
+// are repaired.
+func (v *Verifier) reportFindings(ctx context.Context, bad []Finding) error {
 	for _, f := range bad {
 		if v.Refused != nil && v.Refused(f.Blob, f.Volume) {
 			v.refused = withRunOf(v.refused, f.Blob)
@@ -252,12 +252,12 @@ func (v *Verifier) found(ctx context.Context, bad []Finding) error {
 		}
 	}
 	n, err := ReportFindings(ctx, v.Metadata, bad)
-	v.did.Reported += int64(n)
+	v.result.Reported += int64(n)
 	return err
 }
 
-// strays counts what volumes hold that is not alive.
-func (v *Verifier) strays(ctx context.Context) error {
+// scanStrays counts what volumes hold that is not alive.
+func (v *Verifier) scanStrays(ctx context.Context) error {
 	t, err := readTopology(ctx, v.Metadata)
 	if err != nil {
 		return err
@@ -269,7 +269,7 @@ func (v *Verifier) strays(ctx context.Context) error {
 		if err := v.straysOf(ctx, row); err != nil {
 			return err
 		}
-		if v.o.Deep && v.answered[row.Number] && v.did.Unchecked == 0 {
+		if v.options.Deep && v.answered[row.Number] && v.result.Unchecked == 0 {
 			if err := v.checkSegmentFiles(ctx, row); err != nil {
 				return err
 			}
@@ -282,13 +282,13 @@ func (v *Verifier) strays(ctx context.Context) error {
 // files, and verifies the headers of the segments that it will write to. The walk sends nothing to
 // a volume that has no replicas.
 func (v *Verifier) checkSegmentFiles(ctx context.Context, row *metapb.VolumeRow) error {
-	ctx, cancel := context.WithTimeout(ctx, checkMax)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	_, err := v.Volumes.Check(ctx, row, object.Check{Deep: true})
 	if err == nil {
 		return nil
 	}
-	v.did.Unchecked++
+	v.result.Unchecked++
 	text := fmt.Sprintf("the segment files of volume %d: %s", row.Number, errs.Plain(err))
 	return v.problem(Problem{Kind: "unchecked", Volume: row.Number, Text: text})
 }
@@ -296,7 +296,7 @@ func (v *Verifier) checkSegmentFiles(ctx context.Context, row *metapb.VolumeRow)
 func (v *Verifier) straysOf(ctx context.Context, row *metapb.VolumeRow) error {
 	var after object.BlobID
 	for {
-		call, cancel := context.WithTimeout(ctx, checkMax)
+		call, cancel := context.WithTimeout(ctx, callTimeout)
 		page, err := v.Volumes.List(call, row, after, strayPage)
 		cancel()
 		if err != nil {
@@ -306,7 +306,7 @@ func (v *Verifier) straysOf(ctx context.Context, row *metapb.VolumeRow) error {
 		if err := v.countStrays(ctx, page); err != nil {
 			return err
 		}
-		if err := v.progress(v.did); err != nil {
+		if err := v.progress(v.result); err != nil {
 			return err
 		}
 		if len(page) < strayPage {
@@ -338,13 +338,13 @@ func (v *Verifier) countStrays(ctx context.Context, page []object.BlobInfo) erro
 		return errs.E("repair.strays", errs.Other, "%d states of %d runs", len(states), len(q.Bases))
 	}
 	for i := range page {
-		v.did.Held++
+		v.result.Held++
 		s := states[place[page[i].ID.Run()]]
 		switch {
 		case s.State == meta.RunDying:
-			v.did.Dying++
-		case s.State != meta.RunAlive || !lifeOf(page[i].ID, s).alive:
-			v.did.Orphans++
+			v.result.Dying++
+		case s.State != meta.RunAlive || !livenessOf(page[i].ID, s).alive:
+			v.result.Orphans++
 		}
 	}
 	return nil

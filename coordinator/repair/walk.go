@@ -18,11 +18,11 @@ import (
 
 // Bounds of a walk.
 const (
-	walkRuns  = 1000
-	walkBlobs = 8192     // of the runs of one page
-	deepBytes = 16 << 20 // in one deep question
-	deepBlobs = 1024
-	checkMax  = time.Minute
+	walkRuns    = 1000
+	walkBlobs   = 8192     // of the runs of one page
+	deepBytes   = 16 << 20 // in one deep question
+	deepBlobs   = 1024
+	callTimeout = time.Minute
 
 	lostRunsMax = 10000 // whose objects a verification names
 )
@@ -62,18 +62,19 @@ type Walker struct {
 
 	// stripe, if set, is called with the first piece of each stripe.
 	stripe func(ctx context.Context, t *topology, id object.BlobID, length uint32) error
-	// asked, if set, returns the volumes that are asked for a blob of a shard, instead of its members.
-	asked func(*metapb.ShardRow) []uint32
+	// volumesToCheck, if set, returns the volumes that are asked for a blob of a shard, instead of its
+	// members.
+	volumesToCheck func(*metapb.ShardRow) []uint32
 	// tally, if set, gets the answers for each page, which then yields no findings.
-	tally func(map[uint32]*expected)
+	tally func(map[uint32]*volumeCheck)
 
 	lostRuns [][]byte // bases of runs with a lost blob, at most lostRunsMax
 	scope    Scope
 	pace     *pace.Pace
 	found    func([]Finding) error
 	progress func(Walked) error
-	silent   map[uint32]int // failures in a row
-	did      Walked
+	failures map[uint32]int // failures in a row
+	totals   Walked
 	done     []byte // runs up to this one are
 }
 
@@ -84,40 +85,40 @@ func (w *Walker) Walk(ctx context.Context, s Scope, found func([]Finding) error,
 	const op = "repair.Walk"
 	w.scope, w.found, w.progress = s, found, progress
 	w.pace = pace.New(w.Clock, w.Rate)
-	w.silent, w.did, w.done = map[uint32]int{}, Walked{}, s.After
+	w.failures, w.totals, w.done = map[uint32]int{}, Walked{}, s.After
 	q := &metapb.RunsQuery{Limit: walkRuns, Blobs: walkBlobs, Epoch: s.Epoch, After: s.After}
 	for {
 		a, err := w.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Runs{Runs: q}})
 		if err != nil {
-			return w.did, errs.Wrap(op, err)
+			return w.totals, errs.Wrap(op, err)
 		}
 		page := a.GetRuns()
-		if err := w.page(ctx, page.GetRuns()); err != nil {
-			return w.did, errs.Wrap(op, err)
+		if err := w.checkPage(ctx, page.GetRuns()); err != nil {
+			return w.totals, errs.Wrap(op, err)
 		}
-		if s.Volume != 0 && w.silent[s.Volume] > 0 {
-			return w.did, errs.E(op, errs.Unavailable, "volume %d is unreachable", s.Volume)
+		if s.Volume != 0 && w.failures[s.Volume] > 0 {
+			return w.totals, errs.E(op, errs.Unavailable, "volume %d is unreachable", s.Volume)
 		}
-		if err := progress(w.did); err != nil {
-			return w.did, err
+		if err := progress(w.totals); err != nil {
+			return w.totals, err
 		}
 		if q.After = page.GetNext(); len(q.After) == 0 {
-			return w.did, nil
+			return w.totals, nil
 		}
 		w.done = q.After
 	}
 }
 
-// expected is what a volume should have of a page.
-type expected struct {
-	removed  bool // the volume is gone for good, so its unchecked replicas and pieces are lost
-	ids      []object.BlobID
-	lengths  []uint32
-	verdicts []object.Verdict // as far as it answered
+// volumeCheck is what a volume should have of a page.
+type volumeCheck struct {
+	declaredLost bool // the volume is gone for good, so its unchecked replicas and pieces are lost
+	ids          []object.BlobID
+	lengths      []uint32
+	verdicts     []object.Verdict // as far as it answered
 }
 
-// page checks the blobs of some runs on all volumes side by side.
-func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
+// checkPage checks the blobs of some runs on all volumes side by side.
+func (w *Walker) checkPage(ctx context.Context, runs []*metapb.Run) error {
 	if len(runs) == 0 {
 		return ctx.Err()
 	}
@@ -125,12 +126,12 @@ func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
 	if err != nil {
 		return err
 	}
-	by := map[uint32]*expected{}
+	by := map[uint32]*volumeCheck{}
 	for _, r := range runs {
-		w.did.Runs++
+		w.totals.Runs++
 		for id, length := range layout.Stored(r) {
 			if id.Slot() == 0 {
-				w.did.Blobs++
+				w.totals.Blobs++
 			}
 			if id.Coded() && id.Slot() == 0 && w.stripe != nil {
 				if err := w.stripe(ctx, t, id, length); err != nil {
@@ -138,38 +139,38 @@ func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
 				}
 			}
 			asked := t.shard(id).Members
-			if w.asked != nil {
-				asked = w.asked(t.shard(id))
+			if w.volumesToCheck != nil {
+				asked = w.volumesToCheck(t.shard(id))
 			}
 			for _, v := range asked {
 				if t.volumes[v] == nil || (w.scope.Volume != 0 && v != w.scope.Volume) {
 					continue
 				}
 				if by[v] == nil {
-					by[v] = &expected{removed: meta.DeclaredLost(t.volumes[v])}
+					by[v] = &volumeCheck{declaredLost: meta.DeclaredLost(t.volumes[v])}
 				}
 				by[v].ids, by[v].lengths = append(by[v].ids, id), append(by[v].lengths, length)
 			}
 		}
 	}
-	if err := w.ask(ctx, t, by); err != nil {
+	if err := w.checkVolumes(ctx, t, by); err != nil {
 		return err
 	}
 	if w.tally != nil {
 		w.tally(by)
 		return nil
 	}
-	return w.judge(ctx, t, by)
+	return w.processVerdicts(ctx, t, by)
 }
 
-// ask has each volume check its part.
-func (w *Walker) ask(ctx context.Context, t *topology, by map[uint32]*expected) error {
+// checkVolumes has each volume check its part.
+func (w *Walker) checkVolumes(ctx context.Context, t *topology, by map[uint32]*volumeCheck) error {
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards failed
 	failed := map[uint32]bool{}
 	for v, e := range by {
 		wg.Go(func() {
-			ok := w.askOne(ctx, t.volumes[v], e)
+			ok := w.checkVolume(ctx, t.volumes[v], e)
 			mu.Lock()
 			failed[v] = !ok
 			mu.Unlock()
@@ -177,32 +178,32 @@ func (w *Walker) ask(ctx context.Context, t *topology, by map[uint32]*expected) 
 	}
 	wg.Wait()
 	for v, e := range by {
-		w.did.Replicas += int64(len(e.verdicts))
-		w.did.Unchecked += int64(len(e.ids) - len(e.verdicts))
+		w.totals.Replicas += int64(len(e.verdicts))
+		w.totals.Unchecked += int64(len(e.ids) - len(e.verdicts))
 		if failed[v] {
-			w.silent[v]++
+			w.failures[v]++
 		} else {
-			w.silent[v] = 0
+			w.failures[v] = 0
 		}
 		for i := range e.verdicts {
 			if w.scope.Deep {
-				w.did.Bytes += int64(e.lengths[i])
+				w.totals.Bytes += int64(e.lengths[i])
 			}
 		}
 	}
 	return ctx.Err()
 }
 
-// silentMax is how often a volume may fail in a row before it is left out.
-const silentMax = 3
+// failuresMax is how often a volume may fail in a row before it is left out.
+const failuresMax = 3
 
-func (w *Walker) askOne(ctx context.Context, at *metapb.VolumeRow, e *expected) bool {
-	return w.silent[at.Number] < silentMax && e.check(ctx, w.Volumes, at, w.scope.Deep, w.pace)
+func (w *Walker) checkVolume(ctx context.Context, at *metapb.VolumeRow, e *volumeCheck) bool {
+	return w.failures[at.Number] < failuresMax && e.check(ctx, w.Volumes, at, w.scope.Deep, w.pace)
 }
 
 // check collects a volume's verdicts, and reports whether it gave all. limit, which may be nil,
 // paces deep checks.
-func (e *expected) check(ctx context.Context, volumes Volumes, at *metapb.VolumeRow, deep bool, limit *pace.Pace) bool {
+func (e *volumeCheck) check(ctx context.Context, volumes Volumes, at *metapb.VolumeRow, deep bool, limit *pace.Pace) bool {
 	for len(e.verdicts) < len(e.ids) {
 		from, to, bytes := len(e.verdicts), len(e.verdicts), int64(0)
 		for to < len(e.ids) && to-from < object.CheckBlobsMax {
@@ -215,7 +216,7 @@ func (e *expected) check(ctx context.Context, volumes Volumes, at *metapb.Volume
 		if deep && limit != nil && limit.Wait(ctx, bytes, nil) != nil {
 			return false
 		}
-		call, cancel := context.WithTimeout(ctx, checkMax)
+		call, cancel := context.WithTimeout(ctx, callTimeout)
 		got, err := volumes.Check(call, at, object.Check{IDs: e.ids[from:to], Lengths: e.lengths[from:to], Deep: deep})
 		cancel()
 		if err != nil || len(got.Verdicts) != to-from {
@@ -226,8 +227,8 @@ func (e *expected) check(ctx context.Context, volumes Volumes, at *metapb.Volume
 	return true
 }
 
-// judge tells of what is not good, unless it was deleted or moved meanwhile.
-func (w *Walker) judge(ctx context.Context, t *topology, by map[uint32]*expected) error {
+// processVerdicts tells of what is not good, unless it was deleted or moved meanwhile.
+func (w *Walker) processVerdicts(ctx context.Context, t *topology, by map[uint32]*volumeCheck) error {
 	var suspects []Finding
 	for v, e := range by {
 		for i, verdict := range e.verdicts {
@@ -238,7 +239,7 @@ func (w *Walker) judge(ctx context.Context, t *topology, by map[uint32]*expected
 	}
 	var gone []Finding
 	if w.scope.Volume == 0 {
-		gone = onRemoved(by)
+		gone = piecesOnLostVolumes(by)
 	}
 	for _, some := range []*[]Finding{&suspects, &gone} {
 		if len(*some) == 0 {
@@ -249,9 +250,9 @@ func (w *Walker) judge(ctx context.Context, t *topology, by map[uint32]*expected
 			return err
 		}
 	}
-	w.did.Bad += int64(len(suspects))
-	for _, id := range w.nowhere(ctx, t, lostOf(slices.Concat(suspects, gone), by), by) {
-		w.did.Lost++
+	w.totals.Bad += int64(len(suspects))
+	for _, id := range w.confirmLost(ctx, t, lostOf(slices.Concat(suspects, gone), by), by) {
+		w.totals.Lost++
 		w.lostRuns = withRunOf(w.lostRuns, id)
 	}
 	if len(suspects) == 0 {
@@ -269,15 +270,15 @@ func withRunOf(runs [][]byte, id object.BlobID) [][]byte {
 	return append(runs, base[:])
 }
 
-// nowhere returns those of the blobs and stripes that the members lack for which no other volume
-// makes up. It returns none unless every volume has answered that was not declared lost.
-func (w *Walker) nowhere(ctx context.Context, t *topology, lacking []object.BlobID, by map[uint32]*expected) []object.BlobID {
-	if w.scope.Volume != 0 || w.asked != nil || len(lacking) == 0 {
+// confirmLost returns those of the blobs and stripes that the members lack for which no other
+// volume makes up. It returns none unless every volume has answered that was not declared lost.
+func (w *Walker) confirmLost(ctx context.Context, t *topology, lacking []object.BlobID, by map[uint32]*volumeCheck) []object.BlobID {
+	if w.scope.Volume != 0 || w.volumesToCheck != nil || len(lacking) == 0 {
 		return nil
 	}
 	at := slices.DeleteFunc(slices.Clone(t.Volumes), func(v *metapb.VolumeRow) bool { return v.State == meta.VolumeRemoved })
-	at = slices.DeleteFunc(at, func(v *metapb.VolumeRow) bool { return w.silent[v.Number] >= silentMax && meta.DeclaredLost(v) })
-	if slices.ContainsFunc(at, func(v *metapb.VolumeRow) bool { return w.silent[v.Number] >= silentMax }) {
+	at = slices.DeleteFunc(at, func(v *metapb.VolumeRow) bool { return w.failures[v.Number] >= failuresMax && meta.DeclaredLost(v) })
+	if slices.ContainsFunc(at, func(v *metapb.VolumeRow) bool { return w.failures[v.Number] >= failuresMax }) {
 		return nil
 	}
 	lengths := map[object.BlobID]uint32{}
@@ -294,7 +295,7 @@ func (w *Walker) nowhere(ctx context.Context, t *topology, lacking []object.Blob
 	}
 	holders, silent := findCopies(ctx, w.Volumes, at, q)
 	for _, v := range silent {
-		w.silent[v]++
+		w.failures[v]++
 	}
 	silent = slices.DeleteFunc(silent, func(v uint32) bool { return meta.DeclaredLost(t.volumes[v]) })
 	found := map[object.BlobID]int{}
@@ -304,12 +305,12 @@ func (w *Walker) nowhere(ctx context.Context, t *topology, lacking []object.Blob
 	return slices.DeleteFunc(lacking, func(id object.BlobID) bool { return len(silent) > 0 || found[id] >= max(1, id.Code().Data()) })
 }
 
-// onRemoved returns the pieces whose slots are still on removed volumes that did not answer. A slot
-// stays there until it is rebuilt, which needs a spare volume.
-func onRemoved(by map[uint32]*expected) (gone []Finding) {
+// piecesOnLostVolumes returns the pieces whose slots are still on removed volumes that did not
+// answer. A slot stays there until it is rebuilt, which needs a spare volume.
+func piecesOnLostVolumes(by map[uint32]*volumeCheck) (gone []Finding) {
 	for v, e := range by {
 		for _, id := range e.ids[len(e.verdicts):] {
-			if e.removed && id.Coded() {
+			if e.declaredLost && id.Coded() {
 				gone = append(gone, Finding{id, v, object.Missing})
 			}
 		}
@@ -327,7 +328,7 @@ func confirm(ctx context.Context, m upkeep.Metadata, suspects []Finding) ([]Find
 	for i := range suspects {
 		ids[i] = suspects[i].Blob
 	}
-	known, err := lives(ctx, m, ids)
+	known, err := readLiveness(ctx, m, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -342,14 +343,14 @@ func confirm(ctx context.Context, m upkeep.Metadata, suspects []Finding) ([]Find
 
 // lostOf returns the blobs among the findings that no volume may have, and the first pieces of the
 // stripes of which fewer than k may be left.
-func lostOf(bad []Finding, by map[uint32]*expected) (lost []object.BlobID) {
+func lostOf(bad []Finding, by map[uint32]*volumeCheck) (lost []object.BlobID) {
 	good := map[object.BlobID]int{}
 	for _, f := range bad {
 		good[f.Blob.Sibling(0)] = 0
 	}
 	for _, e := range by {
 		for i, id := range e.ids {
-			mayHave := !e.removed
+			mayHave := !e.declaredLost
 			if i < len(e.verdicts) {
 				mayHave = e.verdicts[i] == object.Good
 			}

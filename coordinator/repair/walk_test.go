@@ -77,9 +77,9 @@ func TestWalk(t *testing.T) {
 	require.Positive(t, did.Unchecked)
 }
 
-// TestWalkLeavesOutWhatChanged: what was deleted, or moved elsewhere, between the page and the
-// answer is no finding.
-func TestWalkLeavesOutWhatChanged(t *testing.T) {
+// TestWalkIgnoresDeletedAndMovedBlobs: what was deleted, or moved elsewhere, between the page and
+// the answer is no finding.
+func TestWalkIgnoresDeletedAndMovedBlobs(t *testing.T) {
 	c := newCluster(4, 3)
 	for n := range 6 {
 		c.put(n, 9)
@@ -99,8 +99,8 @@ func TestWalkLeavesOutWhatChanged(t *testing.T) {
 	require.Empty(t, bad)
 }
 
-// TestWalkEnds with its context, with its listener, and at its rate.
-func TestWalkEnds(t *testing.T) {
+// TestWalkObeysRateAndCallbackError with its context, with its listener, and at its rate.
+func TestWalkObeysRateAndCallbackError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
 		for n := range 12 {
@@ -117,9 +117,9 @@ func TestWalkEnds(t *testing.T) {
 	})
 }
 
-// TestAVerificationThatIsEndedReportsNothingMore: what it found last is not proposed behind the
+// TestCanceledVerificationWritesNoMissingRows: what it found last is not proposed behind the
 // back of who ended it.
-func TestAVerificationThatIsEndedReportsNothingMore(t *testing.T) {
+func TestCanceledVerificationWritesNoMissingRows(t *testing.T) {
 	c := newCluster(4, 3)
 	id := c.put(1, 9).Blob(2)
 	c.lose(id, c.members(id)[0], object.Missing, false)
@@ -174,7 +174,7 @@ func (c refusingAcknowledgements) Check(ctx context.Context, at *metapb.VolumeRo
 	return c.cluster.Check(ctx, at, q)
 }
 
-func TestARepairNamesAVolumeThatKeepsItsDamageReport(t *testing.T) {
+func TestVerifyReportsFailedAcknowledgement(t *testing.T) {
 	c := newCluster(4, 3)
 	c.put(1, 9)
 	v := &Verifier{Metadata: c, Volumes: refusingAcknowledgements{c}, Clock: realClock{}}

@@ -34,13 +34,13 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 			return nil, nil, nil, err
 		}
 	}
-	known, err := lives(ctx, q.cfg.Metadata, ids)
+	known, err := readLiveness(ctx, q.cfg.Metadata, ids)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	jobs := map[uint32][]job{}
 	var dead []*metapb.MissingRow
-	strangers := q.strangers(ctx, t, rows, known)
+	outside := q.findOutsideShard(ctx, t, rows, known)
 	for i, r := range rows {
 		shard := t.shard(ids[i])
 		belongs := slices.Contains(shard.Members, r.Volume) || slices.Contains(shard.Joining, r.Volume)
@@ -48,7 +48,7 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 			dead = append(dead, r)
 			continue
 		}
-		from := slices.Concat(without(strangers[ids[i]], []uint32{r.Volume}), t.sources(ids[i], r.Volume, q.usable))
+		from := slices.Concat(without(outside[ids[i]], []uint32{r.Volume}), t.sources(ids[i], r.Volume, q.usable))
 		siblings, enough, waiting := t.siblings(ids[i], q.usable)
 		if !q.ready(r) || len(from) == 0 && !enough && (waiting || len(t.sources(ids[i], r.Volume, anyVolume)) > 0) {
 			continue
@@ -60,13 +60,13 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 	return t, jobs, dead, nil
 }
 
-// strangersWait bounds the time for which a volume that hangs holds up the queue.
-const strangersWait = 5 * time.Second
+// outsideShardTimeout bounds the time for which a volume that hangs holds up the queue.
+const outsideShardTimeout = 5 * time.Second
 
-// strangers returns the volumes outside their shards that have the blobs of the rows. A move, or
-// the layout of a backup, may have left the last good copy with one of them. It asks only for blobs
-// that the shard is unlikely to supply.
-func (q *Queue) strangers(ctx context.Context, t *topology, rows []*metapb.MissingRow, known []life) map[object.BlobID][]uint32 {
+// findOutsideShard returns the volumes outside their shards that have the blobs of the rows. A
+// move, or the layout of a backup, may have left the last good copy with one of them. It asks only
+// for blobs that the shard is unlikely to supply.
+func (q *Queue) findOutsideShard(ctx context.Context, t *topology, rows []*metapb.MissingRow, known []liveness) map[object.BlobID][]uint32 {
 	var check object.Check
 	asked := map[object.BlobID]bool{}
 	for i, r := range rows {
@@ -76,7 +76,7 @@ func (q *Queue) strangers(ctx context.Context, t *topology, rows []*metapb.Missi
 		}
 		_, enough, _ := t.siblings(id, q.usable)
 		sourceless := !enough && len(t.sources(id, r.Volume, q.usable)) == 0
-		if sourceless || q.tried(r) || r.Reason == meta.MissingLost && meta.RestoredAt(t.Cluster) > 0 {
+		if sourceless || q.wasStuck(r) || r.Reason == meta.MissingLost && meta.RestoredAt(t.Cluster) > 0 {
 			asked[id] = true
 			check.IDs, check.Lengths = append(check.IDs, id), append(check.Lengths, uint32(known[i].length))
 		}
@@ -84,7 +84,7 @@ func (q *Queue) strangers(ctx context.Context, t *topology, rows []*metapb.Missi
 	if len(asked) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, strangersWait)
+	ctx, cancel := context.WithTimeout(ctx, outsideShardTimeout)
 	defer cancel()
 	holders, _ := findCopies(ctx, q.cfg.Volumes, slices.DeleteFunc(slices.Clone(t.Volumes), func(v *metapb.VolumeRow) bool {
 		return v.State == meta.VolumeRemoved || !q.usable(v.Number)
@@ -111,8 +111,8 @@ func (q *Queue) ready(r *metapb.MissingRow) bool {
 	return !q.stuck[replicaOf(r)].After(q.cfg.Clock.Now())
 }
 
-// tried says that no replica had good bytes when a row was tried.
-func (q *Queue) tried(r *metapb.MissingRow) bool {
+// wasStuck says that no replica had good bytes when a row was tried.
+func (q *Queue) wasStuck(r *metapb.MissingRow) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	_, tried := q.stuck[replicaOf(r)]
@@ -123,7 +123,7 @@ func (q *Queue) tried(r *metapb.MissingRow) bool {
 func (q *Queue) work(ctx context.Context, t *topology, to *metapb.VolumeRow, jobs []job) {
 	for len(jobs) > 0 && ctx.Err() == nil {
 		n, bytes, sources := nextBatch(jobs)
-		if !q.batch(ctx, t, to, jobs[:n], bytes, sources) {
+		if !q.fetchBatch(ctx, t, to, jobs[:n], bytes, sources) {
 			return
 		}
 		jobs = jobs[n:]
@@ -159,8 +159,8 @@ func nextBatch(jobs []job) (n int, bytes int64, sources []uint32) {
 	return n, bytes, sources
 }
 
-// batch has the volume fetch some blobs; false: leave it alone for a while.
-func (q *Queue) batch(ctx context.Context, t *topology, to *metapb.VolumeRow, jobs []job, bytes int64, from []uint32) bool {
+// fetchBatch has the volume fetch some blobs; false: leave it alone for a while.
+func (q *Queue) fetchBatch(ctx context.Context, t *topology, to *metapb.VolumeRow, jobs []job, bytes int64, from []uint32) bool {
 	select {
 	case q.slots <- struct{}{}:
 		defer func() { <-q.slots }()
@@ -180,7 +180,7 @@ func (q *Queue) batch(ctx context.Context, t *topology, to *metapb.VolumeRow, jo
 	}
 	ctx, span := tracing.StartRoot(ctx, "repair.batch")
 	span.Int("minikv.volume", int64(to.Number)).Int("minikv.blobs", int64(len(jobs))).Int("minikv.bytes", bytes)
-	call, cancel := context.WithTimeout(ctx, batchMax)
+	call, cancel := context.WithTimeout(ctx, batchTimeout)
 	got, err := q.cfg.Volumes.Fetch(call, to, wants, sources)
 	cancel()
 	if err == nil && len(got) != len(jobs) {
@@ -188,14 +188,14 @@ func (q *Queue) batch(ctx context.Context, t *topology, to *metapb.VolumeRow, jo
 	}
 	defer span.End(err)
 	if err != nil {
-		q.failed(ctx, to.Number, err)
+		q.backOff(ctx, to.Number, err)
 		return false
 	}
-	return q.settle(ctx, to, jobs, got)
+	return q.recordOutcomes(ctx, to, jobs, got)
 }
 
-// settle notes what became of a batch.
-func (q *Queue) settle(ctx context.Context, to *metapb.VolumeRow, jobs []job, got []object.Fetched) bool {
+// recordOutcomes notes what became of a batch.
+func (q *Queue) recordOutcomes(ctx context.Context, to *metapb.VolumeRow, jobs []job, got []object.Fetched) bool {
 	var done, bad []*metapb.MissingRow
 	var own error
 	answered := map[uint32]bool{}
@@ -204,12 +204,12 @@ func (q *Queue) settle(ctx context.Context, to *metapb.VolumeRow, jobs []job, go
 		switch {
 		case g.Outcome != object.FetchFailed:
 			done = append(done, j.row)
-		case g.Own && forGood(g.Err):
-			q.lost(j, g.Err)
+		case g.Own && isPermanent(g.Err):
+			q.markStuck(j, g.Err)
 		case g.Own:
 			own = g.Err
 		case len(g.Away) == 0:
-			q.lost(j, g.Err)
+			q.markStuck(j, g.Err)
 		}
 		for _, v := range g.Lacking {
 			answered[v] = true
@@ -224,14 +224,14 @@ func (q *Queue) settle(ctx context.Context, to *metapb.VolumeRow, jobs []job, go
 		for _, v := range g.Away {
 			if !answered[v] {
 				answered[v] = true
-				q.failed(ctx, v, g.Err)
+				q.backOff(ctx, v, g.Err)
 			}
 		}
 	}
 	q.count(jobs, got)
-	q.fine(to.Number, own)
+	q.recordSuccess(to.Number, own)
 	if own != nil {
-		q.failed(ctx, to.Number, own)
+		q.backOff(ctx, to.Number, own)
 	}
 	if err := q.clear(ctx, done); err != nil {
 		q.cfg.Log.Debug("cannot record repaired replicas yet", zap.Error(err))
@@ -245,8 +245,8 @@ func (q *Queue) settle(ctx context.Context, to *metapb.VolumeRow, jobs []job, go
 	return own == nil
 }
 
-// forGood says that a volume refuses a blob and not the copy of it at this time.
-func forGood(err error) bool {
+// isPermanent says that a volume refuses a blob and not the copy of it at this time.
+func isPermanent(err error) bool {
 	return errs.Is(err, errs.Conflict) || errs.Is(err, errs.Aborted) || errs.Is(err, errs.Invalid)
 }
 
@@ -266,15 +266,15 @@ func (q *Queue) count(jobs []job, got []object.Fetched) {
 	}
 }
 
-// failed leaves a volume alone for a while, longer each time.
-func (q *Queue) failed(ctx context.Context, volume uint32, err error) {
+// backOff leaves a volume alone for a while, longer each time.
+func (q *Queue) backOff(ctx context.Context, volume uint32, err error) {
 	if ctx.Err() != nil {
 		return
 	}
 	q.mu.Lock()
 	a := q.away[volume]
 	if a == nil {
-		a = &standing{}
+		a = &backoffState{}
 		q.away[volume] = a
 	}
 	a.failures++
@@ -287,8 +287,8 @@ func (q *Queue) failed(ctx context.Context, volume uint32, err error) {
 	}
 }
 
-// fine says that a volume answers.
-func (q *Queue) fine(volume uint32, err error) {
+// recordSuccess says that a volume answers.
+func (q *Queue) recordSuccess(volume uint32, err error) {
 	if err != nil {
 		return
 	}
@@ -297,9 +297,9 @@ func (q *Queue) fine(volume uint32, err error) {
 	q.mu.Unlock()
 }
 
-// lost tells loudly, once, of a replica for which nobody has good bytes. It is tried again all the
-// same.
-func (q *Queue) lost(j *job, err error) {
+// markStuck tells loudly, once, of a replica for which nobody has good bytes. It is tried again all
+// the same.
+func (q *Queue) markStuck(j *job, err error) {
 	r := replicaOf(j.row)
 	q.mu.Lock()
 	_, known := q.stuck[r]

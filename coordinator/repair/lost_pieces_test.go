@@ -13,11 +13,11 @@ func TestPiecesOnRemovedVolumesAreLost(t *testing.T) {
 	const code = object.Code(2<<4 | 2)
 	first := object.RunBase{}.Piece(code, 0, 0)
 	lost := func(removed int) []object.BlobID {
-		by := map[uint32]*expected{}
+		by := map[uint32]*volumeCheck{}
 		for slot := range code.Pieces() {
-			by[uint32(slot+1)] = &expected{ids: []object.BlobID{first.Sibling(slot)}, removed: slot < removed}
+			by[uint32(slot+1)] = &volumeCheck{ids: []object.BlobID{first.Sibling(slot)}, declaredLost: slot < removed}
 		}
-		return lostOf(onRemoved(by), by)
+		return lostOf(piecesOnLostVolumes(by), by)
 	}
 	require.Empty(t, lost(0))
 	require.Empty(t, lost(2))

@@ -64,8 +64,8 @@ func TestLastCopies(t *testing.T) {
 	require.Greater(t, more.Count, int64(len(want)))
 }
 
-// TestLastCopiesThatAreKept: a volume that a shard has left may have the last copy too.
-func TestLastCopiesThatAreKept(t *testing.T) {
+// TestLastCopiesIncludeFormerMembers: a volume that a shard has left may have the last copy too.
+func TestLastCopiesIncludeFormerMembers(t *testing.T) {
 	c := newCluster(4, 3)
 	id := c.put(1, 9).Blob(2)
 	row := c.layout.Shards[id.Shard(testShards)]

@@ -53,7 +53,7 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 	flush := func(all bool) error {
 		judged := map[object.BlobID]bool{}
 		for _, id := range slices.SortedFunc(maps.Keys(lacking), func(a, b object.BlobID) int { return bytes.Compare(a[:], b[:]) }) {
-			if first := id.Sibling(0); !judged[first] && t.needs(first, lacking, without) {
+			if first := id.Sibling(0); !judged[first] && t.dependsOn(first, lacking, without) {
 				suspects = append(suspects, first)
 			}
 			judged[id.Sibling(0)] = true
@@ -62,7 +62,7 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 		if len(suspects) < clearMax && !all {
 			return nil
 		}
-		known, err := lives(ctx, m, suspects)
+		known, err := readLiveness(ctx, m, suspects)
 		for i := range known {
 			if known[i].alive {
 				last.Count++
@@ -99,9 +99,9 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 	}
 }
 
-// needs reports whether a blob, or the stripe of a piece, may be readable with the volumes and is
-// not without them. Members that are out do not count.
-func (t *topology) needs(id object.BlobID, lacking map[object.BlobID][]uint32, without func(uint32) bool) bool {
+// dependsOn reports whether a blob, or the stripe of a piece, may be readable with the volumes and
+// is not without them. Members that are out do not count.
+func (t *topology) dependsOn(id object.BlobID, lacking map[object.BlobID][]uint32, without func(uint32) bool) bool {
 	left, going := 0, 0
 	for slot := range max(1, id.Code().Pieces()) {
 		row, lacks := t.shard(id.Sibling(slot)), lacking[id.Sibling(slot)]
