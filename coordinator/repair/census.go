@@ -10,18 +10,19 @@ import (
 	"minikv/proto/metapb"
 )
 
-// census counts the living blobs of each shard on each volume, and derives the shard table from the
-// counts. It does no I/O.
+// census counts the live blobs of each shard on each volume of a restored store, and derives a
+// corrected shard table from the counts. It does no I/O.
 type census struct {
 	t         *topology
 	presences map[uint32]Presence
+	// the volumes that responded to the search
 	responded map[uint32]bool
-	living    map[uint32]bool  // the shards that have living blobs
-	held      map[holder]int64 // good copies of living blobs
-	shards    map[uint32]int   // by volume, with what is planned so far
+	living    map[uint32]bool  // the shards that have live blobs
+	held      map[holder]int64 // the number of intact live blobs, by shard and volume
+	shards    map[uint32]int   // shards per volume, including the changes planned so far
 }
 
-// reassignment gives a shard other members, as many as it has.
+// reassignment gives a shard a new list of members, of the same length as its current one.
 type reassignment struct {
 	shard   uint32
 	members []uint32 // sorted
@@ -41,16 +42,16 @@ func (c *census) tally(by map[uint32]*volumeCheck) {
 	}
 }
 
-// seat is the place of one member in a replicated shard, or in a group of slots. No volume has two
-// seats of the same shard or group.
+// seat is the position of one member in a replicated shard, or in a group of slots. No volume has
+// two seats of the same shard or group.
 type seat struct {
 	shard      uint32
 	member     uint32
-	next       uint32   // who gets it
-	candidates []uint32 // who should rather have it than the member, the best first
+	next       uint32   // the volume that gets the seat; 0 until it is decided
+	candidates []uint32 // volumes with a better claim than the member, best first
 }
 
-// plan returns the steps for each shard or group that changes.
+// plan returns one list of steps for each shard or group whose members change.
 func (c *census) plan() (plans [][]reassignment) {
 	c.shards = map[uint32]int{}
 	for _, row := range layout.All(c.t.Layout) {
@@ -74,7 +75,7 @@ func (c *census) plan() (plans [][]reassignment) {
 	return plans
 }
 
-// assign decides who gets the seats of a shard or group.
+// assign chooses the volume for each seat of a shard or group.
 func (c *census) assign(rows ...*metapb.ShardRow) []*seat {
 	var seats []*seat
 	var most int64
@@ -89,8 +90,9 @@ func (c *census) assign(rows ...*metapb.ShardRow) []*seat {
 	for _, s := range seats {
 		s.candidates = c.candidates(s, most)
 	}
-	// Seats are filled in this order: those that must keep their member, then those whose member is
-	// absent or has least, and among these the ones with the least choice.
+	// Seats without candidates are filled first, because they usually keep their member. Next come the
+	// seats whose member is absent or holds the fewest blobs, and among those the ones with the fewest
+	// candidates.
 	slices.SortStableFunc(seats, func(a, b *seat) int {
 		return cmp.Or(cmp.Compare(min(1, len(a.candidates)), min(1, len(b.candidates))), cmp.Compare(c.memberPriority(a), c.memberPriority(b)),
 			cmp.Compare(len(a.candidates), len(b.candidates)))
@@ -109,7 +111,8 @@ func (c *census) assign(rows ...*metapb.ShardRow) []*seat {
 		}
 	}
 	for _, s := range seats {
-		if s.next == 0 { // it is vacant, or its member has the pieces of another slot
+		// The seat is vacant, or its member was given another slot whose pieces it has.
+		if s.next == 0 {
 			s.next = cmp.Or(c.chooseSpare(s, seats, free), s.member)
 		}
 		c.shards[s.member]--
@@ -118,7 +121,8 @@ func (c *census) assign(rows ...*metapb.ShardRow) []*seat {
 	return seats
 }
 
-// memberPriority orders members by how much they are needed.
+// memberPriority ranks a seat's member by how much of the shard it holds. Members that did not
+// respond rank lowest.
 func (c *census) memberPriority(s *seat) int64 {
 	if !c.responded[s.member] {
 		return -1 - int64(c.presences[s.member])
@@ -126,8 +130,9 @@ func (c *census) memberPriority(s *seat) int64 {
 	return c.held[holder{s.shard, s.member}]
 }
 
-// candidates returns the volumes outside a shard that hold more of it than the seat's member. A
-// member that may still report gives way only to a volume that has as much as any other.
+// candidates returns the non-members that hold more of a shard's blobs than the seat's member, best
+// first. A member that may still report is displaced only by a volume that holds most blobs, which
+// is the highest count on any volume.
 func (c *census) candidates(s *seat, most int64) (better []uint32) {
 	row, least := layout.Shard(c.t.Layout, s.shard), c.held[holder{s.shard, s.member}]+1
 	if !c.responded[s.member] && c.presences[s.member] < Down {
@@ -142,22 +147,26 @@ func (c *census) candidates(s *seat, most int64) (better []uint32) {
 	return better
 }
 
-// canJoin reports whether Apply lets a volume join a shard.
+// canJoin reports whether a volume has responded, and the state machine would let it join the
+// shard.
 func (c *census) canJoin(v *metapb.VolumeRow, shard uint32) bool {
 	return c.responded[v.Number] && v.State == meta.VolumeIn && (!layout.IsSlot(shard) || v.Format >= object.VolumeFormatPieces)
 }
 
-// vacant reports whether a seat may go to a volume that has none of its blobs. That needs the word
-// of an operator, or a shard that has nothing to lose. A replicated shard has removed members only
-// if restore --lost-volumes has named all of them, and no move could end without a source.
+// vacant reports whether a seat may go to a volume that has none of its blobs. That requires that
+// an operator has given up the member, or that the member is down and the shard has no live blobs.
+//
+// A replicated shard has removed members only if restore --lost-volumes has named all of them.
+// Their seats are vacant because no ordinary move could finish without a source.
 func (c *census) vacant(s *seat) bool {
 	p := c.presences[s.member]
 	allLost := !layout.IsSlot(s.shard) && c.t.volumes[s.member].GetState() == meta.VolumeRemoved
 	return p == Retired || allLost || p == Down && !c.living[s.shard]
 }
 
-// chooseSpare chooses a volume for a seat that has no candidate: in the least used zone, then with
-// the fewest shards. It returns 0 if there is none.
+// chooseSpare chooses a volume for a seat that has no candidate. It prefers the zone with the
+// fewest seats of the shard, and then the volume with the fewest shards. It returns 0 if no volume
+// qualifies.
 func (c *census) chooseSpare(s *seat, seats []*seat, free func(uint32) bool) (best uint32) {
 	crowding := func(v uint32) (n int) {
 		for _, other := range seats {

@@ -12,8 +12,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// censusOf is a census of a layout with the volumes from 1 to count, which are present unless
-// absent says otherwise.
+// censusOf returns a census of a layout with the volumes 1 to count. All volumes are present except
+// those in absent.
 func censusOf(l *metapb.Layout, count uint32, absent map[uint32]Presence) *census {
 	t := &topology{Layout: l, volumes: map[uint32]*metapb.VolumeRow{}}
 	c := newCensus(t, map[uint32]Presence{}, map[uint32]bool{})
@@ -29,12 +29,13 @@ func censusOf(l *metapb.Layout, count uint32, absent map[uint32]Presence) *censu
 	return c
 }
 
-// TestCensusOfAReplicatedShard (R6): its members are 1, 2 and 3, of five volumes.
+// TestCensusOfAReplicatedShard checks which of five volumes become the members of a shard that the
+// backup has on the volumes 1, 2 and 3 (R6).
 func TestCensusOfAReplicatedShard(t *testing.T) {
 	type held = map[uint32]int64
 	type absent = map[uint32]Presence
 	for name, x := range map[string]struct {
-		held   held // nil: the shard has no living blobs
+		held   held // blobs by volume; nil if the shard has no live blobs
 		absent absent
 		want   []uint32
 	}{
@@ -66,8 +67,9 @@ func TestCensusOfAReplicatedShard(t *testing.T) {
 	}
 }
 
-// TestCensusOfALostShard: restore --lost-volumes has removed all members of a shard with living
-// blobs. The shard gets other volumes, so that it takes writes and its blobs are reported as lost.
+// TestCensusOfALostShard covers a shard with live blobs whose members were all removed by restore
+// --lost-volumes. The shard must get other volumes, so that it accepts writes and its blobs are
+// reported as lost.
 func TestCensusOfALostShard(t *testing.T) {
 	c := censusOf(&metapb.Layout{Shards: []*metapb.ShardRow{{Members: []uint32{1, 2, 3}}}}, 6, map[uint32]Presence{1: Down, 2: Down, 3: Down})
 	c.living[0] = true
@@ -78,8 +80,8 @@ func TestCensusOfALostShard(t *testing.T) {
 	require.Equal(t, [][]reassignment{{{0, []uint32{4, 5, 6}}}}, c.plan())
 }
 
-// TestCensusOfAGroup: wherever the slots have moved, each ends on the volume with its pieces, and
-// no step puts two of them on one volume (I23).
+// TestCensusOfAGroup checks that each slot of a group ends on the volume that has its pieces,
+// however the slots have moved since the backup. No step may put two slots on one volume (I23).
 func TestCensusOfAGroup(t *testing.T) {
 	code, err := object.ParseCode("3+2")
 	require.NoError(t, err)
@@ -92,7 +94,7 @@ func TestCensusOfAGroup(t *testing.T) {
 			l.Slots = append(l.Slots, &metapb.ShardRow{Shard: code.Shard(0, slot), Members: []uint32{uint32(then[slot] + 1)}})
 		}
 		absent := map[uint32]Presence{}
-		for _, v := range now[code.Pieces()+1:] { // one spare volume stays
+		for _, v := range now[code.Pieces()+1:] { // One spare volume stays present.
 			absent[uint32(v+1)] = []Presence{Down, Retired}[random.IntN(2)]
 		}
 		c := censusOf(l, uint32(count), absent)
@@ -113,8 +115,8 @@ func TestCensusOfAGroup(t *testing.T) {
 	}
 }
 
-// TestCensusObeysZones: two slots have changed zones that are both at their limit, so one must wait
-// in the third zone.
+// TestCensusObeysZones covers two slots that must swap zones which are both at their limit. One
+// slot has to take a detour through the third zone.
 func TestCensusObeysZones(t *testing.T) {
 	code, err := object.ParseCode("3+2")
 	require.NoError(t, err)

@@ -19,55 +19,61 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds and times of comparing replicas.
+// Intervals and limits of the Comparer.
 const (
 	CompareEveryDefault = time.Hour
-	settleTime          = 5 * time.Second  // what still differs after it was not just being written
-	listedMax           = 16               // shards whose lists are compared in a round; when more differ, metadata is walked
-	listPage            = 4096             // blobs of one list at hand
-	startedWithin       = 10 * time.Minute // a volume that has run for longer is not compared because a leader is new
-	retryStarted        = 10 * time.Second
+	// settleTime is the wait before digests that differ are read again, so that writes in flight are
+	// not taken for differences.
+	settleTime = 5 * time.Second
+	// listedMax is the most shards whose lists are compared in a round. If more shards differ, the
+	// round walks the metadata instead.
+	listedMax = 16
+	listPage  = 4096 // blobs in one page of a volume's list
+	// startedWithin is the uptime up to which a volume counts as restarted when a new leader first
+	// hears of it.
+	startedWithin = 10 * time.Minute
+	retryStarted  = 10 * time.Second
 )
 
-// CompareStats is what comparing has done since it was made.
+// CompareStats counts the work of a Comparer since it was created.
 type CompareStats struct {
 	Rounds  int64
-	Started int64 // volumes compared because they had started
-	Differ  int64 // shards found to differ, of the last round
-	Found   int64 // replicas found to lack or to be bad, that were not known before
+	Started int64 // volumes that were checked after a restart
+	Differ  int64 // shards whose replicas differed in the last round
+	Found   int64 // missing or damaged replicas that had no missing row yet
 }
 
-// Comparer finds replicas that lack blobs although nobody has noticed. Now and then it compares by
-// digests what volumes hold of each shard. When a volume has started, it compares what the volume
-// holds with metadata. Blobs that are missing get missing rows. Blobs that should not be there are
-// left to the collector.
+// Comparer finds replicas that have lost blobs unnoticed, and writes missing rows for them. It
+// periodically compares the digests of each shard's members. When a volume has restarted, it also
+// compares the volume's blobs with the metadata. Surplus blobs are left to garbage collection.
 type Comparer struct {
 	Metadata upkeep.Metadata
 	Volumes  Volumes
 	Clock    Clock
 	Log      *zap.Logger
 	Every    time.Duration
-	Found    func() // called when there is something to repair
+	Found    func() // if not nil, is called after new missing rows were written
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the following fields
 	boots   map[uint32]boot
-	started map[uint32]*startCheck // to be compared first
+	started map[uint32]*startCheck // restarted volumes that still have to be checked
 	wake    chan struct{}
 	stats   CompareStats
 }
 
-// boot is a volume's last start.
+// boot describes the last start of a volume's process.
 type boot struct {
 	id []byte
 	at time.Time // by Clock
 }
 
-// startCheck is one of a volume that is to be compared with metadata.
+// startCheck is the pending comparison of a restarted volume with the metadata.
 type startCheck struct {
-	after []byte // runs up to this one are; nil: none
+	after []byte // the base of the last run that is done; nil at the beginning
 }
 
-// StartedAt is when a volume's process started; false: it has not told.
+// StartedAt returns when a volume's process started. It returns false if the volume has not
+// reported that.
 func (c *Comparer) StartedAt(volume uint32) (time.Time, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,7 +81,7 @@ func (c *Comparer) StartedAt(volume uint32) (time.Time, bool) {
 	return b.at, known
 }
 
-// Stats is taken without waiting.
+// Stats returns the current counters. It does no I/O.
 func (c *Comparer) Stats() CompareStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,8 +97,9 @@ func (c *Comparer) wakeChan() chan struct{} {
 	return c.wake
 }
 
-// Booted hears that a volume runs, under an id drawn at its start. One that has
-// started is compared soon.
+// Booted records a volume's report that it has been running for uptime. The id is chosen at each
+// start of the volume. If the volume has restarted, Booted schedules a comparison of its blobs with
+// the metadata.
 func (c *Comparer) Booted(volume uint32, id []byte, uptime time.Duration) {
 	wake := c.wakeChan()
 	c.mu.Lock()
@@ -115,7 +122,7 @@ func (c *Comparer) Booted(volume uint32, id []byte, uptime time.Duration) {
 	}
 }
 
-// Run compares until ctx ends.
+// Run compares replicas until ctx ends.
 func (c *Comparer) Run(ctx context.Context) {
 	wake := c.wakeChan()
 	next := c.Clock.Now().Add(c.Every)
@@ -150,8 +157,8 @@ func (c *Comparer) log(ctx context.Context, what string, err error) {
 	}
 }
 
-// compareStarted compares volumes that have started with metadata: after a crash, or with a segment
-// lost, what lacks becomes missing.
+// compareStarted compares each restarted volume with the metadata, and writes missing rows for the
+// blobs that it lacks, for example after a crash or the loss of a segment.
 func (c *Comparer) compareStarted(ctx context.Context) error {
 	c.mu.Lock()
 	volumes := maps.Clone(c.started)
@@ -166,7 +173,9 @@ func (c *Comparer) compareStarted(ctx context.Context) error {
 			continue
 		}
 		c.mu.Lock()
-		if c.started[v] == x { // else it has started again meanwhile
+		// A different entry means that the volume has restarted again during the walk, and must be
+		// checked again.
+		if c.started[v] == x {
 			delete(c.started, v)
 		}
 		c.stats.Started++
@@ -180,7 +189,7 @@ func (c *Comparer) walker() *Walker {
 	return &Walker{Metadata: c.Metadata, Volumes: c.Volumes, Clock: c.Clock}
 }
 
-// walk compares metadata with all volumes and reports what it finds.
+// walk compares the metadata with all volumes, and writes missing rows for the findings.
 func (c *Comparer) walk(ctx context.Context) error {
 	_, err := c.walker().Walk(ctx, Scope{}, func(bad []Finding) error { return c.report(ctx, bad) }, func(Walked) error { return ctx.Err() })
 	return err
@@ -200,9 +209,9 @@ func (c *Comparer) report(ctx context.Context, bad []Finding) error {
 	return err
 }
 
-// Round compares all shards once, by digests. Of shards that still differ after a while, without
-// the blobs that are not alive, it compares the lists, or, where there are many such shards,
-// metadata.
+// Round compares the replicas of all shards once, by their digests. If a shard's digests still
+// differ after settleTime, ignoring blobs that are not alive, Round compares the lists of its
+// members. If many shards differ, it walks the metadata instead.
 func (c *Comparer) Round(ctx context.Context) error {
 	const op = "repair.Round"
 	t, err := readTopology(ctx, c.Metadata)
@@ -242,7 +251,7 @@ func (c *Comparer) Round(ctx context.Context) error {
 	return nil
 }
 
-// digests are those of all volumes that answer, by number.
+// digests returns the shard digests of all volumes that respond, by volume number.
 func (c *Comparer) digests(ctx context.Context, t *topology) map[uint32][]object.ShardDigest {
 	digests := map[uint32][]object.ShardDigest{}
 	for _, row := range t.Volumes {
@@ -256,11 +265,11 @@ func (c *Comparer) digests(ctx context.Context, t *topology) map[uint32][]object
 	return digests
 }
 
-// holder is a member of a shard.
+// holder identifies a volume's replica of a shard.
 type holder struct{ shard, volume uint32 }
 
-// holders are the members of a shard, or those of all slots of a group, which must hold the same
-// blobs. There are none while one of them moves.
+// holders returns the replicas that must hold the same blobs: the members of a shard, or the
+// members of all slots of a group. It returns nil while a volume is joining any of them.
 func (t *topology) holders(shard uint32) (out []holder) {
 	rows := []*metapb.ShardRow{layout.Shard(t.Layout, shard)}
 	if layout.IsSlot(shard) {
@@ -277,7 +286,8 @@ func (t *topology) holders(shard uint32) (out []holder) {
 	return out
 }
 
-// digestOf finds a shard among the digests of a volume.
+// digestOf returns the digest of a shard from a volume's digests, in which the slots follow the
+// replicated shards. A slot that the volume does not list has an empty digest.
 func digestOf(all []object.ShardDigest, shards int, shard uint32) *object.ShardDigest {
 	if !layout.IsSlot(shard) {
 		return &all[shard]
@@ -289,8 +299,8 @@ func digestOf(all []object.ShardDigest, shards int, shard uint32) *object.ShardD
 	return &object.ShardDigest{}
 }
 
-// differing are the shards and groups, of those given (nil: all), whose members that answered do
-// not hold the same. A group has the number of its first slot.
+// differing returns the shards and groups whose members reported different digests. If of is not
+// nil, only the shards in it are considered. A group is identified by the number of its first slot.
 func (t *topology) differing(digests map[uint32][]object.ShardDigest, of []uint32) []uint32 {
 	var out []uint32
 	for _, s := range layout.All(t.Layout) {
@@ -315,8 +325,8 @@ func (t *topology) differing(digests map[uint32][]object.ShardDigest, of []uint3
 	return out
 }
 
-// compareLists goes through the lists of a shard's members side by side; what one has and another
-// lacks, and is alive, is missing there.
+// compareLists merges the lists of a shard's members, and writes missing rows for the live blobs
+// that one member lists and another lacks.
 func (c *Comparer) compareLists(ctx context.Context, t *topology, shard uint32) error {
 	var members []holder
 	all := lists.New(object.BlobID{}, listPage)
@@ -338,7 +348,7 @@ func (c *Comparer) compareLists(ctx context.Context, t *topology, shard uint32) 
 	for all.Len() > 1 {
 		b, some, err := all.Next(ctx)
 		if err != nil {
-			return err // what that volume has is not known from here on
+			return err // The rest of that volume's list is unknown.
 		}
 		if !some {
 			break
@@ -358,8 +368,8 @@ func (c *Comparer) compareLists(ctx context.Context, t *topology, shard uint32) 
 	return c.checkAndReport(ctx, t, suspects)
 }
 
-// checkAndReport asks the volumes for what their lists did not have, as far as it is alive, and
-// reports what they lack.
+// checkAndReport asks the volumes again for the live blobs that were absent from their lists, and
+// writes missing rows for those that they really lack.
 func (c *Comparer) checkAndReport(ctx context.Context, t *topology, suspects []Finding) error {
 	suspects, err := confirm(ctx, c.Metadata, suspects)
 	if err != nil || len(suspects) == 0 {
@@ -388,7 +398,7 @@ func (c *Comparer) checkAndReport(ctx context.Context, t *topology, suspects []F
 		got, err := c.Volumes.Check(call, t.volumes[v], *q)
 		cancel()
 		if err != nil || len(got.Verdicts) != len(q.IDs) {
-			continue // the next round asks again
+			continue // The next round checks this volume again.
 		}
 		for i, verdict := range got.Verdicts {
 			if verdict != object.Good {

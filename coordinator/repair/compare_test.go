@@ -18,9 +18,8 @@ func (c *cluster) comparer() *Comparer {
 	return &Comparer{Metadata: c, Volumes: c, Clock: realClock{}, Log: zap.NewNop(), Every: time.Hour}
 }
 
-// TestRoundFindsMissingReplicas: equal replicas are left alone after their digests; a blob that one
-// lacks becomes a missing row, by lists or, when many shards differ, by metadata; strays and the
-// dead become none.
+// TestRoundFindsMissingReplicas checks that a round needs only the digests if all replicas are
+// equal. A live blob that one member lacks gets a missing row, and a dead blob does not.
 func TestRoundFindsMissingReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(4, 3)
@@ -43,7 +42,7 @@ func TestRoundFindsMissingReplicas(t *testing.T) {
 		must(t, x.Round(t.Context()))
 		require.EqualValues(t, 1, x.Stats().Found, "it is known")
 
-		// A member that is away is not compared, and nothing is held against it.
+		// A member that is down is not compared, and gets no missing rows.
 		c.down[1] = true
 		must(t, x.Round(t.Context()))
 		require.Len(t, c.missingReplicas(), 1)
@@ -57,7 +56,8 @@ func (c *cluster) missingReplicas() (all []replica) {
 	return all
 }
 
-// TestRoundFindsLossesInManyShards walk metadata instead of comparing lists.
+// TestRoundFindsLossesInManyShards checks that one round finds every missing replica when most
+// shards differ.
 func TestRoundFindsLossesInManyShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
@@ -79,7 +79,6 @@ func TestRoundFindsLossesInManyShards(t *testing.T) {
 	})
 }
 
-// TestLongListsAreComparedAcrossPages are merged over many pages.
 func TestLongListsAreComparedAcrossPages(t *testing.T) {
 	c := newCluster(2, 2)
 	for n := range 3 * listPage * testShards / 2 {
@@ -101,7 +100,8 @@ func TestLongListsAreComparedAcrossPages(t *testing.T) {
 	require.ElementsMatch(t, lost, c.missingReplicas())
 }
 
-// TestStartedVolumesAreComparedFirst, as soon as they answer, once for each start.
+// TestStartedVolumesAreComparedFirst checks that a restarted volume is compared with the metadata
+// as soon as it responds, once for each start.
 func TestStartedVolumesAreComparedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
@@ -118,7 +118,7 @@ func TestStartedVolumesAreComparedFirst(t *testing.T) {
 		done := make(chan struct{})
 		go func() { defer close(done); x.Run(ctx) }()
 		defer func() { cancel(); <-done }()
-		x.Booted(1, []byte("old"), time.Hour) // has run for long: the leader is new
+		x.Booted(1, []byte("old"), time.Hour) // A long uptime means that the leader is new, not the volume.
 		c.down[2] = true
 		x.Booted(2, []byte("a"), time.Second)
 		time.Sleep(30 * time.Second)
@@ -143,8 +143,9 @@ func TestStartedVolumesAreComparedFirst(t *testing.T) {
 	})
 }
 
-// TestComparisonOfUnreachableVolumeResumes is asked now and then, and no metadata is walked for it;
-// when it is back the walk goes on where it ended.
+// TestComparisonOfUnreachableVolumeResumes checks that each attempt to compare an unreachable
+// volume reads only one page of the metadata, and that an interrupted comparison resumes where it
+// stopped.
 func TestComparisonOfUnreachableVolumeResumes(t *testing.T) {
 	c := newCluster(3, 3)
 	for n := range 300 {
@@ -166,8 +167,8 @@ func TestComparisonOfUnreachableVolumeResumes(t *testing.T) {
 	require.EqualValues(t, 1, x.Stats().Started)
 }
 
-// TestVolumeRestartDuringComparisonRepeatsIt is compared again: what it lost by the second start,
-// pages that were read before do not tell.
+// TestVolumeRestartDuringComparisonRepeatsIt checks that a volume that restarts during its
+// comparison is compared again, because it may have lost blobs of pages that were already checked.
 func TestVolumeRestartDuringComparisonRepeatsIt(t *testing.T) {
 	c := newCluster(3, 3)
 	first := c.put(0, 9)
@@ -194,9 +195,9 @@ func TestVolumeRestartDuringComparisonRepeatsIt(t *testing.T) {
 	require.False(t, x.hasStartChecks())
 }
 
-// TestUndecidedBlobsAreNoDifference: whatever failed writes have left on some replicas, a round is
-// over with digests and prepared blobs, and each replica that was lost is found in it, however many
-// shards either is in.
+// TestUndecidedBlobsAreNoDifference checks that the blobs which failed writes leave on some
+// replicas do not make shards differ, so a round reads only digests and prepared blobs. The round
+// must still find every replica that is really lost.
 func TestUndecidedBlobsAreNoDifference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCluster(rapid.IntRange(3, 5).Draw(t, "volumes"), 3)
@@ -246,7 +247,7 @@ func TestUndecidedBlobsAreNoDifference(t *testing.T) {
 	})
 }
 
-// instantClock does not wait.
+// instantClock is a Clock whose timers fire immediately.
 type instantClock struct{}
 
 func (instantClock) Now() time.Time { return time.Now() }

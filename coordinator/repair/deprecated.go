@@ -2,7 +2,7 @@ package repair
 
 import "minikv/coordinator/upkeep"
 
-// Metadata is the coordinator's state machine, as its leader sees it.
+// Metadata is the leader's access to the coordinator's state machine.
 //
 // Deprecated: Use [upkeep.Metadata].
 type Metadata = upkeep.Metadata

@@ -1,51 +1,66 @@
-// Package repair finds and repairs missing and damaged replicas (anti-entropy): the queue works
-// through the missing rows, and the walk compares the metadata with what volumes hold.
+// Package repair finds and repairs missing and damaged replicas (anti-entropy).
 //
-// A missing row says that a replica lacks a blob. The entry that publishes a run writes rows for
-// the replicas that did not confirm, and reports write the others:
+// A missing row in the metadata records that a replica lacks a blob. The [Queue] works through
+// these rows, and has the blobs copied. The [Walker] checks the live blobs of the metadata against
+// the volumes. It is used by the [Comparer], which looks for unnoticed losses in the background, by
+// the [Verifier], which implements "minikv verify", and by the [Locator], which finds the data of a
+// restored store. Begin reading at [Queue.Run] and [Walker.Walk].
 //
-//	gateway                  a replica answered Corrupt or BlobMissing: at once, each replica once a minute
-//	volume                   bad records, found by reads, scrub and compaction: within 2 s, again every 5 minutes
-//	leader                   what a volume lacks that has started: at its first report
-//	leader                   shards whose digests differ: every compare.interval
-//	leader                   what the members lack in a restored store: at the end of each search
-//	minikv verify            everything: when asked
+// # Missing rows
 //
-// A report may be late or wrong. Its entry writes a row only if the run is alive, the blob belongs
-// to it, and the volume is a replica at that moment.
+// The log entry that publishes a run writes missing rows for the replicas that did not confirm the
+// write. All other rows come from reports:
 //
-// The leader gives rows to the volume that lacks the blobs, in batches of 64 blobs or 16 MiB, 8 at
-// once, one for each volume. The volume reads its own copy first, then fetches a good one, verified
-// at its source and on the wire, and prepares it under the same id. A blob without any source is
-// tried every 30 s, and looked for on all volumes. With one replica a bad record stays where
-// it is: reads of it fail, and "minikv verify" names it.
+//	Reporter       Finding                                           When
+//	gateway        a replica returned Corrupt or BlobMissing         immediately; once a minute for each replica
+//	volume         bad records found by reads, scrub or compaction   within 2 s; again every 5 minutes
+//	leader         blobs that a restarted volume lacks               at the volume's first report
+//	leader         blobs missing from shards whose digests differ    every compare.interval
+//	leader         blobs that the members of a restored store lack   at the end of each search
+//	minikv verify  any missing or damaged replica                    on request
 //
-// A piece of an erasure-coded blob is a replica of a shard with one member. Without a copy, the
-// volume rebuilds it from k siblings. The slots of a group are compared like the replicas of a
-// shard.
+// A report may be late or wrong. Its log entry therefore writes a row only if the run is alive, the
+// blob belongs to the run, and the volume is a replica at that moment.
 //
-// The shard table of a restored store lacks the moves since its backup. The Locator counts the
-// living blobs of each shard on all volumes (search.go), and gives the shard to the volumes that
-// have most of them (census.go). Moves and repairs wait meanwhile.
+// # Repair
 //
-// Invariants:
+// The leader sends the rows to the volume that lacks the blobs, in batches of up to 64 blobs or
+// 16 MiB. At most 8 batches are in flight, and at most one for each volume. The volume first reads
+// its own copy. If that is missing or damaged, it fetches an intact one, which is verified at its
+// source and in transit, and prepares it under the same ID. A blob without a source is retried
+// every 30 s, and searched for on all volumes. With a single replica, a damaged record cannot be
+// repaired. Reads of it fail, and "minikv verify" reports it.
 //
-//	R1 Only blobs that are alive are copied, as read after their missing row; a row of anything else
-//	   is cleared. A copy of a dying run could arrive after the deletion.
-//	R2 A row is cleared only when the volume answered that the blob is durable there and good, or
-//	   when the row means nothing any more. A report that arrives while an older row is being cleared
-//	   has no effect, so volumes repeat their reports.
-//	R3 Nothing here drops a blob, whatever its bytes are like.
-//	R4 All state that matters is rows: another leader goes on where this one ended, and two at once
-//	   only copy twice.
-//	R5 Everything is bounded: rows at hand, blobs and bytes on their way, bytes per second; a volume
-//	   that is away is asked ever more rarely and keeps no other waiting.
-//	R6 A search copies and deletes nothing. The members that it replaces stay readable, and keep their
-//	   blobs until the new members have them. A shard with living blobs goes to a volume without them
-//	   only if an operator has retired the member's disk, or they were found on a volume that cannot
-//	   take the shard.
-//	R7 A blob counts as lost only after every volume that was not removed has denied having it.
+// A piece of an erasure-coded blob is treated as the replica of a shard with one member. If there
+// is no copy, the volume rebuilds the piece from k other pieces of its stripe. The slots of a group
+// are compared like the replicas of a shard.
 //
-// Tests of other packages that try to break it: TestReportedReplicas, TestFetch, TestClusterBitRot,
-// TestClusterLostSegments, TestClusterVerify, TestClusterRepairedReplicasAreGood.
+// # Restored stores
+//
+// The shard table of a restored store lacks the moves since its backup. The Locator counts the live
+// blobs of each shard on all volumes (search.go), and assigns the shard to the volumes that have
+// most of them (census.go). Moves and repairs wait for this search.
+//
+// # Invariants
+//
+//	R1 A blob is copied only if it is still alive after its missing row was read. Otherwise the row
+//	   is cleared, because the copy of a deleted run could arrive after the deletion.
+//	R2 A row is cleared only when the volume has confirmed that the blob is durable and intact, or
+//	   when the row is obsolete. A report that arrives while an older row is being cleared has no
+//	   effect, so volumes repeat their reports.
+//	R3 This package never deletes a blob, even a damaged one.
+//	R4 All essential state is in the missing rows. A new leader continues where the last one
+//	   stopped, and two concurrent leaders at worst copy a blob twice.
+//	R5 The rows in memory, the blobs and bytes in flight, and the bytes per second are bounded. An
+//	   unreachable volume is retried with a growing backoff, and does not delay other volumes.
+//	R6 A search copies and deletes nothing. The members that it replaces stay readable, and keep
+//	   their blobs until the new members have them. A shard with live blobs is assigned to a volume
+//	   without them only if an operator has retired the member's disk, or the blobs were found on a
+//	   volume that cannot take the shard.
+//	R7 A blob counts as lost only after every volume has denied having it, except for removed
+//	   volumes and unreachable ones that an operator has declared lost.
+//
+// These tests in other packages exercise the invariants: TestReportMissingAddsOnlyValidNewRows,
+// TestFetch, TestClusterBitRot, TestClusterLostSegments, TestClusterVerify and
+// TestClusterRepairedReplicasAreGood.
 package repair

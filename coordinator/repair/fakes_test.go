@@ -21,11 +21,11 @@ const (
 	testBlob   = 1 << 20
 )
 
-// cluster is metadata and volumes in memory.
+// cluster is an in-memory fake of both the metadata and the volumes.
 type cluster struct {
 	mu         sync.Mutex
 	layout     *metapb.Layout
-	runs       map[object.RunBase]*metapb.Run // alive
+	runs       map[object.RunBase]*metapb.Run // the live runs
 	dying      map[object.RunBase]bool
 	missing    map[replica]*metapb.MissingRow
 	index      uint64
@@ -34,19 +34,19 @@ type cluster struct {
 	refuses    map[object.BlobID]bool
 	held       map[replica]object.Verdict
 	fetches    []fetched
-	asked      map[uint32]bool // sources
-	running    int             // calls of Fetch
+	asked      map[uint32]bool // the volumes that were tried as sources
+	running    int             // calls of Fetch in flight
 	runningMax int
-	slow       time.Duration // of one Fetch
-	deep       int64         // bytes checked deep
+	slow       time.Duration // the duration of each Fetch
+	deep       int64         // bytes read by deep checks
 	cleared    int
-	digests    int                    // calls
-	listed     int                    // calls of ListShard, and pages of runs
-	hinted     map[object.BlobID]bool // the volumes know that it is committed
-	paged      func()                 // before each page of runs
-	failCheck  int                    // the so many-th Check from now fails
+	digests    int                    // calls of Digests
+	listed     int                    // calls of ListShard, plus pages of runs read
+	hinted     map[object.BlobID]bool // the blobs that the volumes know to be committed
+	paged      func()                 // if not nil, is called before each page of runs is read
+	failCheck  int                    // if n > 0, the nth Check from now fails
 	audits     []*metapb.AuditAnswer
-	failed     error // of the metadata
+	failed     error // if not nil, is returned by Read and Propose
 }
 
 type fetched struct {
@@ -77,7 +77,7 @@ func newCluster(volumes, replication int) *cluster {
 	return c
 }
 
-// put makes a living run that all its replicas hold.
+// put creates a live run whose blobs are intact on all their replicas.
 func (c *cluster) put(n int, length uint64) object.RunBase {
 	var random [12]byte
 	binary.BigEndian.PutUint64(random[:], uint64(n)*0x9E3779B97F4A7C15)
@@ -93,7 +93,8 @@ func (c *cluster) put(n int, length uint64) object.RunBase {
 	return base
 }
 
-// lose has a replica lack a blob, with a row or without.
+// lose sets the state of a blob on a volume to the verdict v. If row is true, it also writes a
+// missing row.
 func (c *cluster) lose(id object.BlobID, volume uint32, v object.Verdict, row bool) {
 	c.held[replica{id, volume}] = v
 	if v == object.Missing {
@@ -190,7 +191,7 @@ func (c *cluster) runPage(q *metapb.RunsQuery) *metapb.RunsAnswer {
 		if bytes.Compare(run.Base, q.After) <= 0 {
 			continue
 		}
-		if r.Runs = append(r.Runs, run); len(r.Runs) == 3 { // small pages
+		if r.Runs = append(r.Runs, run); len(r.Runs) == 3 { // Small pages exercise the paging.
 			r.Next = run.Base
 			break
 		}
@@ -235,7 +236,7 @@ func (c *cluster) Fetch(ctx context.Context, to *metapb.VolumeRow, wants []objec
 	c.runningMax = max(c.runningMax, c.running)
 	slow := c.slow
 	c.mu.Unlock()
-	time.Sleep(slow) // of the bubble
+	time.Sleep(slow) // This is simulated time, under synctest.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running--
@@ -292,7 +293,7 @@ func (c *cluster) Check(_ context.Context, at *metapb.VolumeRow, q object.Check)
 		case v == 0:
 			v = object.Missing
 		case v == object.Damaged && !q.Deep:
-			v = object.Good // nobody has looked
+			v = object.Good // Only a deep check notices damage.
 		}
 		if q.Deep {
 			c.deep += int64(q.Lengths[i])
@@ -355,7 +356,7 @@ func (c *cluster) Digests(_ context.Context, at *metapb.VolumeRow, shards uint32
 	return all, nil
 }
 
-// realClock is the bubble's.
+// realClock is a Clock that uses package time, which synctest simulates.
 type realClock struct{}
 
 func (realClock) Now() time.Time                         { return time.Now() }

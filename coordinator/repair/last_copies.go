@@ -14,16 +14,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Last are living blobs that some volumes have and no other member of their shards has good, as far
-// as missing rows tell, and stripes that would keep fewer than k good pieces.
+// Last is the result of LastCopies. It counts the live blobs whose only intact copies are on
+// certain volumes, according to the missing rows, and the stripes that would have fewer than k
+// intact pieces without those volumes.
 type Last struct {
 	Count int64
-	Some  []object.BlobID // the first, at most lastNamed
+	Some  []object.BlobID // the first few of the blobs, at most lastNamed
 }
 
 const lastNamed = 5
 
-// runPrefixLen is the length of the pool and the run in an id. The rows of a stripe share them.
+// runPrefixLen is the length of the prefix of a blob ID that holds the pool and the run. All pieces
+// of a stripe share this prefix.
 const runPrefixLen = 13
 
 func (l *Last) String() string {
@@ -38,9 +40,10 @@ func (l *Last) String() string {
 	return fmt.Sprintf("%d blobs (%s%s)", l.Count, strings.Join(names, ", "), more)
 }
 
-// LastCopies finds the blobs that would have no good replica known without the given volumes.
-// Copies that left or join a shard, and those of members that are out, do not count. It reads all
-// missing rows, page by page.
+// LastCopies finds the blobs that would be left without a known intact replica if the volumes
+// selected by without were removed. Copies on joining or former members, or on members that are
+// out, do not count as remaining. It reads all missing rows, page by page, and considers only blobs
+// that have one.
 func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint32) bool) (Last, error) {
 	var last Last
 	t, err := readTopology(ctx, m)
@@ -48,7 +51,7 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 		return last, err
 	}
 	var suspects []object.BlobID
-	var run []byte // pool and run whose rows are being read
+	var run []byte // the ID prefix of the run whose rows are being read
 	lacking := map[object.BlobID][]uint32{}
 	flush := func(all bool) error {
 		judged := map[object.BlobID]bool{}
@@ -99,8 +102,9 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 	}
 }
 
-// dependsOn reports whether a blob, or the stripe of a piece, may be readable with the volumes and
-// is not without them. Members that are out do not count.
+// dependsOn reports whether a blob, or the stripe of a piece, may have data on the volumes selected
+// by without, and would be unreadable if they were removed. Members that are out do not count as
+// remaining.
 func (t *topology) dependsOn(id object.BlobID, lacking map[object.BlobID][]uint32, without func(uint32) bool) bool {
 	left, going := 0, 0
 	for slot := range max(1, id.Code().Pieces()) {

@@ -10,8 +10,8 @@ import (
 	"minikv/internal/object"
 )
 
-// TestLastCopies are found by missing rows, however many there are, and only of blobs that are
-// alive.
+// TestLastCopies checks that LastCopies finds the last copies across several pages of missing rows,
+// and ignores blobs that are not alive.
 func TestLastCopies(t *testing.T) {
 	c := newCluster(4, 3)
 	const going = 2
@@ -25,17 +25,17 @@ func TestLastCopies(t *testing.T) {
 		}
 		others := slices.DeleteFunc(slices.Clone(c.members(id)), without)
 		switch n % 4 {
-		case 0: // both others lack it
+		case 0: // Both other members lack the blob.
 			c.lose(id, others[0], object.Missing, true)
 			c.lose(id, others[1], object.Damaged, true)
 			want = append(want, id)
-		case 1: // one of them
+		case 1: // One other member lacks the blob.
 			c.lose(id, others[0], object.Missing, true)
-		case 2: // all three
+		case 2: // All three members lack the blob.
 			for _, v := range c.members(id) {
 				c.lose(id, v, object.Missing, true)
 			}
-		case 3: // both others, of a blob that was deleted
+		case 3: // Both other members lack a blob that was deleted.
 			for _, v := range others {
 				c.lose(id, v, object.Missing, true)
 			}
@@ -54,7 +54,7 @@ func TestLastCopies(t *testing.T) {
 	last, err = LastCopies(t.Context(), c, func(uint32) bool { return false })
 	require.NoError(t, err)
 	require.Zero(t, last.Count)
-	for _, v := range c.layout.Volumes { // what only volumes have that are out is as good as gone
+	for _, v := range c.layout.Volumes { // Copies on volumes that are out do not count as remaining.
 		if v.Number != going {
 			v.State = meta.VolumeOut
 		}
@@ -64,7 +64,8 @@ func TestLastCopies(t *testing.T) {
 	require.Greater(t, more.Count, int64(len(want)))
 }
 
-// TestLastCopiesIncludeFormerMembers: a volume that a shard has left may have the last copy too.
+// TestLastCopiesIncludeFormerMembers checks that a volume that has left a shard counts as having
+// the last copy of a blob that all members lack.
 func TestLastCopiesIncludeFormerMembers(t *testing.T) {
 	c := newCluster(4, 3)
 	id := c.put(1, 9).Blob(2)

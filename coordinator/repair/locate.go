@@ -14,29 +14,30 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Presence is what the leader has heard of a volume in its term.
+// Presence is a volume's status, as far as the leader has heard from it in the current term.
 type Presence int
 
-// The presences of a volume.
+// The values of Presence.
 const (
-	Expected Presence = iota // not heard of, but its node may still be starting
-	Present                  // it sends heartbeats
-	Down                     // not heard of for down-after
-	Retired                  // an operator has taken its disk out of the store
+	Expected Presence = iota // no recent heartbeat, but its node may still be starting
+	Present                  // the volume sends heartbeats
+	Down                     // silent for the down-after period, or removed
+	Retired                  // an operator has taken the volume's disk out of the store
 )
 
-// locateEvery is the time between two looks at which volumes are present.
+// locateEvery is how often the Locator checks which volumes are present.
 const locateEvery = 500 * time.Millisecond
 
-// locateBackoff gives the pause after a search that left something undone.
+// locateBackoff determines the delay before an incomplete search is repeated.
 var locateBackoff = pace.Backoff{First: 2 * time.Second, Max: 10 * time.Minute}
 
-// Locator searches for the data of a restored store. The shard table of a backup lacks all later
-// moves, so the locator asks the volumes what they hold, and gives each shard to those that have
-// its blobs. It then writes missing rows for what the members still lack.
+// Locator searches for the data of a store that was restored from a metadata backup. The backup's
+// shard table lacks all later moves, so the Locator asks the volumes which blobs they hold, and
+// assigns each shard to the volumes that have its blobs. It then writes missing rows for the blobs
+// that the members still lack.
 //
-// A search runs in each term in which the store is paused, and again when a further volume reports
-// or is given up. It keeps no state beyond the term.
+// A search runs in each term in which garbage collection is still paused after the restore, and
+// again when another volume reports or is given up. The Locator keeps no state beyond the term.
 type Locator struct {
 	Metadata upkeep.Metadata
 	Volumes  Volumes
@@ -46,14 +47,17 @@ type Locator struct {
 	// still registering.
 	Presences func(*metapb.Layout) (all map[uint32]Presence, complete bool)
 
-	mu        sync.Mutex    // guards what follows
-	idle      chan struct{} // closed when the search that is due or running has ended; nil: there is none
+	mu sync.Mutex // guards the following fields
+	// idle is closed when the pending or running search has ended. It is nil if there is no such
+	// search.
+	idle      chan struct{}
 	wake      chan struct{} // nil outside a term
-	requested bool          // a search was requested, and has not begun
-	searched  bool          // in this term, the last search has ended or none was needed
+	requested bool          // a search was requested and has not begun
+	searched  bool          // the last search of this term succeeded, or none was needed
 }
 
-// Start runs the locator in a goroutine of wg until ctx, which is that of one term, ends.
+// Start runs the Locator in a goroutine of wg until ctx ends. The context must last for one term of
+// the leader.
 func (l *Locator) Start(ctx context.Context, wg *sync.WaitGroup) {
 	wake := make(chan struct{}, 1)
 	l.mu.Lock()
@@ -68,14 +72,16 @@ func (l *Locator) Start(ctx context.Context, wg *sync.WaitGroup) {
 	})
 }
 
-// Searched reports whether the shard table and the missing rows describe where the data is.
+// Searched reports whether the search has finished or was not needed, so that the shard table and
+// the missing rows describe where the data is.
 func (l *Locator) Searched() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.searched
 }
 
-// Request asks for a search, which Wait then waits for. A store that was never restored ignores it.
+// Request schedules a search, for which Wait then waits. It has no effect in a store that was never
+// restored.
 func (l *Locator) Request() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -92,7 +98,7 @@ func (l *Locator) Request() {
 	}
 }
 
-// Wait returns when no search is due or running, or the last one has failed.
+// Wait blocks until no search is pending or running, or the last one has failed.
 func (l *Locator) Wait(ctx context.Context) error {
 	l.mu.Lock()
 	idle := l.idle
@@ -117,7 +123,8 @@ func (l *Locator) begin() {
 	}
 }
 
-// end lets waiting callers go on, unless another search was requested meanwhile.
+// end records the result of a search, and wakes the callers of Wait unless another search has been
+// requested.
 func (l *Locator) end(searched bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,13 +142,15 @@ func (l *Locator) takeRequest() (asked bool) {
 	return asked
 }
 
-// locatorState is what the locator remembers within a term.
+// locatorState is the state that the Locator keeps between searches within one term.
 type locatorState struct {
-	due     bool
-	awaits  bool                // a volume that may still report did not answer in the last search
-	seen    map[uint32]Presence // as of the last search; a volume that has answered stays Present
-	retryAt time.Time           // zero: the last search left nothing undone
-	pause   time.Duration       // the last one before a retry
+	due    bool
+	awaits bool // a volume that may still report did not respond in the last search
+	// seen holds the presence of each volume in the last search. A volume that was Present in any
+	// search stays Present.
+	seen    map[uint32]Presence
+	retryAt time.Time     // when to repeat an incomplete search; zero after a complete one
+	pause   time.Duration // the previous delay before a retry
 }
 
 func (l *Locator) run(ctx context.Context, wake <-chan struct{}) {
@@ -196,8 +205,8 @@ func (l *Locator) step(ctx context.Context, w *locatorState) (again bool) {
 	return true
 }
 
-// changed reports whether a volume that has not answered in this term has another presence than in
-// the last search.
+// changed reports whether a volume that has not been present in any search of this term has become
+// Present, Down or Retired since the last search.
 func (w *locatorState) changed(now map[uint32]Presence) bool {
 	for v, p := range now {
 		if was := w.seen[v]; was != Present && p != was && p != Expected {
@@ -207,8 +216,9 @@ func (w *locatorState) changed(now map[uint32]Presence) bool {
 	return false
 }
 
-// keepAnswered counts the volumes that have failed since they answered as expected. They belong to
-// the restored store, and out-after decides about them.
+// keepAnswered changes the presence of volumes that were present in an earlier search, and have
+// failed since, to Expected. Such volumes belong to the restored store, so the ordinary out-after
+// timeout applies to them.
 func (w *locatorState) keepAnswered(now map[uint32]Presence) map[uint32]Presence {
 	for v, p := range now {
 		if w.seen[v] == Present && p != Present {

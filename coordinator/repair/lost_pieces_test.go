@@ -8,7 +8,8 @@ import (
 	"minikv/internal/object"
 )
 
-// TestPiecesOnRemovedVolumesAreLost, unlike those on volumes that only do not answer.
+// TestPiecesOnRemovedVolumesAreLost checks that pieces on volumes that were declared lost count as
+// lost, unlike those on volumes that merely do not respond.
 func TestPiecesOnRemovedVolumesAreLost(t *testing.T) {
 	const code = object.Code(2<<4 | 2)
 	first := object.RunBase{}.Piece(code, 0, 0)

@@ -15,65 +15,65 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of the queue.
+// Intervals and limits of the Queue.
 const (
 	scanEvery    = 2 * time.Second
 	countEvery   = 5 * time.Second
 	pageRows     = 1024
-	pagesMax     = 16   // in one look
-	targetRows   = 1024 // at hand for one volume
-	targetsMax   = 64   // volumes that are worked for at once
+	pagesMax     = 16   // pages of missing rows in one scan
+	targetRows   = 1024 // rows that one scan collects for one target volume
+	targetsMax   = 64   // target volumes that are repaired concurrently
 	batchBlobs   = 64
 	batchBytes   = 16 << 20
 	batchTimeout = time.Minute
-	parallelMax  = 8 // batches on their way
+	parallelMax  = 8 // batches in flight
 	backoffMin   = time.Second
 	backoffMax   = 15 * time.Second
-	stuckMax     = 16384 // rows without a source that are remembered
+	stuckMax     = 16384 // the most unrepairable replicas that are remembered
 	stuckWait    = 30 * time.Second
 )
 
-// RateDefault is how fast replicas are copied, in bytes per second of the whole cluster.
+// RateDefault is the default rate limit for repairs, in bytes per second for the whole cluster.
 const RateDefault = 64 << 20
 
-// Config of a Queue. Metadata, Volumes, Clock and Log must be set.
+// Config configures a Queue. Metadata, Volumes, Clock and Log must be set.
 type Config struct {
 	Metadata upkeep.Metadata
 	Volumes  Volumes
 	Clock    Clock
 	Log      *zap.Logger
-	Rate     int64 // bytes per second; 0 or less: no limit
+	Rate     int64 // in bytes per second; 0 or less means no limit
 }
 
-// Queue copies replicas to the volumes that lack them, as long as Run runs. Its methods may be
-// called concurrently.
+// Queue works through the missing rows, and has each volume fetch the blobs that it lacks. Its
+// methods may be called concurrently.
 type Queue struct {
 	cfg   Config
 	pace  *pace.Pace
-	slots chan struct{} // for batches
+	slots chan struct{} // a semaphore for the batches in flight
 	wake  chan struct{}
 
-	counted time.Time // only Run's
+	counted time.Time // when recount last ran; used only by Run
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the following fields
 	cursor *metapb.MissingRow
 	away   map[uint32]*backoffState
 	busy   map[uint32]bool
-	stuck  map[replica]time.Time // until when a row without a source is left alone
+	stuck  map[replica]time.Time // when to retry each replica that could not be repaired
 	denied map[replica]refusal
 	stats  Stats
-	oldest int64 // of the running round through all rows
+	oldest int64 // the time of the oldest row so far in this pass over all rows
 }
 
-// replica is a blob on a volume.
+// replica identifies the copy of a blob on one volume.
 type replica struct {
 	blob   object.BlobID
 	volume uint32
 }
 
-// refusal counts how often a volume has refused a replica because it has deleted that blob. Once
-// proves nothing: the deletion may have overtaken the repair. If it happens again, a restored
-// backup has brought the blob back.
+// refusal counts how often a volume has refused a replica because it has deleted that blob. One
+// refusal proves nothing, because the deletion may have overtaken the repair. A second one means
+// that a restored backup has brought the blob back into the metadata.
 type refusal struct {
 	count int
 	last  time.Time
@@ -81,28 +81,31 @@ type refusal struct {
 
 func (r refusal) final() bool { return r.count > 1 }
 
-// backoffState is how a volume that failed stands.
+// backoffState records the consecutive failures of a volume, and until when the Queue avoids it.
 type backoffState struct {
 	failures int
 	until    time.Time
 }
 
-// Stats is what the queue has done since it was made, and how it stands.
+// Stats holds the counters of a Queue since it was created, and its current state.
 type Stats struct {
-	Copied      int64 // replicas
+	Copied      int64 // replicas that were copied
 	CopiedBytes int64
-	Had         int64 // replicas that turned out good
-	Cleared     int64 // rows of what is not alive, or belongs elsewhere
-	Failed      int64 // attempts
-	Lost        int   // replicas for which no volume has good bytes, as far as is known now
-	Refused     int   // replicas that their volumes refuse for good
-	Away        int   // volumes that do not answer
-	OldestMs    int64 // when the oldest row was written, as of the last round; 0: none
-	// Missing is how many blobs each volume lacks, as of some seconds ago. It is not to be changed.
+	Had         int64 // replicas that turned out to be intact already
+	Cleared     int64 // rows cleared because the blob is dead or belongs on other volumes
+	Failed      int64 // failed attempts to fetch a replica
+	Lost        int   // replicas that currently have no intact source, or were refused
+	Refused     int   // replicas that their volumes refuse permanently
+	Away        int   // volumes that are avoided because they have failed
+	// OldestMs is when the oldest missing row was written, in Unix milliseconds, as of the last pass
+	// over all rows. It is 0 if there was none.
+	OldestMs int64
+	// Missing is the number of blobs that each volume lacked a few seconds ago. The caller must not
+	// modify the map.
 	Missing map[uint32]uint64
 }
 
-// NewQueue makes a queue; Run runs it.
+// NewQueue returns a Queue. Call Run to start it.
 func NewQueue(cfg Config) *Queue {
 	return &Queue{
 		cfg: cfg, pace: pace.New(cfg.Clock, cfg.Rate), slots: make(chan struct{}, parallelMax), wake: make(chan struct{}, 1),
@@ -111,7 +114,7 @@ func NewQueue(cfg Config) *Queue {
 	}
 }
 
-// Stats is taken without waiting.
+// Stats returns the current counters and state. It does no I/O.
 func (q *Queue) Stats() Stats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -131,14 +134,15 @@ func (q *Queue) Stats() Stats {
 	return s
 }
 
-// Refused reports whether a volume refuses a blob for good.
+// Refused reports whether a volume permanently refuses a blob because it has deleted that blob.
 func (q *Queue) Refused(blob object.BlobID, volume uint32) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.denied[replica{blob, volume}].final()
 }
 
-// Nudge has the queue look now. With anew, it also asks again what failed a moment ago.
+// Nudge makes the Queue scan the missing rows immediately. If retryFailed is true, it also retries
+// the volumes and replicas that have failed recently.
 func (q *Queue) Nudge(retryFailed bool) {
 	if retryFailed {
 		q.mu.Lock()
@@ -152,7 +156,7 @@ func (q *Queue) Nudge(retryFailed bool) {
 	}
 }
 
-// Run works until ctx ends, and waits for what it began.
+// Run repairs replicas until ctx ends, and then waits for its workers.
 func (q *Queue) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -163,7 +167,8 @@ func (q *Queue) Run(ctx context.Context) {
 		case err == nil:
 			last = ""
 		case errs.Is(err, errs.NotLeader), errs.Is(err, errs.Unavailable):
-			q.cfg.Log.Debug("repair of missing replicas is postponed", zap.Error(err)) // a lead that has ended: its duties end soon, too
+			// These errors are expected when the leadership has ended, and Run is about to be stopped.
+			q.cfg.Log.Debug("repair of missing replicas is postponed", zap.Error(err))
 		case ctx.Err() == nil && err.Error() != last:
 			last = err.Error()
 			q.cfg.Log.Warn("cannot check the missing replicas", zap.Error(err))
@@ -177,8 +182,9 @@ func (q *Queue) Run(ctx context.Context) {
 	}
 }
 
-// scan reads rows from where the last look ended until there are enough for a volume, and begins to
-// work for volumes that are idle.
+// scan reads missing rows, starting where the last scan ended, until it has targetRows for some
+// volume, has read pagesMax pages, or reaches the end. It then starts workers for the volumes that
+// have none.
 func (q *Queue) scan(ctx context.Context, wg *sync.WaitGroup) error {
 	q.expireStuck()
 	if err := q.recount(ctx); err != nil {
@@ -211,12 +217,14 @@ func (q *Queue) scan(ctx context.Context, wg *sync.WaitGroup) error {
 	}
 	begun, err := q.startWorkers(ctx, wg, found)
 	if full && begun > 0 {
-		q.Nudge(false) // for the others; rows that only wait would have it look without end
+		// Scan again for the other volumes. Doing so when no worker has started would loop forever on
+		// rows that have to wait.
+		q.Nudge(false)
 	}
 	return err
 }
 
-// recount reads, now and then, how much is missing where.
+// recount updates Stats.Missing, at most once per countEvery.
 func (q *Queue) recount(ctx context.Context) error {
 	now := q.cfg.Clock.Now()
 	if now.Sub(q.counted) < countEvery {
@@ -237,7 +245,8 @@ func (q *Queue) recount(ctx context.Context) error {
 	return nil
 }
 
-// expireStuck lets go of rows without a source that were not met again: they went with their runs.
+// expireStuck forgets the stuck and refused replicas that have not been retried for a long time.
+// Their missing rows were deleted together with their runs.
 func (q *Queue) expireStuck() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -250,7 +259,8 @@ func (q *Queue) expireStuck() {
 	maps.DeleteFunc(q.denied, func(_ replica, r refusal) bool { return r.last.Before(old) })
 }
 
-// unusable are the volumes that no rows are read for, and for how many others work may begin.
+// unusable returns the volumes whose rows a scan skips, because they have a worker or have failed
+// recently, and the number of workers that may still start.
 func (q *Queue) unusable() (skip []uint32, idle int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -272,7 +282,8 @@ func (q *Queue) position() *metapb.MissingRow {
 	return q.cursor
 }
 
-// advanceCursor moves the cursor on; true: all rows have been seen, and the next page is the first.
+// advanceCursor moves the cursor past a page. It reports whether that was the last page, so that
+// the next scan starts from the beginning.
 func (q *Queue) advanceCursor(page *metapb.MissingAnswer) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -287,8 +298,8 @@ func (q *Queue) advanceCursor(page *metapb.MissingAnswer) bool {
 	return true
 }
 
-// startWorkers sorts out rows that mean nothing any more (R1) and works for each volume beside the
-// others. It says for how many.
+// startWorkers clears the obsolete rows (R1), and starts one worker for each volume that has rows
+// to repair. It returns the number of workers started.
 func (q *Queue) startWorkers(ctx context.Context, wg *sync.WaitGroup, found map[uint32][]*metapb.MissingRow) (int, error) {
 	var all []*metapb.MissingRow
 	for _, rows := range found {
@@ -319,10 +330,10 @@ func (q *Queue) startWorkers(ctx context.Context, wg *sync.WaitGroup, found map[
 	return len(jobs), nil
 }
 
-// clearMax is how many rows one entry clears.
+// clearMax is the most missing rows that one command clears or reports.
 const clearMax = 1000
 
-// clear forgets rows.
+// clear deletes missing rows from the metadata.
 func (q *Queue) clear(ctx context.Context, rows []*metapb.MissingRow) error {
 	q.mu.Lock()
 	for _, r := range rows {

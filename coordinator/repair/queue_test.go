@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// start runs a queue over the cluster in a bubble; stop waits for it.
+// start runs a Queue for the cluster in a goroutine. stop cancels the Queue and waits for it.
 func (c *cluster) start(t *testing.T, rate int64) (q *Queue, stop func()) {
 	q = NewQueue(Config{Metadata: c, Volumes: c, Clock: realClock{}, Log: zap.NewNop(), Rate: rate})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -30,8 +30,8 @@ func (c *cluster) rows() int {
 	return len(c.missing)
 }
 
-// TestQueueRepairs what lacks or is damaged, from any replica that has it, and clears rows that
-// mean nothing (R1, R2).
+// TestQueueRepairs checks that the Queue repairs missing and damaged replicas from any intact
+// source, and clears obsolete rows (R1, R2).
 func TestQueueRepairs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(4, 3)
@@ -41,7 +41,8 @@ func TestQueueRepairs(t *testing.T) {
 			id := base.Blob(2 + i)
 			v := c.members(id)
 			c.lose(id, v[i%3], object.Missing, true)
-			c.lose(id, v[(i+1)%3], object.Damaged, i%2 == 0) // with others it is found on the way
+			// Half of the damaged replicas have no row, and may be found when they are tried as sources.
+			c.lose(id, v[(i+1)%3], object.Damaged, i%2 == 0)
 			lost = append(lost, replica{id, v[i%3]})
 		}
 		dead := c.put(2, 9)
@@ -51,15 +52,16 @@ func TestQueueRepairs(t *testing.T) {
 		c.lose(dying.Blob(2), c.members(dying.Blob(2))[0], object.Missing, true)
 		delete(c.runs, dying)
 		c.dying[dying] = true
-		c.lose(base.Blob(1), 1, object.Missing, true) // no blob of the run
+		c.lose(base.Blob(1), 1, object.Missing, true) // This blob is not part of the run.
 		stranger := base.Blob(2)
 		for v := uint32(1); v <= 4; v++ {
 			if m := c.members(stranger); v != m[0] && v != m[1] && v != m[2] {
-				c.lose(stranger, v, object.Missing, true) // no replica of the shard
+				c.lose(stranger, v, object.Missing, true) // This volume is not a replica of the shard.
 			}
 		}
 		good := c.put(4, 9)
-		c.lose(good.Blob(2), c.members(good.Blob(2))[0], object.Good, true) // it came late
+		// This replica has a row although it is intact, as after a write that arrived late.
+		c.lose(good.Blob(2), c.members(good.Blob(2))[0], object.Good, true)
 		q, stop := c.start(t, 0)
 		defer stop()
 		time.Sleep(10 * time.Second)
@@ -79,8 +81,8 @@ func TestQueueRepairs(t *testing.T) {
 	})
 }
 
-// TestQueueWaitsForVolumes: one that is away is asked ever more rarely and keeps no other waiting;
-// when it is back it gets its own.
+// TestQueueWaitsForVolumes checks that a volume that is down is retried with a growing backoff and
+// does not delay other volumes. Its replicas are repaired when it returns.
 func TestQueueWaitsForVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(4, 3)
@@ -120,8 +122,8 @@ func TestQueueWaitsForVolumes(t *testing.T) {
 	})
 }
 
-// TestQueueWithoutSources: what nobody has stays a row and is told; when it turns up it is copied.
-// A blob that its volume refuses, or a volume that is full, keeps nothing else waiting.
+// TestQueueWithoutSources checks that a blob that no volume has keeps its rows and counts as lost,
+// and is copied when it turns up. A refused blob or a full volume does not delay other repairs.
 func TestQueueWithoutSources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
@@ -156,8 +158,8 @@ func TestQueueWithoutSources(t *testing.T) {
 	})
 }
 
-// TestQueueDoesNotSpinOnWaitingRows: more rows of one volume than are read for it at once, all of
-// which wait, do not have the queue look again and again (time would stand still here).
+// TestQueueDoesNotSpinOnWaitingRows gives a volume more unrepairable rows than one scan collects.
+// If the Queue scanned them in a busy loop, simulated time would stop and the test would hang.
 func TestQueueDoesNotSpinOnWaitingRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1)
@@ -172,8 +174,8 @@ func TestQueueDoesNotSpinOnWaitingRows(t *testing.T) {
 	})
 }
 
-// TestQueueSearchesVolumesOutsideShard: what no replica has is looked for on all other volumes: one
-// may have it of an earlier move.
+// TestQueueSearchesVolumesOutsideShard checks that a blob that no replica has is searched for on
+// all other volumes that were not removed. One of them may have kept it after a move.
 func TestQueueSearchesVolumesOutsideShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(37, 2)
@@ -205,7 +207,8 @@ func TestQueueSearchesVolumesOutsideShard(t *testing.T) {
 	})
 }
 
-// TestQueueIsBounded in rows, parallel calls and bytes per second (R5).
+// TestQueueIsBounded checks the limits on the batch size, on concurrent calls and on bytes per
+// second (R5).
 func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(20, 3)
@@ -234,8 +237,8 @@ func TestQueueIsBounded(t *testing.T) {
 	})
 }
 
-// TestQueueLimitsSourcesPerFetch: however many volumes may have what one lacks, a call names at
-// most object.FetchSourcesMax of them.
+// TestQueueLimitsSourcesPerFetch checks that a Fetch names at most object.FetchSourcesMax sources,
+// however many volumes may have the blobs.
 func TestQueueLimitsSourcesPerFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leaving = 60
@@ -257,7 +260,8 @@ func TestQueueLimitsSourcesPerFetch(t *testing.T) {
 	})
 }
 
-// TestNewLeaderContinuesRepair: what one queue began another ends (R4).
+// TestNewLeaderContinuesRepair checks that a new Queue finishes the repairs that a stopped one has
+// left (R4).
 func TestNewLeaderContinuesRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
@@ -279,7 +283,8 @@ func TestNewLeaderContinuesRepair(t *testing.T) {
 	})
 }
 
-// TestReport: what is not alive is left out without an entry.
+// TestReport checks that Report ignores blobs that are not alive, and proposes nothing if no row is
+// left.
 func TestReport(t *testing.T) {
 	c := newCluster(3, 3)
 	id := c.put(1, 9).Blob(2)

@@ -9,30 +9,31 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of the search for detours in one group.
+// Limits of the search for detours in one group.
 const (
-	detoursMax = 4       // in a row
-	triesMax   = 1 << 14 // detours in all
+	detoursMax = 4       // consecutive detour moves
+	triesMax   = 1 << 14 // sequences of detours that are tried in total
 )
 
-// regrouping finds an order in which the slots of a group can reach their volumes. Apply keeps a
-// volume from having two slots, and a zone from having too many, at every step (I23), so slots that
-// wait for each other need detours through other volumes.
+// regrouping finds an order in which the slots of a group can move to their goal volumes. At every
+// step, the state machine refuses to give a volume two slots, or a zone too many (I23). Slots that
+// block each other therefore need detours through other volumes.
 type regrouping struct {
 	*census
 	group []*metapb.ShardRow
-	goal  []uint32 // by slot
+	goal  []uint32 // the goal volume of each slot
 	tries int
 }
 
-// route is the volume of each slot after some steps.
+// route is a sequence of steps, and the volume that each slot is on after them.
 type route struct {
 	at    []uint32
 	steps []reassignment
 }
 
-// slotSteps returns the steps that give the seats of a group to their next members, as far as it
-// finds a way. Repair copies the pieces of the other slots.
+// slotSteps returns the steps that move the slots of a group to the volumes chosen in seats, as far
+// as it finds an allowed order. Repair later copies the pieces of the slots that did not reach
+// their goal.
 func (c *census) slotSteps(group []*metapb.ShardRow, seats []*seat) []reassignment {
 	g := &regrouping{census: c, group: group, goal: make([]uint32, len(group))}
 	for _, s := range seats {
@@ -41,7 +42,8 @@ func (c *census) slotSteps(group []*metapb.ShardRow, seats []*seat) []reassignme
 	var r route
 	for _, row := range group {
 		r.at = append(r.at, row.Members[0])
-		if meta.Moving(row) { // its target may be needed, so the move is canceled
+		// A running move is canceled, because another slot may need its target.
+		if meta.Moving(row) {
 			r.steps = append(r.steps, reassignment{row.Shard, row.Members})
 		}
 	}
@@ -54,7 +56,9 @@ func (c *census) slotSteps(group []*metapb.ShardRow, seats []*seat) []reassignme
 			r, depth = better, 0
 		}
 	}
-	for slot, v := range r.at { // repair needs a member that answers
+	// A slot that is stranded on a volume that is down or retired moves to any other, because repair
+	// needs a member that responds.
+	for slot, v := range r.at {
 		if v == g.goal[slot] || c.presences[v] < Down {
 			continue
 		}
@@ -74,7 +78,8 @@ func (g *regrouping) misplaced(r route) (n int) {
 	return n
 }
 
-// allowed reports whether Apply accepts the move of a slot.
+// allowed reports whether the state machine would accept the move of a slot to a volume after the
+// steps of r.
 func (g *regrouping) allowed(r route, slot int, volume uint32) bool {
 	shard, from, to := g.group[slot].Shard, g.t.volumes[r.at[slot]], g.t.volumes[volume]
 	if slices.Contains(r.at, volume) || !g.canJoin(to, shard) {
@@ -98,7 +103,7 @@ func (g *regrouping) move(r route, slot int, to uint32) route {
 	return next
 }
 
-// direct moves slots to their goals while that is allowed.
+// direct moves slots straight to their goals for as long as any such move is allowed.
 func (g *regrouping) direct(r route) route {
 	for slot := 0; slot < len(r.at); slot++ {
 		if g.allowed(r, slot, g.goal[slot]) {
@@ -108,7 +113,8 @@ func (g *regrouping) direct(r route) route {
 	return r
 }
 
-// detour looks for depth moves after which direct ones leave fewer than misplaced slots misplaced.
+// detour searches for a sequence of depth moves after which direct moves reduce the number of
+// misplaced slots below misplaced.
 func (g *regrouping) detour(r route, misplaced, depth int) (route, bool) {
 	if depth == 0 {
 		g.tries++

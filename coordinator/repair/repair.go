@@ -13,25 +13,30 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Volumes does what volumes are asked for. Rows say where they are.
+// Volumes is the interface through which this package calls volumes. Each volume is identified by
+// its row, which has its address.
 type Volumes interface {
-	// Fetch has a volume get blobs from others; each has its own outcome. At most object.FetchBlobsMax
-	// and object.CareBytesMax, from at most object.FetchSourcesMax sources.
+	// Fetch makes a volume copy blobs from other volumes, and returns one outcome for each blob. A
+	// call is limited to object.FetchBlobsMax blobs, object.CareBytesMax bytes and
+	// object.FetchSourcesMax sources.
 	Fetch(ctx context.Context, to *metapb.VolumeRow, wants []object.Want, sources []*metapb.VolumeRow) ([]object.Fetched, error)
-	// Check asks a volume what it has of blobs: at most object.CheckBlobsMax; deep,
-	// object.CareBytesMax.
+	// Check returns a volume's verdict on each of the given blobs. A call is limited to
+	// object.CheckBlobsMax blobs, and a deep check also to object.CareBytesMax bytes.
 	Check(ctx context.Context, at *metapb.VolumeRow, c object.Check) (object.Checked, error)
-	// List gives up to limit blobs of a volume after the given one; fewer mean the end.
+	// List returns up to limit of a volume's blobs, starting after the given one. A shorter page marks
+	// the end.
 	List(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error)
-	// ListShard is List of one shard.
+	// ListShard is like List, but returns only the blobs of one shard.
 	ListShard(ctx context.Context, at *metapb.VolumeRow, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error)
-	// ListPrepared is List of blobs that the volume does not know to be committed.
+	// ListPrepared is like List, but returns only the blobs that the volume does not know to be
+	// committed.
 	ListPrepared(ctx context.Context, at *metapb.VolumeRow, after object.BlobID, limit int) ([]object.BlobInfo, error)
-	// Digests tells what a volume holds of each of so many shards.
+	// Digests returns a summary of the blobs that a volume holds in each shard. shards is the number
+	// of replicated shards.
 	Digests(ctx context.Context, at *metapb.VolumeRow, shards uint32) ([]object.ShardDigest, error)
 }
 
-// topology is a layout made ready for questions.
+// topology is a layout with an index of its volumes by number.
 type topology struct {
 	*metapb.Layout
 	volumes map[uint32]*metapb.VolumeRow
@@ -52,7 +57,7 @@ func readTopology(ctx context.Context, m upkeep.Metadata) (*topology, error) {
 	return t, nil
 }
 
-// shard is the row of a blob's shard. It is empty for a piece of an unknown pool.
+// shard returns the row of a blob's shard, or an empty row for a piece of an unknown pool.
 func (t *topology) shard(id object.BlobID) *metapb.ShardRow {
 	if row := layout.Of(t.Layout, id); row != nil {
 		return row
@@ -60,8 +65,9 @@ func (t *topology) shard(id object.BlobID) *metapb.ShardRow {
 	return &metapb.ShardRow{}
 }
 
-// sources are the replicas that may have a blob, but one; where to begin depends on the blob, so
-// that load spreads. Leaving ones come last.
+// sources returns the usable volumes of a blob's shard other than except: the members, then the
+// joining volumes, then the leaving ones. The order of the members depends on the blob, to spread
+// the load.
 func (t *topology) sources(id object.BlobID, except uint32, usable func(uint32) bool) []uint32 {
 	row := t.shard(id)
 	var all []uint32
@@ -81,13 +87,14 @@ func (t *topology) sources(id object.BlobID, except uint32, usable func(uint32) 
 	return all
 }
 
-// liveness is what is known of a blob's run.
+// liveness records whether the metadata references a blob, and the blob's length.
 type liveness struct {
 	alive  bool
-	length int64 // of the blob
+	length int64 // in bytes, as stored; 0 if the blob is not alive
 }
 
-// readLiveness reads which blobs are alive, and their lengths, in order.
+// readLiveness reads from the metadata whether each blob is alive, and its length. The results are
+// in the order of ids.
 func readLiveness(ctx context.Context, m upkeep.Metadata, ids []object.BlobID) ([]liveness, error) {
 	q := &metapb.RunStatesQuery{}
 	place := map[object.RunBase]int{}
@@ -116,8 +123,8 @@ func readLiveness(ctx context.Context, m upkeep.Metadata, ids []object.BlobID) (
 	return out, nil
 }
 
-// livenessOf finds a blob in its living run: all blobs are as long as the run's blobs are, but the
-// last.
+// livenessOf looks up a blob in the state of its live run. Every blob of a run has the run's blob
+// size, except that the last may be shorter.
 func livenessOf(id object.BlobID, s *metapb.RunState) liveness {
 	before, named := layout.Position(s.Ranges, id)
 	from := before * uint64(s.BlobSize)
@@ -127,8 +134,8 @@ func livenessOf(id object.BlobID, s *metapb.RunState) liveness {
 	return liveness{alive: true, length: int64(stripe.StoredLen(id.Code(), int(min(uint64(s.BlobSize), s.Length-from))))}
 }
 
-// Report proposes missing rows for suspects, those alive and on replicas of their shard, and
-// gives how many were new.
+// Report writes the given missing rows, except those whose blob is not alive or whose volume is not
+// a replica of the blob's shard. It returns the number of rows that were new.
 func Report(ctx context.Context, m upkeep.Metadata, rows []*metapb.MissingRow) (int, error) {
 	const op = "repair.Report"
 	ids := make([]object.BlobID, 0, len(rows))
@@ -156,7 +163,7 @@ func Report(ctx context.Context, m upkeep.Metadata, rows []*metapb.MissingRow) (
 	return int(r.GetReleased().GetReleased()), err
 }
 
-// Clock is time as the queue sees it.
+// Clock is the source of time for this package.
 type Clock interface {
 	Now() time.Time
 	After(d time.Duration) <-chan time.Time

@@ -16,21 +16,22 @@ import (
 	"minikv/proto/metapb"
 )
 
-// reassignsMax is how many shards or groups change at once, so that they share entries of the log.
+// reassignsMax is the most shards or groups that are reassigned concurrently, so that their
+// commands share log entries.
 const reassignsMax = 64
 
-// search is one run of the Locator.
+// search holds the state of one search by the Locator for the data of a restored store.
 type search struct {
 	*Locator
 	t         *topology
 	presences map[uint32]Presence
 
 	responded map[uint32]bool
-	holders   map[uint32][]uint32 // by shard: the volumes that answer and hold any blob of it
+	holders   map[uint32][]uint32 // by shard, the volumes that responded and hold any of its blobs
 
-	mu         sync.Mutex // guards what follows
-	changed    int        // shards
-	incomplete bool       // a repeated search may achieve more
+	mu         sync.Mutex // guards the following fields
+	changed    int        // the number of reassignments made
+	incomplete bool       // repeating the search may achieve more
 }
 
 func (s *search) run(ctx context.Context) error {
@@ -57,7 +58,7 @@ func (s *search) run(ctx context.Context) error {
 	return nil
 }
 
-// collectDigests finds out which volumes answer, and of which shards they hold blobs.
+// collectDigests finds out which volumes respond, and which shards each of them holds blobs of.
 func (s *search) collectDigests(ctx context.Context) {
 	s.responded, s.holders = map[uint32]bool{}, map[uint32][]uint32{}
 	var wg sync.WaitGroup
@@ -86,7 +87,8 @@ func (s *search) collectDigests(ctx context.Context) {
 	wg.Wait()
 }
 
-// mayBeMisplaced reports whether a shard may belong on other volumes.
+// mayBeMisplaced reports whether a shard has a member that is down or retired, or has blobs on a
+// volume that is not a member.
 func (s *search) mayBeMisplaced(row *metapb.ShardRow) bool {
 	return slices.ContainsFunc(row.Members, func(v uint32) bool { return s.presences[v] >= Down }) ||
 		slices.ContainsFunc(s.holders[row.Shard], func(v uint32) bool { return !slices.Contains(row.Members, v) })
@@ -96,15 +98,16 @@ func (s *search) answeringMembers(row *metapb.ShardRow) []uint32 {
 	return slices.DeleteFunc(slices.Clone(row.Members), func(v uint32) bool { return !s.responded[v] })
 }
 
-// awaitsVolumes reports whether a volume that may still report has not answered.
+// awaitsVolumes reports whether a volume that is neither removed nor retired has not responded to
+// the search.
 func (s *search) awaitsVolumes() bool {
 	return slices.ContainsFunc(s.t.Volumes, func(v *metapb.VolumeRow) bool {
 		return v.State != meta.VolumeRemoved && !s.responded[v.Number] && s.presences[v.Number] != Retired
 	})
 }
 
-// correctTable counts the living blobs of each shard on each volume, and gives the shards to the
-// volumes that have most of them.
+// correctTable counts the live blobs of each shard on each volume, and assigns each shard to the
+// volumes that have most of its blobs.
 func (s *search) correctTable(ctx context.Context) error {
 	const op = "repair.search"
 	c := newCensus(s.t, s.presences, s.responded)
@@ -119,7 +122,8 @@ func (s *search) correctTable(ctx context.Context) error {
 	if did.Unchecked > 0 {
 		return errs.E(op, errs.Unavailable, "a volume has stopped answering")
 	}
-	if c.t, err = readTopology(ctx, s.Metadata); err != nil { // running moves may have ended
+	// The layout is read again, because running moves may have ended during the walk.
+	if c.t, err = readTopology(ctx, s.Metadata); err != nil {
 		return err
 	}
 	plans := c.plan()
@@ -134,9 +138,10 @@ func (s *search) correctTable(ctx context.Context) error {
 	return g.Wait()
 }
 
-// clearRows clears the missing rows that would keep replicated shards from changing: the walk that
-// ends the search writes them again. It cannot do so for a member that does not answer, so the plan
-// of such a shard is dropped.
+// clearRows clears the missing rows that would block the flip of a reassigned replicated shard, and
+// returns the plans that remain. The walk at the end of the search writes the rows again. That is
+// impossible for a member that does not respond, so if such a member has rows, the plan for its
+// shard is dropped.
 func (s *search) clearRows(ctx context.Context, t *topology, plans [][]reassignment) ([][]reassignment, error) {
 	next := map[uint32][]uint32{}
 	for _, steps := range plans {
@@ -177,8 +182,9 @@ func (s *search) propose(ctx context.Context, c *metapb.Command) (*metapb.ShardR
 	return r.GetShard(), err
 }
 
-// carryOut makes the changes of one shard or group, in order. If Apply refuses one, the layout has
-// changed since the plan.
+// carryOut applies the steps for one shard or group in order. If a step is refused with
+// errs.Conflict, the layout has changed since the plan was made, and the search is marked as
+// incomplete.
 func (s *search) carryOut(ctx context.Context, t *topology, steps []reassignment) error {
 	rows := map[uint32]*metapb.ShardRow{}
 	for _, r := range steps {
@@ -199,8 +205,8 @@ func (s *search) carryOut(ctx context.Context, t *topology, steps []reassignment
 	return nil
 }
 
-// reassign changes the members of a shard with the commands of a move, but copies nothing (R6). It
-// keeps the shard's entry in rows up to date.
+// reassign changes the members of a shard with the join and flip commands of a move, but copies
+// nothing (R6). It keeps the shard's entry in rows up to date.
 func (s *search) reassign(ctx context.Context, rows map[uint32]*metapb.ShardRow, r reassignment) error {
 	do := func(c *metapb.Command) error {
 		row, err := s.propose(ctx, c)
@@ -233,7 +239,7 @@ func (s *search) reassign(ctx context.Context, rows map[uint32]*metapb.ShardRow,
 		s.incomplete = true
 	}
 	s.mu.Unlock()
-	if errs.Is(err, errs.Unavailable) { // a write or a read has just added a missing row
+	if errs.Is(err, errs.Unavailable) { // A write or a read has just added a missing row.
 		return cancel()
 	}
 	return err
@@ -243,8 +249,8 @@ func without(all, some []uint32) []uint32 {
 	return slices.DeleteFunc(slices.Clone(all), func(v uint32) bool { return slices.Contains(some, v) })
 }
 
-// removeRetired removes the volumes whose disks were taken out of the store after the backup. Those
-// that still have shards are declared lost, as the operator had done.
+// removeRetired removes the volumes whose disks an operator took out of the store after the backup.
+// Volumes that still have shards cannot be removed, and are declared lost instead.
 func (s *search) removeRetired(ctx context.Context) error {
 	for _, v := range s.t.Volumes {
 		if s.presences[v.Number] != Retired {
@@ -267,12 +273,12 @@ func (s *search) removeRetired(ctx context.Context) error {
 	return nil
 }
 
-// findCopies asks the given volumes which of the blobs they have good, whatever the shard table
-// says. It returns the holders of each blob, and the volumes that did not answer.
+// findCopies checks the blobs on the given volumes, regardless of the shard table. It returns the
+// volumes that have an intact copy of each blob, and the volumes that did not respond.
 func findCopies(ctx context.Context, volumes Volumes, at []*metapb.VolumeRow, q object.Check) (holders map[object.BlobID][]uint32, silent []uint32) {
 	holders = map[object.BlobID][]uint32{}
 	var wg sync.WaitGroup
-	var mu sync.Mutex // guards the results
+	var mu sync.Mutex // guards holders and silent
 	for _, row := range at {
 		wg.Go(func() {
 			e := &volumeCheck{ids: q.IDs, lengths: q.Lengths}

@@ -11,8 +11,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// siblings returns the usable volume of each other slot of a piece's stripe, or 0. enough means
-// that there are k of them, and waiting that others may be back soon. A replicated blob has none.
+// siblings returns, by slot, the usable volumes that hold the other pieces of a piece's stripe. The
+// entry of any other slot is 0. enough reports whether there are at least k such volumes, and
+// waiting whether an unusable one may return. For a replicated blob, it returns nil.
 func (t *topology) siblings(id object.BlobID, usable func(uint32) bool) (volumes []uint32, enough, waiting bool) {
 	if !id.Coded() {
 		return nil, false, false
@@ -32,11 +33,11 @@ func (t *topology) siblings(id object.BlobID, usable func(uint32) bool) (volumes
 	return volumes, count >= id.Code().Data(), waiting
 }
 
-// paritySample is how many stripes a deep verification passes for each whose parity it checks.
+// A deep verification checks the parity of one in paritySample stripes.
 const paritySample = 64
 
-// paritySampler returns a function that checks the parity of the first stripe and of a sample,
-// which differs between verifications.
+// paritySampler returns a function that checks the parity of the first stripe that it is called
+// with, and of a sample of the rest. The sample differs between verifications.
 func (v *Verifier) paritySampler() func(context.Context, *topology, object.BlobID, uint32) error {
 	seen, offset := uint64(0), uint64(v.Clock.Now().UnixMilli())
 	return func(ctx context.Context, t *topology, id object.BlobID, length uint32) error {
@@ -47,8 +48,9 @@ func (v *Verifier) paritySampler() func(context.Context, *topology, object.BlobI
 	}
 }
 
-// checkParity has the volume of each parity piece compute it from the data pieces, and compare the
-// result with the writer's checksums. Pieces that cannot be read are left to the walk.
+// checkParity makes the volume of each parity piece recompute that piece from the data pieces, and
+// compare the result with the writer's checksums. Unreadable pieces are ignored here, because the
+// walk reports them.
 func (v *Verifier) checkParity(ctx context.Context, t *topology, id object.BlobID, length uint32) error {
 	code := id.Code()
 	for slot := code.Data(); slot < code.Pieces(); slot++ {

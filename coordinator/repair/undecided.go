@@ -8,16 +8,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Writes that failed leave prepared blobs on some replicas and not on others, until the horizon has
-// passed them 48 epochs later. Replicas may differ by such blobs, and by those of dying runs.
+// Failed writes leave prepared blobs on some replicas and not on others, until the horizon passes
+// them, by default 48 epochs later. Replicas may legitimately differ by such blobs, and by the
+// blobs of runs that are being deleted.
 
-// undecidedMax bounds the prepared blobs that a round takes into account, at some 100 bytes each.
-// If there are more, shards may count as differing that do not.
+// undecidedMax is the most prepared blobs that a round takes into account, at about 100 bytes each.
+// If there are more, shards may wrongly count as differing.
 const undecidedMax = 1 << 18
 
-// excludeNotAlive takes what is not alive out of the digests of the given shards, so that what is
-// left must be the same on all members. It asks each volume for its prepared blobs, which may take
-// as long as its digests, and metadata for their runs.
+// excludeNotAlive removes the prepared blobs that are not alive from the digests of the given
+// shards, so that the rest must be equal on all members. It lists each volume's prepared blobs,
+// which may take as long as computing its digests, and looks up their runs in the metadata.
 func (c *Comparer) excludeNotAlive(ctx context.Context, t *topology, digests map[uint32][]object.ShardDigest, shards []uint32) error {
 	of := map[uint32]bool{}
 	for _, s := range shards {
@@ -37,14 +38,14 @@ func (c *Comparer) excludeNotAlive(ctx context.Context, t *topology, digests map
 	return nil
 }
 
-// excludeNotAliveOn is excludeNotAlive of one volume, of at most so many blobs. It gives how many
-// are left.
+// excludeNotAliveOn does the work of excludeNotAlive for one volume. It examines no more blobs than
+// most, and returns how much of that budget is left.
 func (c *Comparer) excludeNotAliveOn(ctx context.Context, t *topology, at *metapb.VolumeRow, digests []object.ShardDigest, of map[uint32]bool, most int) (int, error) {
 	var after object.BlobID
 	for {
 		page, err := c.preparedPage(ctx, at, after)
 		if err != nil {
-			return most, nil // it counts as differing
+			return most, nil // The volume's shards keep counting as differing.
 		}
 		var ids []object.BlobID
 		var lengths []int64

@@ -16,49 +16,56 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of a verification.
+// Limits of a verification.
 const (
 	auditRows   = 500
 	strayPage   = 4096
-	problemText = 200 // bytes of a row's name
+	problemText = 200 // the most bytes of a row's name that a Problem includes
 )
 
-// VerifyOptions say how far a verification goes.
+// VerifyOptions configures a verification.
 type VerifyOptions struct {
-	Deep   bool
-	Rate   int64 // bytes per second read by a deep one; 0 or less: no limit
-	Repair bool  // acknowledge the damage of volumes if nothing that is needed is lost
+	Deep bool
+	Rate int64 // bytes per second that a deep check reads; 0 or less means no limit
+	// Repair makes the volumes clear their reports of damaged segments, if no needed data is lost.
+	Repair bool
 }
 
-// Problem is one thing that a verification found.
+// Problem is one finding of a verification.
 type Problem struct {
-	Kind   string // "missing", "damaged", "of another length", "dangling", "checksum", "lost", "refused", "unchecked"
-	Blob   string // of a replica
-	Volume uint32 // of a replica
-	Text   string // of others
+	// Kind is "missing", "damaged", "of another length", "dangling", "checksum", "lost", "refused" or
+	// "unchecked".
+	Kind   string
+	Blob   string // set if the problem concerns a replica
+	Volume uint32 // set if the problem concerns a replica or a volume
+	Text   string // describes a problem that does not concern one replica
 }
 
-// Verified is what a verification found so far.
+// Verified holds the counts of a verification so far.
 type Verified struct {
-	Phase string // "references", "replicas", "strays"; empty at the end
+	Phase string // "references", "replicas" or "strays"; empty at the end
 	Walked
-	Objects, Parts int64 // rows that point to bytes
-	Dangling       int64 // of them that point to what is not alive
-	Sums           int64 // objects whose checksum was compared with all their bytes
-	SumsUnread     int64 // objects of which some bytes could not be had, or that were deleted meanwhile
+	Objects, Parts int64 // object and part rows that reference data
+	Dangling       int64 // references from such rows to runs that are not alive
+	Sums           int64 // objects whose checksum was compared with their whole data
+	SumsUnread     int64 // objects that were partly unreadable, or deleted during the check
 	WrongSums      int64
-	Held           int64 // blobs on volumes
-	Orphans        int64 // of them of no run: the collector drops them, or they are about to be published
-	Dying          int64 // of them deleted, and waiting to go
-	Reported       int64 // replicas that will be repaired and were not known before
+	Held           int64 // blobs found on the volumes
+	// Orphans counts the blobs on volumes that belong to no run. They are either about to be
+	// published, or left for garbage collection.
+	Orphans  int64
+	Dying    int64 // blobs on volumes that wait in the deletion queue
+	Reported int64 // bad replicas that got a new missing row, and will be repaired
 }
 
-// Sound says that nothing is wrong, as far as it could be seen.
+// Sound reports whether the store is intact: the verification checked everything, and found no
+// problem.
 func (v *Verified) Sound() bool {
 	return v.Bad == 0 && v.Dangling == 0 && v.WrongSums == 0 && v.Unchecked == 0
 }
 
-// Verifier compares metadata with itself and with the volumes.
+// Verifier implements "minikv verify". It checks the references within the metadata, and compares
+// the metadata with the volumes.
 type Verifier struct {
 	Metadata upkeep.Metadata
 	Volumes  Volumes
@@ -74,8 +81,8 @@ type Verifier struct {
 	answered map[uint32]bool // the volumes that have listed their blobs
 }
 
-// Verify goes through everything once, in bounded memory. problem is told of what is found as it
-// comes, progress now and then; an error of theirs ends it.
+// Verify checks the whole store once, in bounded memory. It calls problem for each finding, and
+// progress periodically. An error from either callback ends the verification.
 func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Problem) error, progress func(Verified) error) (Verified, error) {
 	const op = "repair.Verify"
 	v.options, v.problem, v.progress, v.result = o, problem, progress, Verified{}
@@ -96,13 +103,15 @@ func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Pro
 	return v.result, nil
 }
 
-// acknowledge tells the volumes that whatever their damaged segments held has a missing row by now,
-// and a source for its repair unless only soft delete keeps it. It does nothing while other data is
-// lost. A volume that is down goes on reporting its damage. The failure of any other is an error.
+// acknowledge makes the volumes clear their reports of damaged segments. By now, every blob of such
+// a segment has a missing row, and a source for its repair unless only soft delete keeps the blob.
+// acknowledge does nothing while any other data is lost. A volume that is down keeps reporting its
+// damage, and the failure of any other volume is returned as an error.
 func (v *Verifier) acknowledge(ctx context.Context) error {
 	if v.result.Lost > 0 {
 		a, err := v.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true}}})
-		// Blobs on volumes that were declared lost have no missing rows.
+		// Blobs on volumes that were declared lost have no missing rows, so the metadata may count fewer
+		// unreadable blobs than the walk did.
 		if d := a.GetStats().GetDamage(); err != nil || d.GetMore() || d.GetUnreadable() > 0 || int64(d.GetUnreadableKept()) < v.result.Lost {
 			return err
 		}
@@ -126,8 +135,8 @@ func (v *Verifier) acknowledge(ctx context.Context) error {
 	return cmp.Or(ctx.Err(), errors.Join(failed...))
 }
 
-// checkReferences looks whether all that objects point to is alive, and deep whether whole objects
-// have the checksums they came with.
+// checkReferences checks that all runs that objects reference are alive. A deep verification also
+// checks whole-object checksums against the data.
 func (v *Verifier) checkReferences(ctx context.Context) error {
 	q := &metapb.AuditQuery{Limit: auditRows, Sums: v.options.Deep}
 	for {
@@ -160,8 +169,8 @@ func (v *Verifier) checkReferences(ctx context.Context) error {
 
 func truncateName(s string) string { return s[:min(len(s), problemText)] }
 
-// checkWholeSum compares the checksum of an object with that of all its bytes, each blob from the
-// first replica that has it good.
+// checkWholeSum compares an object's stored checksum with the checksum of its data. Each blob is
+// read on the first replica that has it intact.
 func (v *Verifier) checkWholeSum(ctx context.Context, s *metapb.WholeSum) error {
 	algorithm := digest.Algorithm(s.Checksum.GetAlgorithm())
 	want, err := digest.New(algorithm, s.Checksum.GetValue())
@@ -219,7 +228,8 @@ func (v *Verifier) blobSum(ctx context.Context, t *topology, id object.BlobID, l
 	return digest.Checksum{}, false
 }
 
-// checkReplicas walks.
+// checkReplicas checks every replica of every live blob, and then reports the objects that are lost
+// or cannot be repaired.
 func (v *Verifier) checkReplicas(ctx context.Context) error {
 	w := &Walker{Metadata: v.Metadata, Volumes: v.Volumes, Clock: v.Clock, Rate: v.options.Rate}
 	if v.options.Deep {
@@ -240,8 +250,8 @@ func (v *Verifier) checkReplicas(ctx context.Context) error {
 	return v.nameObjects(ctx, v.refused, "refused", "it cannot be repaired, because a volume has deleted its data since the restored backup")
 }
 
-// reportFindings reports bad replicas, and gives them missing rows: a status shows them until they
-// are repaired.
+// reportFindings passes bad replicas to the problem callback, and writes missing rows for them, so
+// that the status shows them until they are repaired.
 func (v *Verifier) reportFindings(ctx context.Context, bad []Finding) error {
 	for _, f := range bad {
 		if v.Refused != nil && v.Refused(f.Blob, f.Volume) {
@@ -256,14 +266,15 @@ func (v *Verifier) reportFindings(ctx context.Context, bad []Finding) error {
 	return err
 }
 
-// scanStrays counts what volumes hold that is not alive.
+// scanStrays lists the blobs of all volumes, and counts those that are not alive.
 func (v *Verifier) scanStrays(ctx context.Context) error {
 	t, err := readTopology(ctx, v.Metadata)
 	if err != nil {
 		return err
 	}
 	for _, row := range t.Volumes {
-		if row.State == meta.VolumeRemoved { // its disk may still run, but the store no longer deletes anything there
+		// A removed volume's disk may still be running, but the store no longer deletes anything there.
+		if row.State == meta.VolumeRemoved {
 			continue
 		}
 		if err := v.straysOf(ctx, row); err != nil {
@@ -278,9 +289,9 @@ func (v *Verifier) scanStrays(ctx context.Context) error {
 	return nil
 }
 
-// checkSegmentFiles sends a deep check without blobs, for which a volume looks for deleted segment
-// files, and verifies the headers of the segments that it will write to. The walk sends nothing to
-// a volume that has no replicas.
+// checkSegmentFiles sends a volume a deep check without blobs. The volume then looks for deleted
+// segment files, and verifies the headers of the segments that it will write to. This is needed
+// because the walk sends no check to a volume that has no replicas.
 func (v *Verifier) checkSegmentFiles(ctx context.Context, row *metapb.VolumeRow) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -300,7 +311,8 @@ func (v *Verifier) straysOf(ctx context.Context, row *metapb.VolumeRow) error {
 		page, err := v.Volumes.List(call, row, after, strayPage)
 		cancel()
 		if err != nil {
-			return ctx.Err() // it was told as unchecked
+			// The walk has already counted the replicas of an unreachable volume as unchecked.
+			return ctx.Err()
 		}
 		v.answered[row.Number] = true
 		if err := v.countStrays(ctx, page); err != nil {

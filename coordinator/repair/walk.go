@@ -16,56 +16,59 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Bounds of a walk.
+// Limits of a walk.
 const (
 	walkRuns    = 1000
-	walkBlobs   = 8192     // of the runs of one page
-	deepBytes   = 16 << 20 // in one deep question
+	walkBlobs   = 8192     // a page of runs ends once they have this many blobs
+	deepBytes   = 16 << 20 // in one deep check
 	deepBlobs   = 1024
 	callTimeout = time.Minute
 
-	lostRunsMax = 10000 // whose objects a verification names
+	lostRunsMax = 10000 // the most lost runs whose objects a verification names
 )
 
-// Scope says what a walk looks at.
+// Scope selects the replicas that a walk checks.
 type Scope struct {
-	Volume uint32 // only replicas on it, and the walk ends when it does not answer; 0: all
-	After  []byte // only runs after this one; nil: all
-	Epoch  uint64 // only runs prepared in it or later
+	// Volume, if not 0, limits the walk to this volume's replicas. The walk then fails if the volume
+	// does not respond.
+	Volume uint32
+	After  []byte // if not nil, only runs with a greater base are checked
+	Epoch  uint64 // only runs prepared in this epoch or later are checked
 	Deep   bool   // read and verify all bytes
 }
 
-// Finding is a replica that is not as metadata wants it. Its blob was alive, and its volume a
-// member of the shard, after the volume had answered.
+// Finding is a replica that is missing or damaged. Its blob was still alive, and its volume still a
+// member of the shard, after the volume had responded.
 type Finding struct {
 	Blob    object.BlobID
 	Volume  uint32
 	Verdict object.Verdict
 }
 
-// Walked counts what a walk did so far.
+// Walked holds the counts of a walk so far.
 type Walked struct {
 	Runs, Blobs int64
-	Replicas    int64 // that were checked
-	Bytes       int64 // of replicas that were read
-	Unchecked   int64 // replicas on volumes that did not answer
-	Bad         int64 // findings
-	Lost        int64 // blobs of which no volume has a good replica or enough good pieces
+	Replicas    int64 // replicas that were checked
+	Bytes       int64 // bytes that deep checks have read
+	Unchecked   int64 // replicas on volumes that did not respond
+	Bad         int64 // missing or damaged replicas
+	Lost        int64 // blobs without an intact replica or enough intact pieces
 }
 
-// Walker compares the runs that are alive with what their volumes have, page by page.
+// Walker goes through the live runs in the metadata, page by page, and checks that the volumes have
+// their blobs.
 type Walker struct {
 	Metadata upkeep.Metadata
 	Volumes  Volumes
 	Clock    Clock
-	Rate     int64 // bytes per second of a deep walk; 0 or less: no limit
+	Rate     int64 // bytes per second of a deep walk; 0 or less means no limit
 
 	// stripe, if set, is called with the first piece of each stripe.
 	stripe func(ctx context.Context, t *topology, id object.BlobID, length uint32) error
-	// volumesToCheck, if set, returns the volumes that are asked for a blob of a shard, instead of its
-	// members.
+	// volumesToCheck, if set, returns the volumes on which the blobs of a shard are checked, instead
+	// of its members.
 	volumesToCheck func(*metapb.ShardRow) []uint32
-	// tally, if set, gets the answers for each page, which then yields no findings.
+	// tally, if set, is called with the verdicts of each page, and the walk reports no findings.
 	tally func(map[uint32]*volumeCheck)
 
 	lostRuns [][]byte // bases of runs with a lost blob, at most lostRunsMax
@@ -73,14 +76,14 @@ type Walker struct {
 	pace     *pace.Pace
 	found    func([]Finding) error
 	progress func(Walked) error
-	failures map[uint32]int // failures in a row
+	failures map[uint32]int // consecutive failed checks, by volume
 	totals   Walked
-	done     []byte // runs up to this one are
+	done     []byte // the base of the last run that is done, for resuming the walk
 }
 
-// Walk goes through all living runs once. found is told of findings as they come, progress
-// after each page; an error of theirs ends the walk. A volume that does not answer leaves
-// its replicas unchecked.
+// Walk checks all live runs in the scope once. It calls found with the findings of each page, and
+// progress after each page. An error from either callback ends the walk. The replicas on a volume
+// that does not respond are counted as unchecked.
 func (w *Walker) Walk(ctx context.Context, s Scope, found func([]Finding) error, progress func(Walked) error) (Walked, error) {
 	const op = "repair.Walk"
 	w.scope, w.found, w.progress = s, found, progress
@@ -109,15 +112,16 @@ func (w *Walker) Walk(ctx context.Context, s Scope, found func([]Finding) error,
 	}
 }
 
-// volumeCheck is what a volume should have of a page.
+// volumeCheck holds the blobs of one page that a volume should have, and the volume's verdicts on
+// them.
 type volumeCheck struct {
-	declaredLost bool // the volume is gone for good, so its unchecked replicas and pieces are lost
+	declaredLost bool // the volume is given up, so its unchecked blobs count as lost
 	ids          []object.BlobID
 	lengths      []uint32
-	verdicts     []object.Verdict // as far as it answered
+	verdicts     []object.Verdict // shorter than ids if the volume stopped responding
 }
 
-// checkPage checks the blobs of some runs on all volumes side by side.
+// checkPage checks the blobs of a page of runs on all their volumes.
 func (w *Walker) checkPage(ctx context.Context, runs []*metapb.Run) error {
 	if len(runs) == 0 {
 		return ctx.Err()
@@ -163,7 +167,7 @@ func (w *Walker) checkPage(ctx context.Context, runs []*metapb.Run) error {
 	return w.processVerdicts(ctx, t, by)
 }
 
-// checkVolumes has each volume check its part.
+// checkVolumes has all volumes check their blobs concurrently, and updates the totals.
 func (w *Walker) checkVolumes(ctx context.Context, t *topology, by map[uint32]*volumeCheck) error {
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards failed
@@ -194,15 +198,15 @@ func (w *Walker) checkVolumes(ctx context.Context, t *topology, by map[uint32]*v
 	return ctx.Err()
 }
 
-// failuresMax is how often a volume may fail in a row before it is left out.
+// failuresMax is the number of consecutive failures after which a walk skips a volume.
 const failuresMax = 3
 
 func (w *Walker) checkVolume(ctx context.Context, at *metapb.VolumeRow, e *volumeCheck) bool {
 	return w.failures[at.Number] < failuresMax && e.check(ctx, w.Volumes, at, w.scope.Deep, w.pace)
 }
 
-// check collects a volume's verdicts, and reports whether it gave all. limit, which may be nil,
-// paces deep checks.
+// check collects a volume's verdicts, and reports whether the volume returned all of them. limit,
+// if not nil, limits the rate of deep checks.
 func (e *volumeCheck) check(ctx context.Context, volumes Volumes, at *metapb.VolumeRow, deep bool, limit *pace.Pace) bool {
 	for len(e.verdicts) < len(e.ids) {
 		from, to, bytes := len(e.verdicts), len(e.verdicts), int64(0)
@@ -227,7 +231,8 @@ func (e *volumeCheck) check(ctx context.Context, volumes Volumes, at *metapb.Vol
 	return true
 }
 
-// processVerdicts tells of what is not good, unless it was deleted or moved meanwhile.
+// processVerdicts counts the lost blobs of a page, and passes its missing and damaged replicas to
+// the found callback. It ignores blobs that were deleted or moved during the check.
 func (w *Walker) processVerdicts(ctx context.Context, t *topology, by map[uint32]*volumeCheck) error {
 	var suspects []Finding
 	for v, e := range by {
@@ -270,8 +275,9 @@ func withRunOf(runs [][]byte, id object.BlobID) [][]byte {
 	return append(runs, base[:])
 }
 
-// confirmLost returns those of the blobs and stripes that the members lack for which no other
-// volume makes up. It returns none unless every volume has answered that was not declared lost.
+// confirmLost searches all volumes for the blobs and stripes that their members lack, and returns
+// those that are really lost (R7). It returns none unless every volume that was not declared lost
+// responds, and none if the walk is limited to certain volumes.
 func (w *Walker) confirmLost(ctx context.Context, t *topology, lacking []object.BlobID, by map[uint32]*volumeCheck) []object.BlobID {
 	if w.scope.Volume != 0 || w.volumesToCheck != nil || len(lacking) == 0 {
 		return nil
@@ -305,8 +311,8 @@ func (w *Walker) confirmLost(ctx context.Context, t *topology, lacking []object.
 	return slices.DeleteFunc(lacking, func(id object.BlobID) bool { return len(silent) > 0 || found[id] >= max(1, id.Code().Data()) })
 }
 
-// piecesOnLostVolumes returns the pieces whose slots are still on removed volumes that did not
-// answer. A slot stays there until it is rebuilt, which needs a spare volume.
+// piecesOnLostVolumes returns the unchecked pieces whose slots are still on volumes that were
+// declared lost. A slot stays on such a volume until it is rebuilt, which needs a spare volume.
 func piecesOnLostVolumes(by map[uint32]*volumeCheck) (gone []Finding) {
 	for v, e := range by {
 		for _, id := range e.ids[len(e.verdicts):] {
@@ -318,7 +324,8 @@ func piecesOnLostVolumes(by map[uint32]*volumeCheck) (gone []Finding) {
 	return gone
 }
 
-// confirm leaves out what is not alive, or not the volume's to have, by what metadata says now.
+// confirm reads the metadata again, and returns the suspects whose blob is still alive and whose
+// volume is still a member of its shard.
 func confirm(ctx context.Context, m upkeep.Metadata, suspects []Finding) ([]Finding, error) {
 	t, err := readTopology(ctx, m)
 	if err != nil {
@@ -341,8 +348,9 @@ func confirm(ctx context.Context, m upkeep.Metadata, suspects []Finding) ([]Find
 	return bad, nil
 }
 
-// lostOf returns the blobs among the findings that no volume may have, and the first pieces of the
-// stripes of which fewer than k may be left.
+// lostOf returns the blobs among the findings of which no member can have an intact copy, and the
+// first piece of each stripe that cannot have k intact pieces. An unchecked replica is assumed to
+// be intact unless its volume was declared lost.
 func lostOf(bad []Finding, by map[uint32]*volumeCheck) (lost []object.BlobID) {
 	good := map[object.BlobID]int{}
 	for _, f := range bad {
@@ -367,7 +375,8 @@ func lostOf(bad []Finding, by map[uint32]*volumeCheck) (lost []object.BlobID) {
 	return lost
 }
 
-// ReportFindings makes missing rows of findings, and gives how many were new.
+// ReportFindings writes missing rows for the findings, and returns the number of rows that were
+// new.
 func ReportFindings(ctx context.Context, m upkeep.Metadata, bad []Finding) (int, error) {
 	total := 0
 	for len(bad) > 0 {

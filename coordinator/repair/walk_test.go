@@ -15,7 +15,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// walk walks the cluster and gives its findings.
+// walk runs a Walker over the cluster, and returns its findings and totals.
 func (c *cluster) walk(t *testing.T, s Scope, rate int64) (map[replica]object.Verdict, Walked) {
 	t.Helper()
 	found := map[replica]object.Verdict{}
@@ -32,8 +32,8 @@ func (c *cluster) walk(t *testing.T, s Scope, rate int64) (map[replica]object.Ve
 	return found, did
 }
 
-// TestWalk finds what lacks, and deep what is damaged, nothing else; a volume that is away leaves
-// its replicas unchecked.
+// TestWalk checks that a walk finds exactly the missing replicas, and a deep walk also the damaged
+// ones. The replicas on a volume that is down count as unchecked.
 func TestWalk(t *testing.T) {
 	c := newCluster(4, 3)
 	blobs := 0
@@ -77,8 +77,8 @@ func TestWalk(t *testing.T) {
 	require.Positive(t, did.Unchecked)
 }
 
-// TestWalkIgnoresDeletedAndMovedBlobs: what was deleted, or moved elsewhere, between the page and
-// the answer is no finding.
+// TestWalkIgnoresDeletedAndMovedBlobs checks that a replica is not reported if its blob was
+// deleted, or its shard moved, while the volume was being checked.
 func TestWalkIgnoresDeletedAndMovedBlobs(t *testing.T) {
 	c := newCluster(4, 3)
 	for n := range 6 {
@@ -99,7 +99,8 @@ func TestWalkIgnoresDeletedAndMovedBlobs(t *testing.T) {
 	require.Empty(t, bad)
 }
 
-// TestWalkObeysRateAndCallbackError with its context, with its listener, and at its rate.
+// TestWalkObeysRateAndCallbackError checks that a deep walk keeps to its rate limit, and that an
+// error from the progress callback ends a walk.
 func TestWalkObeysRateAndCallbackError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
@@ -117,8 +118,8 @@ func TestWalkObeysRateAndCallbackError(t *testing.T) {
 	})
 }
 
-// TestCanceledVerificationWritesNoMissingRows: what it found last is not proposed behind the
-// back of who ended it.
+// TestCanceledVerificationWritesNoMissingRows checks that a verification does not record its last
+// findings after the caller has canceled it.
 func TestCanceledVerificationWritesNoMissingRows(t *testing.T) {
 	c := newCluster(4, 3)
 	id := c.put(1, 9).Blob(2)
@@ -131,7 +132,8 @@ func TestCanceledVerificationWritesNoMissingRows(t *testing.T) {
 	require.Empty(t, c.missing)
 }
 
-// TestLostOnlyAfterEveryVolumeHasAnswered (R7).
+// TestLostOnlyAfterEveryVolumeHasAnswered checks that a blob counts as lost only if the volumes
+// outside its shard also report that they lack it (R7).
 func TestLostOnlyAfterEveryVolumeHasAnswered(t *testing.T) {
 	c := newCluster(5, 2)
 	id := c.put(1, 9).Blob(2)
@@ -152,7 +154,8 @@ func TestLostOnlyAfterEveryVolumeHasAnswered(t *testing.T) {
 	require.Zero(t, lost(), "a volume outside the shard has it")
 }
 
-// What a verification finds gets a missing row, so that a status shows it.
+// The findings of a verification get missing rows even without the Repair option, so that the
+// status shows them.
 func TestEveryVerificationRecordsItsFindings(t *testing.T) {
 	c := newCluster(4, 3)
 	id := c.put(1, 9).Blob(2)
@@ -201,7 +204,8 @@ func TestADeepVerificationChecksVolumesWithoutBlobs(t *testing.T) {
 	require.EqualValues(t, 1, did.Unchecked)
 }
 
-// No collector deletes what a removed volume holds, even if its disk still runs.
+// Blobs on a removed volume do not count as orphans, because garbage collection never deletes them,
+// even if the disk is still running.
 func TestARemovedVolumeHasNoOrphans(t *testing.T) {
 	c := newCluster(3, 3)
 	c.layout.Volumes = append(c.layout.Volumes, &metapb.VolumeRow{Number: 4, State: meta.VolumeRemoved})

@@ -15,14 +15,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// job is a row that can be worked on.
+// job is a missing row that is ready for repair, with the request that fetches its blob.
 type job struct {
 	row  *metapb.MissingRow
 	want object.Want
 }
 
-// jobs reads, after the rows, what became of their blobs and shards. It returns what can be done
-// for which volume, and the rows that mean nothing any more. Rows that wait are in neither.
+// jobs turns missing rows into jobs, grouped by target volume. It reads the layout and the state of
+// the blobs after the rows were read (R1). It also returns the obsolete rows, whose blob is dead or
+// whose volume is no longer a replica. Rows that have to wait are in neither result.
 func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology, map[uint32][]job, []*metapb.MissingRow, error) {
 	t, err := readTopology(ctx, q.cfg.Metadata)
 	if err != nil {
@@ -60,12 +61,12 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 	return t, jobs, dead, nil
 }
 
-// outsideShardTimeout bounds the time for which a volume that hangs holds up the queue.
+// outsideShardTimeout limits how long a hung volume can delay the Queue in findOutsideShard.
 const outsideShardTimeout = 5 * time.Second
 
-// findOutsideShard returns the volumes outside their shards that have the blobs of the rows. A
-// move, or the layout of a backup, may have left the last good copy with one of them. It asks only
-// for blobs that the shard is unlikely to supply.
+// findOutsideShard returns, for the blobs of the rows, the volumes outside the blob's shard that
+// have a copy. A move, or the shard table of a restored backup, may have left the last intact copy
+// on such a volume. It searches only for blobs that the shard is unlikely to supply.
 func (q *Queue) findOutsideShard(ctx context.Context, t *topology, rows []*metapb.MissingRow, known []liveness) map[object.BlobID][]uint32 {
 	var check object.Check
 	asked := map[object.BlobID]bool{}
@@ -104,14 +105,16 @@ func (q *Queue) usable(volume uint32) bool {
 	return a == nil || !a.until.After(q.cfg.Clock.Now())
 }
 
-// ready says that a row is not one without a source that was tried a moment ago.
+// ready reports whether a row may be tried now. A row that could not be repaired waits for
+// stuckWait.
 func (q *Queue) ready(r *metapb.MissingRow) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return !q.stuck[replicaOf(r)].After(q.cfg.Clock.Now())
 }
 
-// wasStuck says that no replica had good bytes when a row was tried.
+// wasStuck reports whether an earlier attempt to repair a row found no intact source, or was
+// refused.
 func (q *Queue) wasStuck(r *metapb.MissingRow) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -119,7 +122,8 @@ func (q *Queue) wasStuck(r *metapb.MissingRow) bool {
 	return tried
 }
 
-// work does one volume's jobs, batch by batch, until one fails as a whole.
+// work runs the jobs of one target volume in batches. It stops at the first batch that fails as a
+// whole.
 func (q *Queue) work(ctx context.Context, t *topology, to *metapb.VolumeRow, jobs []job) {
 	for len(jobs) > 0 && ctx.Err() == nil {
 		n, bytes, sources := nextBatch(jobs)
@@ -130,8 +134,9 @@ func (q *Queue) work(ctx context.Context, t *topology, to *metapb.VolumeRow, job
 	}
 }
 
-// nextBatch says how many jobs go together, their bytes, and the volumes that they get blobs from.
-// One job alone names no more sources than a Fetch may have.
+// nextBatch returns how many of the jobs form the next batch, their total size, and the volumes
+// that they fetch from. It truncates each job's list of sources, so that a single job always fits
+// in a Fetch.
 func nextBatch(jobs []job) (n int, bytes int64, sources []uint32) {
 	used := map[uint32]bool{}
 	for n < len(jobs) && n < batchBlobs && (n == 0 || bytes+jobs[n].want.Length <= batchBytes) {
@@ -159,7 +164,8 @@ func nextBatch(jobs []job) (n int, bytes int64, sources []uint32) {
 	return n, bytes, sources
 }
 
-// fetchBatch has the volume fetch some blobs; false: leave it alone for a while.
+// fetchBatch makes a volume fetch the blobs of a batch. It returns false if work for that volume
+// should stop for now.
 func (q *Queue) fetchBatch(ctx context.Context, t *topology, to *metapb.VolumeRow, jobs []job, bytes int64, from []uint32) bool {
 	select {
 	case q.slots <- struct{}{}:
@@ -194,7 +200,9 @@ func (q *Queue) fetchBatch(ctx context.Context, t *topology, to *metapb.VolumeRo
 	return q.recordOutcomes(ctx, to, jobs, got)
 }
 
-// recordOutcomes notes what became of a batch.
+// recordOutcomes processes the outcomes of a batch. It clears the rows of repaired replicas, writes
+// rows for sources that lack a blob, and backs off from volumes that failed. It returns false if
+// work for the target volume should stop for now.
 func (q *Queue) recordOutcomes(ctx context.Context, to *metapb.VolumeRow, jobs []job, got []object.Fetched) bool {
 	var done, bad []*metapb.MissingRow
 	var own error
@@ -245,7 +253,8 @@ func (q *Queue) recordOutcomes(ctx context.Context, to *metapb.VolumeRow, jobs [
 	return own == nil
 }
 
-// isPermanent says that a volume refuses a blob and not the copy of it at this time.
+// isPermanent reports whether err means that the target volume rejects the blob itself, rather than
+// being temporarily unable to store it.
 func isPermanent(err error) bool {
 	return errs.Is(err, errs.Conflict) || errs.Is(err, errs.Aborted) || errs.Is(err, errs.Invalid)
 }
@@ -266,7 +275,8 @@ func (q *Queue) count(jobs []job, got []object.Fetched) {
 	}
 }
 
-// backOff leaves a volume alone for a while, longer each time.
+// backOff makes the Queue avoid a volume that has failed, for a time that grows with each
+// consecutive failure.
 func (q *Queue) backOff(ctx context.Context, volume uint32, err error) {
 	if ctx.Err() != nil {
 		return
@@ -287,7 +297,7 @@ func (q *Queue) backOff(ctx context.Context, volume uint32, err error) {
 	}
 }
 
-// recordSuccess says that a volume answers.
+// recordSuccess resets the backoff of a volume, unless err is not nil.
 func (q *Queue) recordSuccess(volume uint32, err error) {
 	if err != nil {
 		return
@@ -297,8 +307,8 @@ func (q *Queue) recordSuccess(volume uint32, err error) {
 	q.mu.Unlock()
 }
 
-// markStuck tells loudly, once, of a replica for which nobody has good bytes. It is tried again all
-// the same.
+// markStuck records that a replica has no intact source or was rejected by its volume, and logs an
+// error the first time. The replica is retried after stuckWait.
 func (q *Queue) markStuck(j *job, err error) {
 	r := replicaOf(j.row)
 	q.mu.Lock()
@@ -311,7 +321,8 @@ func (q *Queue) markStuck(j *job, err error) {
 		q.denied[r] = refusal{before + 1, q.cfg.Clock.Now()}
 	}
 	q.mu.Unlock()
-	if !known && remembered { // of those beyond the bound nobody is told at every attempt
+	// Replicas beyond stuckMax are not logged, because they would be logged again at every attempt.
+	if !known && remembered {
 		q.cfg.Log.Error("cannot repair a replica: no volume returned intact data, or the target volume rejected it", zap.Stringer("blob", r.blob), zap.Uint32("volume", r.volume),
 			zap.Time("since", time.UnixMilli(j.row.SinceMs)), zap.Error(err))
 	}
