@@ -15,9 +15,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestLoggingBeforeItsTargetIsOpen: the setting is accepted, and status names the target for as
-// long as it refuses.
-func TestLoggingBeforeItsTargetIsOpen(t *testing.T) {
+// TestStatusNamesBucketThatRefusesAccessLogs: the setting is accepted, and status names the target
+// for as long as it refuses.
+func TestStatusNamesBucketThatRefusesAccessLogs(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
 		t.Skip("each gateway reports its own deliveries")

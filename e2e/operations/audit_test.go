@@ -28,8 +28,8 @@ import (
 	"minikv/gateway/audit"
 )
 
-// audited reads an audit log, each line of which must be whole.
-func audited(t *testing.T, name string) (all []audit.Record) {
+// readAuditLog reads an audit log, each line of which must be whole.
+func readAuditLog(t *testing.T, name string) (all []audit.Record) {
 	t.Helper()
 	text, err := os.ReadFile(name)
 	require.NoError(t, err)
@@ -144,7 +144,7 @@ func TestAudit(t *testing.T) {
 	require.Zero(t, n.Ask(t, "status", "--json").Code)
 	require.NoError(t, n.Stop())
 
-	lines := audited(t, file)
+	lines := readAuditLog(t, file)
 	has := func(want audit.Record) {
 		t.Helper()
 		for _, r := range lines {
@@ -185,9 +185,9 @@ func TestAudit(t *testing.T) {
 	}
 }
 
-// TestAuditOutlivesACrash: all that was acknowledged before a kill is in the file,
+// TestAuditLogSurvivesCrashAndRotation: all that was acknowledged before a kill is in the file,
 // also after rotation.
-func TestAuditOutlivesACrash(t *testing.T) {
+func TestAuditLogSurvivesCrashAndRotation(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
 		t.Skip("it needs a process of its own")
@@ -219,13 +219,13 @@ func TestAuditOutlivesACrash(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "after", []byte("v")))
 	n.Kill()
 	found := map[string]bool{}
-	for _, r := range audited(t, file) {
+	for _, r := range readAuditLog(t, file) {
 		found[r.Key] = r.Allowed
 	}
 	for _, key := range append(keys, "after") {
 		require.True(t, found[key], key)
 	}
-	require.NotEmpty(t, audited(t, file+".1"))
+	require.NotEmpty(t, readAuditLog(t, file+".1"))
 }
 
 // TestAuditBucket: the audit log comes into a bucket, and its objects make no lines of their own.

@@ -20,17 +20,17 @@ import (
 	"minikv/internal/ops"
 )
 
-// writing puts key after key until it is stopped, and knows how many were acknowledged.
-type writing struct {
+// backgroundWriter puts key after key until it is stopped, and knows how many were acknowledged.
+type backgroundWriter struct {
 	done  atomic.Int64
 	stop  context.CancelFunc
 	ended sync.WaitGroup
 }
 
-func writeOn(t *testing.T, n *harness.Node, bucket string) *writing {
+func startWriter(t *testing.T, n *harness.Node, bucket string) *backgroundWriter {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	w := &writing{stop: cancel}
+	w := &backgroundWriter{stop: cancel}
 	client := n.AWS(harness.Retries)
 	w.ended.Go(func() {
 		for i := int64(0); ctx.Err() == nil; i++ {
@@ -47,7 +47,7 @@ func writeOn(t *testing.T, n *harness.Node, bucket string) *writing {
 	return w
 }
 
-func (w *writing) end() { w.stop(); w.ended.Wait() }
+func (w *backgroundWriter) end() { w.stop(); w.ended.Wait() }
 
 func keyOf(i int64) string { return fmt.Sprintf("k-%06d", i) }
 
@@ -56,8 +56,8 @@ func valueOf(i int64) []byte {
 	return fmt.Appendf(nil, "value %*d of the backup test", []int{1, 1000, 5000}[i%3], i)
 }
 
-// wantFirst reads the first n keys.
-func wantFirst(t *testing.T, node *harness.Node, bucket string, n int64) {
+// requireFirstKeys reads the first n keys.
+func requireFirstKeys(t *testing.T, node *harness.Node, bucket string, n int64) {
 	t.Helper()
 	client := node.AWS(harness.Retries)
 	listed := map[string]bool{}
@@ -70,9 +70,9 @@ func wantFirst(t *testing.T, node *harness.Node, bucket string, n int64) {
 	}
 }
 
-// backedUp makes a backup while writes go on, and says how many of them were
+// backupDuringWrites makes a backup while writes go on, and says how many of them were
 // acknowledged before it began.
-func backedUp(t *testing.T, n *harness.Node, w *writing) (file string, before int64) {
+func backupDuringWrites(t *testing.T, n *harness.Node, w *backgroundWriter) (file string, before int64) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "some writes", func() error {
 		if w.done.Load() < 30 {
@@ -111,7 +111,7 @@ func TestBackup(t *testing.T) {
 	rule, err := n.AWS().GetBucketEncryption(t.Context(), &s3.GetBucketEncryptionInput{Bucket: &bucket})
 	require.NoError(t, err)
 	require.EqualValues(t, "AES256", rule.ServerSideEncryptionConfiguration.Rules[0].ApplyServerSideEncryptionByDefault.SSEAlgorithm)
-	file, before := backedUp(t, n, writeOn(t, n, bucket))
+	file, before := backupDuringWrites(t, n, startWriter(t, n, bucket))
 	require.NoError(t, n.Stop())
 
 	data := filepath.Join(t.TempDir(), "restored")
@@ -140,16 +140,16 @@ func TestBackup(t *testing.T) {
 	require.Contains(t, r.Err, "locked with another ring.key. Copy the previous ring.key to "+filepath.Join(data, "ring.key"))
 	require.NoError(t, os.Rename(filepath.Join(n.Data, "ring.key"), filepath.Join(data, "ring.key")))
 	require.NoError(t, os.Rename(filepath.Join(n.Data, "volume-1"), filepath.Join(data, "volume-1")))
-	again := harness.Start(t, harness.Options{Data: data})
-	wantFirst(t, again, bucket, before)
-	require.NoError(t, harness.PutKey(t.Context(), again.AWS(), bucket, "new", []byte("v")))
-	again.Kill() // and it stays
-	again.Restart()
-	wantFirst(t, again, bucket, before)
-	require.Equal(t, large, harness.Get(t, again.AWS(), bucket, "large"))
-	require.Equal(t, "v", string(harness.Get(t, again.AWS(), bucket, "new")))
+	restored := harness.Start(t, harness.Options{Data: data})
+	requireFirstKeys(t, restored, bucket, before)
+	require.NoError(t, harness.PutKey(t.Context(), restored.AWS(), bucket, "new", []byte("v")))
+	restored.Kill() // and it stays
+	restored.Restart()
+	requireFirstKeys(t, restored, bucket, before)
+	require.Equal(t, large, harness.Get(t, restored.AWS(), bucket, "large"))
+	require.Equal(t, "v", string(harness.Get(t, restored.AWS(), bucket, "new")))
 	harness.Eventually(t, 2*time.Minute, "a healthy store", func() error {
-		st, _ := harness.StatusOf(t, again)
+		st, _ := harness.StatusOf(t, restored)
 		if st.Health != ops.Healthy {
 			return fmt.Errorf("%v", st.Reasons)
 		}
@@ -164,8 +164,8 @@ func TestBackupOfACluster(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
 	bucket := c.Nodes[0].Bucket(t)
-	file, before := backedUp(t, c.Nodes[1], writeOn(t, c.Nodes[0], bucket))
-	was := harness.StatusShows(t, c.Nodes[0], "the cluster", func(st ops.StatusAnswer) bool { return st.Cluster != "" })
+	file, before := backupDuringWrites(t, c.Nodes[1], startWriter(t, c.Nodes[0], bucket))
+	original := harness.StatusShows(t, c.Nodes[0], "the cluster", func(st ops.StatusAnswer) bool { return st.Cluster != "" })
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
@@ -180,13 +180,13 @@ func TestBackupOfACluster(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.WaitReady()
 	}
-	wantFirst(t, c.Nodes[2], bucket, before)
+	requireFirstKeys(t, c.Nodes[2], bucket, before)
 	harness.Eventually(t, 2*time.Minute, "a healthy cluster", func() error {
 		st, _ := harness.StatusOf(t, c.Nodes[0])
 		if st.Cluster == "" || st.Health != ops.Healthy || len(st.Coordinators) != 3 {
 			return fmt.Errorf("%v %+v", st.Reasons, st.Coordinators)
 		}
-		if st.Cluster == was.Cluster {
+		if st.Cluster == original.Cluster {
 			t.Fatal("the restored cluster passes for the old one")
 		}
 		return nil
@@ -200,9 +200,9 @@ func TestBackupOfACluster(t *testing.T) {
 	})
 }
 
-// TestLostMajority: two of three coordinators are gone for good and there is no backup; the one
-// that is left has everything.
-func TestLostMajority(t *testing.T) {
+// TestRestoreFromTheLastCoordinator: two of three coordinators are gone for good and there is no
+// backup; the one that is left has everything.
+func TestRestoreFromTheLastCoordinator(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
 	bucket := c.Nodes[0].Bucket(t)
@@ -210,21 +210,21 @@ func TestLostMajority(t *testing.T) {
 	for i := range int64(30) {
 		require.NoError(t, harness.PutKey(t.Context(), client, bucket, keyOf(i), valueOf(i)))
 	}
-	left := c.Nodes[1]
+	survivor := c.Nodes[1]
 	for _, n := range c.Nodes {
 		n.Kill()
-		if n != left {
+		if n != survivor {
 			require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
 		}
 	}
-	r := harness.Command(t, nil, "serve", "--data", left.Data, "--s3", "127.0.0.1:0", "--rest", "127.0.0.1:0")
+	r := harness.Command(t, nil, "serve", "--data", survivor.Data, "--s3", "127.0.0.1:0", "--rest", "127.0.0.1:0")
 	require.Equal(t, 2, r.Code, "without --node it would wait forever")
 	require.Contains(t, r.Err, "a cluster with 3 coordinators")
-	r = harness.Command(t, nil, "restore", "--from-coordinator", left.Data, "--data", left.Data)
+	r = harness.Command(t, nil, "restore", "--from-coordinator", survivor.Data, "--data", survivor.Data)
 	require.Equal(t, 2, r.Code)
 	require.Contains(t, r.Err, "has 30 objects")
 	require.Contains(t, r.Err, "nothing was changed")
-	r = harness.Command(t, nil, "restore", "--from-coordinator", left.Data, "--data", left.Data, "--yes")
+	r = harness.Command(t, nil, "restore", "--from-coordinator", survivor.Data, "--data", survivor.Data, "--yes")
 	require.Zero(t, r.Code, r.Err)
 	for _, n := range c.Nodes {
 		require.NoError(t, n.Launch())
@@ -232,13 +232,13 @@ func TestLostMajority(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.WaitReady()
 	}
-	wantFirst(t, c.Nodes[2], bucket, 30)
+	requireFirstKeys(t, c.Nodes[2], bucket, 30)
 	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[2].AWS(harness.Retries), bucket, "new", []byte("v")))
 
 	// Everything of the others is lost: of each object one replica is left.
 	healthy := func() (st ops.StatusAnswer) {
 		harness.Eventually(t, time.Minute, "a healthy cluster", func() error {
-			if st, _ = harness.StatusOf(t, left); st.Cluster == "" || st.Health != ops.Healthy {
+			if st, _ = harness.StatusOf(t, survivor); st.Cluster == "" || st.Health != ops.Healthy {
 				return fmt.Errorf("%v", st.Reasons)
 			}
 			return nil
@@ -255,11 +255,11 @@ func TestLostMajority(t *testing.T) {
 	require.Len(t, lost, 2)
 	for _, n := range c.Nodes {
 		n.Kill()
-		if n != left {
+		if n != survivor {
 			require.NoError(t, os.RemoveAll(n.Data))
 		}
 	}
-	r = harness.Command(t, nil, "restore", "--from-coordinator", left.Data, "--data", left.Data, "--yes", "--lost-volumes", strings.Join(lost, ","))
+	r = harness.Command(t, nil, "restore", "--from-coordinator", survivor.Data, "--data", survivor.Data, "--yes", "--lost-volumes", strings.Join(lost, ","))
 	require.Zero(t, r.Code, r.Err)
 	for _, n := range c.Nodes {
 		require.NoError(t, n.Launch())
@@ -267,7 +267,7 @@ func TestLostMajority(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.WaitReady()
 	}
-	wantFirst(t, c.Nodes[0], bucket, 30)
+	requireFirstKeys(t, c.Nodes[0], bucket, 30)
 	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[0].AWS(harness.Retries), bucket, "newer", []byte("v")))
 	healthy()
 }

@@ -86,8 +86,8 @@ func TestBench(t *testing.T) {
 	requireClean("mine")
 }
 
-// TestBenchIsInterrupted shows what it has measured, and cleans up.
-func TestBenchIsInterrupted(t *testing.T) {
+// TestInterruptedBenchReportsAndCleansUp shows what it has measured, and cleans up.
+func TestInterruptedBenchReportsAndCleansUp(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	cmd := exec.CommandContext(t.Context(), harness.Binary(t), "bench", "put", "--endpoint", n.S3, "--json", "--bucket", "load", "--duration", "1h", "--warm-up", "0s")
@@ -113,8 +113,8 @@ func TestBenchIsInterrupted(t *testing.T) {
 	harness.RequireStatus(t, err, 404, "NotFound")
 }
 
-// TestBenchNamesTheCause of what keeps it from measuring.
-func TestBenchNamesTheCause(t *testing.T) {
+// TestBenchReportsCauseOfFailure of what keeps it from measuring.
+func TestBenchReportsCauseOfFailure(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	secure := harness.Start(t, harness.Options{TLS: true})

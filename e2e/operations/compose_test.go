@@ -89,8 +89,8 @@ func TestDockerComposeAcceptsTheFiles(t *testing.T) {
 	}
 }
 
-// TestComposeNeighbours: HAProxy and Prometheus accept their configuration files.
-func TestComposeNeighbours(t *testing.T) {
+// TestComposeHAProxyAndPrometheusConfigs: HAProxy and Prometheus accept their configuration files.
+func TestComposeHAProxyAndPrometheusConfigs(t *testing.T) {
 	t.Parallel()
 	for program, args := range map[string][]string{
 		"haproxy":  {"-c", "-f", "../../deploy/compose/haproxy.cfg"},

@@ -16,8 +16,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestStatusTellsWhatExpires: what went by rules, and what unfinished uploads hold.
-func TestStatusTellsWhatExpires(t *testing.T) {
+// TestStatusCountsExpiredObjectsAndUploads: what went by rules, and what unfinished uploads hold.
+func TestStatusCountsExpiredObjectsAndUploads(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})
 	c, bucket := n.AWS(), n.Bucket(t)

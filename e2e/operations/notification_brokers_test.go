@@ -45,14 +45,14 @@ const brokerPassword = "broker-t0ps3cret"
 const (
 	linkUp int32 = iota
 	linkDown
-	linkLosesAnswers // it closes a connection instead of passing on an answer
+	linkDropsResponses // it closes a connection instead of passing on an answer
 )
 
 // flakyLink is a proxy between the gateways and a target.
 type flakyLink struct {
 	address string
 	state   atomic.Int32
-	lost    atomic.Int32 // answers
+	dropped atomic.Int32 // answers
 	open    sync.Map     // of net.Conn
 }
 
@@ -91,8 +91,8 @@ func (l *flakyLink) serve(client net.Conn, to string) {
 	go func() { _, _ = io.Copy(server, client); _ = server.Close() }()
 	for buffer := make([]byte, 32<<10); ; {
 		n, err := server.Read(buffer)
-		if n > 0 && l.state.Load() == linkLosesAnswers {
-			l.lost.Add(1)
+		if n > 0 && l.state.Load() == linkDropsResponses {
+			l.dropped.Add(1)
 			return
 		}
 		if _, failed := client.Write(buffer[:n]); err != nil || failed != nil {
@@ -314,8 +314,8 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 	require.NoError(t, errors.Join(err, channel.QueueBind("events", "objects", "events", false, nil)))
 
 	bucket, c := first.Bucket(t), first.AWS(harness.Retries)
-	require.NoError(t, putRules(t, c, bucket, false, queueRule(queueARN("queue"), bothEvents, ""), queueRule("arn:minio:sqs::hook:webhook", bothEvents, ""),
-		queueRule("arn:minio:sqs::_:nats", bothEvents, ""), queueRule("arn:minio:sqs::_:kafka", bothEvents, ""), queueRule("arn:minio:sqs::_:amqp", bothEvents, "")))
+	require.NoError(t, putRules(t, c, bucket, false, queueRule(queueARN("queue"), createAndRemoveEvents, ""), queueRule("arn:minio:sqs::hook:webhook", createAndRemoveEvents, ""),
+		queueRule("arn:minio:sqs::_:nats", createAndRemoveEvents, ""), queueRule("arn:minio:sqs::_:kafka", createAndRemoveEvents, ""), queueRule("arn:minio:sqs::_:amqp", createAndRemoveEvents, "")))
 	writers := startEventWriters(t, f, bucket)
 	setLinks := func(state int32) {
 		for _, l := range links {
@@ -333,10 +333,10 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 	writers.awaitMore(t)
 	awaitAll(first, "all targets get events", works)
 
-	setLinks(linkLosesAnswers)
+	setLinks(linkDropsResponses)
 	harness.Eventually(t, time.Minute, "each target's answer is lost", func() error {
 		for name, l := range links {
-			if l.lost.Load() == 0 {
+			if l.dropped.Load() == 0 {
 				return errors.New(name)
 			}
 		}

@@ -32,7 +32,7 @@ func TestNotificationTargetsDifferBetweenGateways(t *testing.T) {
 		require.NoError(t, os.WriteFile(files[node.Name], []byte(targets), 0o600))
 		require.NoError(t, syscall.Kill(node.Pid(), syscall.SIGHUP))
 	}
-	c, bucket, rule := g.AWS(harness.Retries), n.Bucket(t), queueRule(queueARN("hook"), bothEvents, "")
+	c, bucket, rule := g.AWS(harness.Retries), n.Bucket(t), queueRule(queueARN("hook"), createAndRemoveEvents, "")
 	require.ErrorContains(t, putRules(t, c, bucket, false, rule), "not a target of this gateway")
 	require.NoError(t, putRules(t, n.AWS(), bucket, false, rule))
 	require.NoError(t, putRules(t, c, bucket, false, rule), "a target that is in use may stay")

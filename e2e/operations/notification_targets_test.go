@@ -145,15 +145,15 @@ func startSQS(t *testing.T) (*inbox, *httptest.Server) {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
-		again, _ := http.NewRequest(r.Method, "http://"+r.Host+r.URL.Path, bytes.NewReader(body))
+		resigned, _ := http.NewRequest(r.Method, "http://"+r.Host+r.URL.Path, bytes.NewReader(body))
 		for _, name := range []string{"Content-Type", "X-Amz-Content-Sha256"} {
-			again.Header.Set(name, r.Header.Get(name))
+			resigned.Header.Set(name, r.Header.Get(name))
 		}
 		at, _ := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
 		sum := sha256.Sum256(body)
 		keys := aws.Credentials{AccessKeyID: "sqs-key", SecretAccessKey: "sqs-t0ps3cret", SessionToken: "session-t0ps3cret"}
-		assert.NoError(t, v4.NewSigner().SignHTTP(r.Context(), keys, again, hex.EncodeToString(sum[:]), "sqs", "eu-north-1", at))
-		if again.Header.Get("Authorization") != r.Header.Get("Authorization") {
+		assert.NoError(t, v4.NewSigner().SignHTTP(r.Context(), keys, resigned, hex.EncodeToString(sum[:]), "sqs", "eu-north-1", at))
+		if resigned.Header.Get("Authorization") != r.Header.Get("Authorization") {
 			http.Error(w, fmt.Sprintf(sqsDenied, r.Header), http.StatusForbidden)
 			return
 		}

@@ -22,7 +22,7 @@ import (
 	"minikv/internal/ops"
 )
 
-const bothEvents = "s3:ObjectCreated:* s3:ObjectRemoved:*"
+const createAndRemoveEvents = "s3:ObjectCreated:* s3:ObjectRemoved:*"
 
 func awaitWorkers(t *testing.T, n *harness.Node, what string, ok func([]ops.BucketWorker) bool) (all []ops.BucketWorker) {
 	t.Helper()
@@ -66,14 +66,14 @@ notify:
 	var printed strings.Builder // all that an operator or a client gets to see
 
 	for want, rules := range map[string][]types.QueueConfiguration{
-		"400 is not a target of this gateway": {queueRule(queueARN("unknown"), bothEvents, "")},
-		"400 ARN could not be parsed":         {queueRule("hook", bothEvents, "")},
+		"400 is not a target of this gateway": {queueRule(queueARN("unknown"), createAndRemoveEvents, "")},
+		"400 ARN could not be parsed":         {queueRule("hook", createAndRemoveEvents, "")},
 		"400 event is not supported":          {queueRule(queueARN("hook"), "s3:ObjectCreated", "")},
 		"400 only for targets with the":       {queueRule(queueARN("hook"), "s3:ObjectCreated:PutTagging", "")},
 		"501 s3:ObjectRestore:* is not":       {queueRule(queueARN("hook"), "s3:ObjectRestore:*", "")},
-		"400 ambiguously defined":             {queueRule(queueARN("hook"), bothEvents, "a"), queueRule(queueARN("queue"), "s3:ObjectCreated:Put", "ab")},
-		"400 401 Unauthorized":                {queueRule(queueARN("denied"), bothEvents, "")},
-		"400 SignatureDoesNotMatch":           {queueRule(queueARN("unsigned"), bothEvents, "")},
+		"400 ambiguously defined":             {queueRule(queueARN("hook"), createAndRemoveEvents, "a"), queueRule(queueARN("queue"), "s3:ObjectCreated:Put", "ab")},
+		"400 401 Unauthorized":                {queueRule(queueARN("denied"), createAndRemoveEvents, "")},
+		"400 SignatureDoesNotMatch":           {queueRule(queueARN("unsigned"), createAndRemoveEvents, "")},
 	} {
 		err := putRules(t, c, bucket, false, rules...)
 		status, _ := harness.Status(err)
@@ -81,19 +81,19 @@ notify:
 		require.ErrorContains(t, err, want[4:])
 		fmt.Fprintln(&printed, err)
 	}
-	require.NoError(t, putRules(t, c, bucket, true, queueRule(queueARN("denied"), bothEvents, "")))
+	require.NoError(t, putRules(t, c, bucket, true, queueRule(queueARN("denied"), createAndRemoveEvents, "")))
 
 	// Another account can use only the targets that name it.
 	tenant := n.AWSAs("tenant", "tenant-secret")
 	_, err := tenant.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("tenant")})
 	require.NoError(t, err)
-	require.ErrorContains(t, putRules(t, tenant, "tenant", true, queueRule(queueARN("hook"), bothEvents, "")), "account may use")
-	require.NoError(t, putRules(t, tenant, "tenant", true, queueRule(queueARN("queue"), bothEvents, "")))
+	require.ErrorContains(t, putRules(t, tenant, "tenant", true, queueRule(queueARN("hook"), createAndRemoveEvents, "")), "account may use")
+	require.NoError(t, putRules(t, tenant, "tenant", true, queueRule(queueARN("queue"), createAndRemoveEvents, "")))
 	require.NoError(t, putRules(t, tenant, "tenant", false))
 
 	require.NoError(t, harness.PutKey(ctx, c, bucket, "a/before", nil))
 	rules := []types.QueueConfiguration{
-		queueRule(queueARN("hook"), bothEvents, "a/"), queueRule(queueARN("queue"), "s3:ObjectCreated:Put", "b/"),
+		queueRule(queueARN("hook"), createAndRemoveEvents, "a/"), queueRule(queueARN("queue"), "s3:ObjectCreated:Put", "b/"),
 		queueRule("arn:minio:sqs::PRIMARY:webhook", "s3:ObjectCreated:* s3:ObjectAccessed:*", ""),
 	}
 	rules[0].Id = aws.String("first")
@@ -199,7 +199,7 @@ func TestNotificationResponses(t *testing.T) {
 }
 
 // A private address needs reach.allow, except in MinIO's variables.
-func TestNotificationTargetsPassTheGuard(t *testing.T) {
+func TestPrivateNotificationTargetsNeedReachAllow(t *testing.T) {
 	t.Parallel()
 	var connections atomic.Int32
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

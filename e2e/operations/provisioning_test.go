@@ -73,7 +73,7 @@ func TestSetup(t *testing.T) {
 			"APP_SECRET": "secret-of-app", "MINIKV_DEFAULT_BUCKETS": "plain,logs:versioned,site:public"}})
 		requireSetup(t, n)
 		require.NoError(t, harness.PutKey(t.Context(), n.AWS(), "site", "index", []byte("hello")))
-		require.Equal(t, http.StatusOK, anonymously(t, n, "site/index"))
+		require.Equal(t, http.StatusOK, anonymousGetStatus(t, n, "site/index"))
 		require.Equal(t, types.BucketVersioningStatusEnabled, versioningOf(t, n, "logs"))
 		require.Empty(t, versioningOf(t, n, "plain"))
 		require.NoError(t, n.Stop())
@@ -98,7 +98,7 @@ func TestSetup(t *testing.T) {
 		}
 		require.Equal(t, types.BucketVersioningStatusEnabled, versioningOf(t, n, "new"))
 		require.Equal(t, types.BucketVersioningStatusSuspended, versioningOf(t, n, "photos"))
-		require.NoError(t, mayRead(t, n, "bob", "secret-of-bob"))
+		require.NoError(t, readPhotoAs(t, n, "bob", "secret-of-bob"))
 		require.NotContains(t, n.Log(), "secret-of")
 	})
 }
@@ -119,13 +119,13 @@ func requireSetup(t *testing.T, n *harness.Node) {
 	require.Contains(t, n.CLI(t, "usage", "photos").Out, "1.0 GiB")
 
 	require.NoError(t, harness.PutKey(t.Context(), n.AWSAs("app-key-1", "secret-of-app"), "photos", "cat", []byte("meow")))
-	require.NoError(t, mayRead(t, n, "bob", "secret-of-bob"))
+	require.NoError(t, readPhotoAs(t, n, "bob", "secret-of-bob"))
 	harness.RequireStatus(t, harness.PutKey(t.Context(), n.AWSAs("bob", "secret-of-bob"), "photos", "cat", nil), 403, "AccessDenied")
-	require.Equal(t, http.StatusOK, anonymously(t, n, "photos/cat"))
-	require.Equal(t, http.StatusForbidden, anonymously(t, n, "records/none"))
+	require.Equal(t, http.StatusOK, anonymousGetStatus(t, n, "photos/cat"))
+	require.Equal(t, http.StatusForbidden, anonymousGetStatus(t, n, "records/none"))
 }
 
-func mayRead(t *testing.T, n *harness.Node, key, secret string) error {
+func readPhotoAs(t *testing.T, n *harness.Node, key, secret string) error {
 	_, err := n.AWSAs(key, secret).GetObject(t.Context(), &s3.GetObjectInput{Bucket: new("photos"), Key: new("cat")})
 	return err
 }
@@ -137,7 +137,7 @@ func versioningOf(t *testing.T, n *harness.Node, bucket string) types.BucketVers
 	return v.Status
 }
 
-func anonymously(t *testing.T, n *harness.Node, path string) int {
+func anonymousGetStatus(t *testing.T, n *harness.Node, path string) int {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.S3+"/"+path, nil)
 	require.NoError(t, err)

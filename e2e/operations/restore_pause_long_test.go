@@ -15,24 +15,24 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestUndoJobEndsWithARestore: the job would replace objects of the paused store.
+// TestBackupRestoreFailsPendingUndoJob: the job would replace objects of the paused store.
 //
 //ci:part undo
-func TestUndoJobEndsWithARestore(t *testing.T) {
+func TestBackupRestoreFailsPendingUndoJob(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	c, bucket, file := n.AWS(harness.Retries), n.Bucket(t), filepath.Join(t.TempDir(), "backup")
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", harness.Noise(1, 5000)))
-	undoCLI(t, n, 0, "snapshot", "add", bucket, "large")
+	runCLI(t, n, 0, "snapshot", "add", bucket, "large")
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", []byte("small")))
-	undoCLI(t, n, 0, "quota", "set", bucket, "1KiB") // holds the job up
-	undoCLI(t, n, 0, "undo", "restore", bucket, "--to", "large", "--yes", "--no-wait")
-	undoCLI(t, n, 0, "backup", file)
+	runCLI(t, n, 0, "quota", "set", bucket, "1KiB") // holds the job up
+	runCLI(t, n, 0, "undo", "restore", bucket, "--to", "large", "--yes", "--no-wait")
+	runCLI(t, n, 0, "backup", file)
 	require.NoError(t, n.Stop())
 	require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
-	undoCLI(t, n, 0, "restore", file, "--data", n.Data)
+	runCLI(t, n, 0, "restore", file, "--data", n.Data)
 	n.Run()
-	undoCLI(t, n, 0, "quota", "set", bucket, "1GiB")
+	runCLI(t, n, 0, "quota", "set", bucket, "1GiB")
 	harness.Eventually(t, time.Minute, "the end of the job", func() error {
 		if out := n.Ask(t, "undo", "jobs").Out; !strings.Contains(out, "failed") {
 			return errors.New(out)

@@ -75,9 +75,9 @@ func TestRestorePausesDeletion(t *testing.T) {
 	require.NotContains(t, strings.Join(st.Notes, "\n"), "restored")
 }
 
-// TestRestoreKeepsWhatTheBackupHadQueued: the paused store frees only what its own clients delete,
+// TestRestorePausesDeletionQueueOfBackup: the paused store frees only what its own clients delete,
 // so an older backup can still be restored.
-func TestRestoreKeepsWhatTheBackupHadQueued(t *testing.T) {
+func TestRestorePausesDeletionQueueOfBackup(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
 		t.Skip("looks into the data directory of a single process")

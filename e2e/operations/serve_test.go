@@ -48,7 +48,7 @@ func TestServeRefusesBadSettings(t *testing.T) {
 	}
 }
 
-func TestServeHoldsItsDirectory(t *testing.T) {
+func TestServeLocksItsDataDirectory(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	out := harness.ServeFails(t, nil, "--data", n.Data, "--s3", "127.0.0.1:0", "--rest", "127.0.0.1:0")
@@ -129,8 +129,9 @@ func TestVirtualHostStyle(t *testing.T) {
 	require.Equal(t, "virtual", string(harness.Get(t, n.AWS(), bucket, "v/h")))
 }
 
-// TestServeRetires: for shutdown-delay a gateway says that it is not ready, and serves on.
-func TestServeRetires(t *testing.T) {
+// TestServeKeepsServingDuringShutdownDelay: for shutdown-delay a gateway says that it is not ready,
+// and serves on.
+func TestServeKeepsServingDuringShutdownDelay(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
 		t.Skip("of one process")

@@ -19,9 +19,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// unsigned sends a request without credentials, and returns the response and its body. A pair of
-// strings is a header.
-func unsigned(t *testing.T, n *harness.Node, method, path string, headers ...string) (*http.Response, string) {
+// sendUnsigned sends a request without credentials, and returns the response and its body. A pair
+// of strings is a header.
+func sendUnsigned(t *testing.T, n *harness.Node, method, path string, headers ...string) (*http.Response, string) {
 	req, err := http.NewRequestWithContext(t.Context(), method, n.S3+path, nil)
 	require.NoError(t, err)
 	for i := 0; i < len(headers); i += 2 {
@@ -42,7 +42,7 @@ func TestAliasIsPartOfItsBucket(t *testing.T) {
 	n := harness.Start(t, harness.Options{Args: []string{
 		"--default-buckets=photos:download,logs,slow", "--access-logs.interval=50ms", "--rates=bucket:slow=1/0",
 	}})
-	awaitOutput(t, n, "deleted and overwritten objects are kept for 24h")
+	awaitLog(t, n, "deleted and overwritten objects are kept for 24h")
 	ctx, c, alias := t.Context(), n.AWS(), object.Alias("photos", "first")
 	_, err := c.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: new("logs"), Policy: new(`{"Statement":{"Effect":"Allow",
 		"Principal":{"Service":"logging.s3.amazonaws.com"},"Action":"s3:PutObject","Resource":"arn:aws:s3:::logs/*",
@@ -58,13 +58,13 @@ func TestAliasIsPartOfItsBucket(t *testing.T) {
 	require.NoError(t, err)
 	cat := string(harness.ForVolumes("cat"))
 	putAll(t, c, "photos", map[string]string{"cat": cat})
-	undoCLI(t, n, 0, "snapshot", "add", "s3://photos", "first")
+	runCLI(t, n, 0, "snapshot", "add", "s3://photos", "first")
 	deleteAll(t, c, "photos", "cat")
 	require.Equal(t, cat, string(harness.Get(t, c, alias, "cat")))
 
 	for _, moment := range []string{"first", "other", "20200101t000000z", "20990101t000000z", strings.Repeat("f", 24)} {
 		for _, path := range []string{"", "/cat", "/dog"} {
-			resp, body := unsigned(t, n, http.MethodGet, "/"+object.Alias("photos", moment)+path)
+			resp, body := sendUnsigned(t, n, http.MethodGet, "/"+object.Alias("photos", moment)+path)
 			require.Equal(t, http.StatusForbidden, resp.StatusCode, body)
 		}
 	}
@@ -73,9 +73,9 @@ func TestAliasIsPartOfItsBucket(t *testing.T) {
 	_, err = c.CopyObject(ctx, &s3.CopyObjectInput{Bucket: new("photos"), Key: new("x"), CopySource: new(object.Alias("photos", "other") + "/cat")})
 	harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
 
-	resp, body := unsigned(t, n, http.MethodOptions, "/"+alias+"/cat", "Origin", "https://app.example", "Access-Control-Request-Method", "GET")
+	resp, body := sendUnsigned(t, n, http.MethodOptions, "/"+alias+"/cat", "Origin", "https://app.example", "Access-Control-Request-Method", "GET")
 	require.Equal(t, "https://app.example", resp.Header.Get("Access-Control-Allow-Origin"), body)
-	_, body = unsigned(t, n, http.MethodGet, "/cat", "Host", alias+".localhost")
+	_, body = sendUnsigned(t, n, http.MethodGet, "/cat", "Host", alias+".localhost")
 	require.Contains(t, body, "undo:Read", "the host names the alias")
 
 	up, err := c.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: new("photos"), Key: new("part")})
@@ -94,7 +94,7 @@ func TestAliasIsPartOfItsBucket(t *testing.T) {
 	require.NoError(t, n.Operate("undo/deleted", ops.DeletedRequest{Bucket: "photos"}, &deleted))
 	require.Equal(t, cat, string(harness.Get(t, c, deleted.Objects[0].Alias, "cat")))
 
-	undoCLI(t, n, 0, "snapshot", "add", "slow", "first")
+	runCLI(t, n, 0, "snapshot", "add", "slow", "first")
 	harness.Eventually(t, time.Minute, "the bucket's rate limit", func() error {
 		if _, err := c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: new(object.Alias("slow", "first"))}); err != nil {
 			harness.RequireStatus(t, err, http.StatusServiceUnavailable, "SlowDown")
@@ -120,7 +120,7 @@ func TestCopyFromAnAliasToTheSameKey(t *testing.T) {
 	n := harness.Start(t, harness.Options{})
 	c, then := n.AWS(), map[string]string{"deleted": "a cat", "overwritten": string(harness.Noise(1, 100_000)), "unchanged": "a bird"}
 	makeBucket(t, c, "albums", then)
-	undoCLI(t, n, 0, "snapshot", "add", "albums", "then")
+	runCLI(t, n, 0, "snapshot", "add", "albums", "then")
 	deleteAll(t, c, "albums", "deleted")
 	putAll(t, c, "albums", map[string]string{"overwritten": "garbage"})
 	for key := range then {
@@ -128,5 +128,5 @@ func TestCopyFromAnAliasToTheSameKey(t *testing.T) {
 		require.NoError(t, err, key)
 	}
 	require.Equal(t, then, bodiesOf(t, c, "albums"))
-	requireSound(t, n)
+	requireIntact(t, n)
 }

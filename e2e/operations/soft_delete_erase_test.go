@@ -23,15 +23,15 @@ func TestPurgeOfAKeyOrPrefix(t *testing.T) {
 	n := harness.Start(t, harness.Options{})
 	c := n.AWS()
 	makeBucket(t, c, "crm", map[string]string{"people/1": "ann"})
-	undoCLI(t, n, 0, "snapshot", "add", "crm", "monthly")
+	runCLI(t, n, 0, "snapshot", "add", "crm", "monthly")
 	putAll(t, c, "crm", map[string]string{"people/2": string(harness.ForVolumes("bob")), "people/22": "cy", "hr/1": "dee", "orders/1": "pen"})
 	then := object.Alias("crm", nextSecond(t))
 	deleteAll(t, c, "crm", harness.ListKeys(t, c, "crm")...)
 
-	require.Contains(t, undoCLI(t, n, 0, "undo", "purge", "crm/people/2", "--exact", "--yes"), "purged 1 objects")
+	require.Contains(t, runCLI(t, n, 0, "undo", "purge", "crm/people/2", "--exact", "--yes"), "purged 1 objects")
 	require.Equal(t, []string{"hr/1", "orders/1", "people/1", "people/22"}, harness.ListKeys(t, c, then))
 
-	undoCLI(t, n, 0, "policy", "add", "privacy", harness.WriteConfig(t,
+	runCLI(t, n, 0, "policy", "add", "privacy", harness.WriteConfig(t,
 		`{"Statement":{"Effect":"Allow","Action":"undo:Configure","Resource":"arn:aws:s3:::crm/people/*"}}`))
 	key, secret := addUser(t, n, "officer", "privacy")
 	officer := map[string]string{"MINIKV_ENDPOINT": n.REST, "MINIKV_ACCESS_KEY": key, "MINIKV_SECRET_KEY": secret}
@@ -41,27 +41,27 @@ func TestPurgeOfAKeyOrPrefix(t *testing.T) {
 	partly := harness.Command(t, officer, "undo", "purge", "crm/people/", "--yes")
 	require.Contains(t, partly.Out, "1 objects stay, because they are in one of the snapshots monthly")
 	require.Equal(t, 8, partly.Code)
-	undoCLI(t, n, 0, "snapshot", "rm", "crm", "monthly")
-	undoCLI(t, n, 0, "undo", "purge", "s3://crm/people/", "--yes")
+	runCLI(t, n, 0, "snapshot", "rm", "crm", "monthly")
+	runCLI(t, n, 0, "undo", "purge", "s3://crm/people/", "--yes")
 	n.Restart()
-	undoCLI(t, n, 0, "undelete", "crm", "--yes")
+	runCLI(t, n, 0, "undelete", "crm", "--yes")
 	require.Equal(t, map[string]string{"hr/1": "dee", "orders/1": "pen"}, bodiesOf(t, c, "crm"))
 
 	// A restore does not take the successor of a purged object for a new key, also after an overwrite.
 	moment := nextSecond(t)
 	putAll(t, c, "crm", map[string]string{"hr/1": "redacted", "new": ""})
-	undoCLI(t, n, 0, "undo", "purge", "crm/hr/", "--yes")
+	runCLI(t, n, 0, "undo", "purge", "crm/hr/", "--yes")
 	for _, body := range []string{"redacted", "later"} {
-		require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "crm", "--to", moment, "--yes"), "left alone: hr/1")
+		require.Contains(t, runCLI(t, n, 8, "undo", "restore", "crm", "--to", moment, "--yes"), "left alone: hr/1")
 		require.Equal(t, map[string]string{"hr/1": body, "orders/1": "pen"}, bodiesOf(t, c, "crm"))
 		putAll(t, c, "crm", map[string]string{"hr/1": "later"})
 	}
-	requireSound(t, n)
+	requireIntact(t, n)
 }
 
-// onTerminal runs a command on a pseudo-terminal, and answers its question. It returns the text up
-// to the question, and the exit code.
-func onTerminal(t *testing.T, n *harness.Node, answer string, args ...string) (string, int) {
+// runOnTerminal runs a command on a pseudo-terminal, and answers its question. It returns the text
+// up to the question, and the exit code.
+func runOnTerminal(t *testing.T, n *harness.Node, answer string, args ...string) (string, int) {
 	t.Helper()
 	screen, terminal := harness.OpenTerminal(t)
 	cmd := exec.CommandContext(t.Context(), harness.Binary(t), args...)
@@ -89,23 +89,23 @@ func TestAShorterPeriodAsksOnATerminal(t *testing.T) {
 		makeBucket(t, c, bucket, map[string]string{"a": "1234", "b": "1234"})
 		deleteAll(t, c, bucket, "a", "b")
 	}
-	text, code := onTerminal(t, n, "", "undo", "set", "own", "7d")
+	text, code := runOnTerminal(t, n, "", "undo", "set", "own", "7d")
 	require.Zero(t, code, text)
 	require.NotContains(t, text, "Continue?")
 
-	text, code = onTerminal(t, n, "", "undo", "set", "--default", "off")
+	text, code = runOnTerminal(t, n, "", "undo", "set", "--default", "off")
 	require.Contains(t, text, "erases 4 kept objects (16 B)")
 	require.Equal(t, 1, code)
-	text, code = onTerminal(t, n, "Y", "undo", "set", "logs", "1h")
+	text, code = runOnTerminal(t, n, "Y", "undo", "set", "logs", "1h")
 	require.Contains(t, text, "erases 0 kept objects")
 	require.Zero(t, code)
-	status := undoJSON[ops.UndoStatusAnswer](t, n, "undo", "status", "logs")
+	status := runCLIJSON[ops.UndoStatusAnswer](t, n, "undo", "status", "logs")
 	require.Equal(t, []uint32{86400, 3600, 2}, []uint32{status.DefaultSeconds, status.Buckets[0].Seconds, uint32(status.Buckets[0].Objects)})
 
 	nextSecond(t)
 	nextSecond(t)
-	require.Contains(t, undoCLI(t, n, 0, "undo", "set", "logs", "1s"), "erases 2 kept objects (8 B)")
-	require.Equal(t, &ops.UndoErased{Buckets: 1, Objects: 2, Bytes: 8}, undoJSON[ops.UndoStatusAnswer](t, n, "undo", "set", "other", "off").Erased)
-	text, code = onTerminal(t, n, "", "undo", "set", "own", "default", "--yes")
+	require.Contains(t, runCLI(t, n, 0, "undo", "set", "logs", "1s"), "erases 2 kept objects (8 B)")
+	require.Equal(t, &ops.UndoErased{Buckets: 1, Objects: 2, Bytes: 8}, runCLIJSON[ops.UndoStatusAnswer](t, n, "undo", "set", "other", "off").Erased)
+	text, code = runOnTerminal(t, n, "", "undo", "set", "own", "default", "--yes")
 	require.Zero(t, code, text)
 }

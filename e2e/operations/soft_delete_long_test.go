@@ -27,11 +27,11 @@ func TestUndoSpaceLimit(t *testing.T) {
 	deleteAll(t, c, bucket, strings.Fields("0 1 2 3 4 5 6 7")...)
 	nextSecond(t)
 	nextSecond(t) // the leader has looked
-	require.EqualValues(t, 8, undoJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0].Objects)
+	require.EqualValues(t, 8, runCLIJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0].Objects)
 	putAll(t, c, bucket, map[string]string{"new": body + body + body})
 	st := harness.StatusShows(t, n, "a shorter period", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Shortened == 1 })
 	require.Contains(t, strings.Join(st.Notes, "\n"), "cut the soft delete period")
-	require.Contains(t, undoCLI(t, n, 0, "undelete", bucket, "--yes"), "lack of space has pushed out")
+	require.Contains(t, runCLI(t, n, 0, "undelete", bucket, "--yes"), "lack of space has pushed out")
 	require.Equal(t, strings.Fields("3 4 5 6 7 new"), harness.ListKeys(t, c, bucket))
 }
 
@@ -41,7 +41,7 @@ func TestMassRestoreIsFasterThanTheDeletes(t *testing.T) {
 	n := harness.Start(t, harness.Options{Args: []string{"--rest-bucket=mass"}})
 	key, then, deletes := massDelete(t, n, objects)
 	began := time.Now()
-	a := undoJSON[ops.RestoreJobs](t, n, "undo", "restore", "mass", "--to", then, "--key", key, "--yes")
+	a := runCLIJSON[ops.RestoreJobs](t, n, "undo", "restore", "mass", "--to", then, "--key", key, "--yes")
 	took := time.Since(began)
 	t.Logf("the deletes took %v, and the restore %v", deletes, took)
 	require.Less(t, took, deletes)

@@ -20,16 +20,16 @@ import (
 // A bucket that takes the name of a deleted one hides nothing.
 //
 //ci:part undo
-func TestUndoOfANameThatWasReused(t *testing.T) {
+func TestUndoOfBucketWhoseNameWasReused(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	c, good, note := n.AWS(), map[string]string{"a": "a"}, map[string]string{"note": "pay"}
 	makeBucket(t, c, "empty", good)
 	removeBucket(t, c, "empty")
 	makeBucket(t, c, "empty", nil)
-	require.Contains(t, undoCLI(t, n, 8, "undelete", "empty", "--yes"), "an earlier bucket of this name")
+	require.Contains(t, runCLI(t, n, 8, "undelete", "empty", "--yes"), "an earlier bucket of this name")
 	removeBucket(t, c, "empty")
-	undoCLI(t, n, 0, "undelete", "empty", "--yes")
+	runCLI(t, n, 0, "undelete", "empty", "--yes")
 	require.Equal(t, good, bodiesOf(t, c, "empty"))
 
 	makeBucket(t, c, "taken", good)
@@ -44,15 +44,15 @@ func TestUndoOfANameThatWasReused(t *testing.T) {
 	var deleted ops.UndoStatusAnswer
 	require.NoError(t, n.Operate("undo/status", ops.UndoStatusRequest{Deleted: true, After: "empty"}, &deleted))
 	require.Len(t, deleted.Buckets, 2)
-	hint := regexp.MustCompile(`minikv (undelete taken --since \w+)`).FindStringSubmatch(undoCLI(t, n, 0, "undelete", "taken"))
+	hint := regexp.MustCompile(`minikv (undelete taken --since \w+)`).FindStringSubmatch(runCLI(t, n, 0, "undelete", "taken"))
 	require.NotNil(t, hint)
-	undoCLI(t, n, 0, append(strings.Fields(hint[1]), "--yes")...)
+	runCLI(t, n, 0, append(strings.Fields(hint[1]), "--yes")...)
 	require.Equal(t, good, bodiesOf(t, c, "taken"))
 	require.Equal(t, note, bodiesOf(t, c, object.Alias("taken", second)))
 
 	// A bucket that was already deleted at the moment is no part of a restore of all buckets.
 	removeBucket(t, c, "empty")
-	require.Contains(t, undoCLI(t, n, 0, "undo", "restore", "--to", nextSecond(t), "--yes"), "nothing to restore")
+	require.Contains(t, runCLI(t, n, 0, "undo", "restore", "--to", nextSecond(t), "--yes"), "nothing to restore")
 }
 
 //ci:part undo
@@ -67,40 +67,40 @@ func TestUndoOptions(t *testing.T) {
 	second := nextSecond(t)
 	deleteAll(t, c, "photos", "d")
 	putAll(t, c, "photos", map[string]string{"c": "3", "e": "3"})
-	require.Regexp(t, "^a\t1\t.*\nab\t1\t.*\nd\t1\t.*\n$", undoCLI(t, n, 0, "undo", "ls", "photos"))
-	require.Regexp(t, `^(\{.*\}\n){3}$`, undoCLI(t, n, 0, "diff", "photos", second, "--json"))
+	require.Regexp(t, "^a\t1\t.*\nab\t1\t.*\nd\t1\t.*\n$", runCLI(t, n, 0, "undo", "ls", "photos"))
+	require.Regexp(t, `^(\{.*\}\n){3}$`, runCLI(t, n, 0, "diff", "photos", second, "--json"))
 
-	undoCLI(t, n, 0, "undelete", "photos", "--since", second, "--yes")
-	undoCLI(t, n, 0, "undelete", "photos/a", "--exact", "--yes")
+	runCLI(t, n, 0, "undelete", "photos", "--since", second, "--yes")
+	runCLI(t, n, 0, "undelete", "photos/a", "--exact", "--yes")
 	require.Equal(t, strings.Fields("a b c d e"), harness.ListKeys(t, c, "photos"))
-	require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "photos", "--to", first, "--until", second, "--yes"), "left alone: c")
+	require.Contains(t, runCLI(t, n, 8, "undo", "restore", "photos", "--to", first, "--until", second, "--yes"), "left alone: c")
 	require.Equal(t, map[string]string{"a": "1", "ab": "1", "b": "1", "c": "3", "d": "1", "e": "3"}, bodiesOf(t, c, "photos"))
-	undoCLI(t, n, 0, "snapshot", "add", "photos", "second", "--at", second)
+	runCLI(t, n, 0, "snapshot", "add", "photos", "second", "--at", second)
 	require.Equal(t, map[string]string{"b": "2", "c": "2", "d": "1"}, bodiesOf(t, c, object.Alias("photos", "second")))
-	require.Contains(t, undoCLI(t, n, 0, "snapshot", "ls", "photos"), "photos--second-s3alias")
+	require.Contains(t, runCLI(t, n, 0, "snapshot", "ls", "photos"), "photos--second-s3alias")
 
 	// Before the oldest moment, a restore needs --partial, deletes nothing, and says that it is
 	// incomplete.
-	undoCLI(t, n, 0, "undo", "purge", "photos", "--yes")
+	runCLI(t, n, 0, "undo", "purge", "photos", "--yes")
 	deleteAll(t, c, "photos", "a")
 	putAll(t, c, "photos", map[string]string{"b": "4", "f": "4"})
 	require.Contains(t, n.Ask(t, "undo", "restore", "photos", "--to", first, "--yes").Err, "--partial")
-	require.Contains(t, undoCLI(t, n, 8, "undelete", "photos", "--since", first, "--yes"), "1 undeleted")
-	undoCLI(t, n, 8, "undo", "restore", "photos", "--to", first, "--partial", "--yes")
+	require.Contains(t, runCLI(t, n, 8, "undelete", "photos", "--since", first, "--yes"), "1 undeleted")
+	runCLI(t, n, 8, "undo", "restore", "photos", "--to", first, "--partial", "--yes")
 	require.Equal(t, map[string]string{"a": "1", "ab": "1", "b": "1", "c": "3", "d": "1", "e": "3", "f": "4"}, bodiesOf(t, c, "photos"))
 
 	deleteAll(t, c, "photos", "a", "b")
-	undoCLI(t, n, 0, "quota", "set", "photos", "--objects", "5")
-	id := regexp.MustCompile(`job (\w+) is waiting`).FindStringSubmatch(undoCLI(t, n, 8, "undelete", "photos", "--yes"))[1]
-	require.Contains(t, undoCLI(t, n, 0, "undo", "cancel", id), "is canceled")
+	runCLI(t, n, 0, "quota", "set", "photos", "--objects", "5")
+	id := regexp.MustCompile(`job (\w+) is waiting`).FindStringSubmatch(runCLI(t, n, 8, "undelete", "photos", "--yes"))[1]
+	require.Contains(t, runCLI(t, n, 0, "undo", "cancel", id), "is canceled")
 	require.Len(t, harness.ListKeys(t, c, "photos"), 5)
 	require.Zero(t, harness.Metric(t, n, "minikv_restore_jobs"))
 
 	addUser(t, n, "ann", "AdministratorAccess")
 	addUser(t, n, "bob", "readwrite")
-	undoCLI(t, n, 0, "user", "can", "ann", "undo:Restore", "photos")
-	undoCLI(t, n, 6, "user", "can", "bob", "undo:Restore", "photos")
-	requireSound(t, n)
+	runCLI(t, n, 0, "user", "can", "ann", "undo:Restore", "photos")
+	runCLI(t, n, 6, "user", "can", "bob", "undo:Restore", "photos")
+	requireIntact(t, n)
 }
 
 // A restored object keeps its public ACL only while the bucket allows that.
@@ -116,9 +116,9 @@ func TestUndoAndPublicACLs(t *testing.T) {
 	require.NoError(t, err)
 	for _, status := range []int{http.StatusOK, http.StatusForbidden} {
 		deleteAll(t, c, bucket, "k")
-		require.Equal(t, status == http.StatusOK, strings.Contains(undoCLI(t, n, 0, "undelete", bucket), "1 objects return with a public ACL"))
-		undoCLI(t, n, 0, "undelete", bucket, "--yes")
-		resp, _ := unsigned(t, n, http.MethodGet, "/photos/k")
+		require.Equal(t, status == http.StatusOK, strings.Contains(runCLI(t, n, 0, "undelete", bucket), "1 objects return with a public ACL"))
+		runCLI(t, n, 0, "undelete", bucket, "--yes")
+		resp, _ := sendUnsigned(t, n, http.MethodGet, "/photos/k")
 		require.Equal(t, status, resp.StatusCode)
 		_, err = c.PutPublicAccessBlock(ctx, &s3.PutPublicAccessBlockInput{
 			Bucket: &bucket, PublicAccessBlockConfiguration: &types.PublicAccessBlockConfiguration{BlockPublicAcls: new(true)},
@@ -135,7 +135,7 @@ func TestUndoListsPastManyNewKeys(t *testing.T) {
 	n := harness.Start(t, harness.Options{Args: []string{"--rest-bucket=mass"}})
 	c := n.AWS()
 	putAll(t, c, "mass", map[string]string{"0": "", "y": "", "z": ""})
-	undoCLI(t, n, 0, "snapshot", "add", "mass", "few")
+	runCLI(t, n, 0, "snapshot", "add", "mass", "few")
 	putMany(t, n, 11_000)
 	for keys := range int32(3) {
 		page, err := c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: new(object.Alias("mass", "few")), MaxKeys: new(keys + 1)})
@@ -143,7 +143,7 @@ func TestUndoListsPastManyNewKeys(t *testing.T) {
 		require.Len(t, page.Contents, int(keys+1))
 		require.Equal(t, keys < 2, *page.IsTruncated)
 	}
-	require.Equal(t, 11_000, strings.Count(undoCLI(t, n, 0, "diff", "mass", "few"), "added\t"))
+	require.Equal(t, 11_000, strings.Count(runCLI(t, n, 0, "diff", "mass", "few"), "added\t"))
 }
 
 // An upgraded store keeps nothing, and release 2790657 opens it, until root turns soft delete on.
@@ -169,19 +169,19 @@ func TestUndoInAnUpgradedStore(t *testing.T) {
 	require.Equal(t, 6, harness.Command(t, ann, "snapshot", "add", "photos", "now-ish").Code)
 	require.Contains(t, n.Ask(t, "undelete", "photos", "--yes").Err, "soft delete is off")
 	require.Contains(t, n.Ask(t, "snapshot", "add", "photos", "earlier", "--at", "1s").Err, "soft delete is off")
-	undoCLI(t, n, 0, "undo", "set", "--default", "off")
-	undoCLI(t, n, 0, "undo", "purge", "--all", "--yes")
+	runCLI(t, n, 0, "undo", "set", "--default", "off")
+	runCLI(t, n, 0, "undo", "purge", "--all", "--yes")
 	restart(true)
 	restart(false, "--soft-delete.period=1h")
-	awaitOutput(t, n, "minikv undo set --default 1h")
+	awaitLog(t, n, "minikv undo set --default 1h")
 
-	undoCLI(t, n, 0, "undo", "set", "--default", "1h")
+	runCLI(t, n, 0, "undo", "set", "--default", "1h")
 	deleteAll(t, c, "photos", "b")
 	restart(false)
-	awaitOutput(t, n, "are kept for 1h")
-	undoCLI(t, n, 0, "undelete", "photos", "--key", harness.RootUser, "--yes")
+	awaitLog(t, n, "are kept for 1h")
+	runCLI(t, n, 0, "undelete", "photos", "--key", harness.RootUser, "--yes")
 	require.Equal(t, map[string]string{"b": string(harness.ForVolumes("b"))}, bodiesOf(t, c, "photos"))
-	requireSound(t, n)
+	requireIntact(t, n)
 }
 
 // Every gateway of a new cluster announces soft delete.
@@ -191,6 +191,6 @@ func TestUndoIsAnnouncedInACluster(t *testing.T) {
 	t.Parallel()
 	leader, followers := harness.StartCluster(t, 3, nil).Roles()
 	for _, n := range append(followers, leader) {
-		awaitOutput(t, n, "are kept for 24h")
+		awaitLog(t, n, "are kept for 24h")
 	}
 }

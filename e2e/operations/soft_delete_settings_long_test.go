@@ -33,17 +33,17 @@ func TestUndoOfTheConfigurationInAnUpgradedStore(t *testing.T) {
 	n.Run()
 
 	require.Contains(t, n.Ask(t, "undo", "purge", "photos/a", "--yes").Err, "format raise")
-	undoCLI(t, n, 0, "undo", "restore", "plain", "--to", then, "--key", key, "--yes")
+	runCLI(t, n, 0, "undo", "restore", "plain", "--to", then, "--key", key, "--yes")
 	require.Empty(t, configOf(t, c, object.Alias("plain", then)))
 	for range 2 { // also after the raise, for a moment before it
-		require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "not reverted: the setting configuration")
+		require.Contains(t, runCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "not reverted: the setting configuration")
 		_, err := c.GetBucketLifecycleConfiguration(t.Context(), &s3.GetBucketLifecycleConfigurationInput{Bucket: new(object.Alias("photos", then))})
 		harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
-		undoCLI(t, n, 0, "format", "raise")
+		runCLI(t, n, 0, "format", "raise")
 	}
 	then = nextSecond(t)
 	putExpiry(t, leaked, "photos", 2)
-	undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--key", key, "--yes")
+	runCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--key", key, "--yes")
 	require.Equal(t, "1d", configOf(t, c, "photos"))
-	requireSound(t, n)
+	requireIntact(t, n)
 }

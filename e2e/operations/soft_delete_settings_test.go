@@ -63,7 +63,7 @@ func configOf(t *testing.T, c *s3.Client, bucket string) string {
 
 // A leaked key changes the configuration of several buckets. One restore reverts that with the
 // objects, and names what it cannot revert.
-func TestRestoreRevertsTheConfigurationOfAKey(t *testing.T) {
+func TestRestoreRevertsBucketConfigChangedByAccessKey(t *testing.T) {
 	t.Parallel()
 	hook, hookServer := startWebhook(t)
 	n := harness.Start(t, harness.Options{Args: []string{"--config", harness.WriteConfig(t, fmt.Sprintf(
@@ -106,22 +106,22 @@ func TestRestoreRevertsTheConfigurationOfAKey(t *testing.T) {
 	require.Equal(t, "900d Enabled", configOf(t, c, object.Alias("quiet", then)))
 	require.Equal(t, "1d Suspended", configOf(t, c, object.Alias("quiet", damaged)))
 	require.Empty(t, configOf(t, c, object.Alias("gone", then)))
-	resp, body := unsigned(t, n, http.MethodGet, "/"+object.Alias("gone", then)+"?policy")
+	resp, body := sendUnsigned(t, n, http.MethodGet, "/"+object.Alias("gone", then)+"?policy")
 	require.Equal(t, http.StatusForbidden, resp.StatusCode, body)
 
 	// Without a caller, a restore leaves the configuration of a bucket that exists.
-	undoCLI(t, n, 0, "undo", "restore", "quiet", "--to", then, "--yes")
+	runCLI(t, n, 0, "undo", "restore", "quiet", "--to", then, "--yes")
 	require.Equal(t, "1d Suspended", configOf(t, c, "quiet"))
 
 	var got []string
-	for _, s := range undoJSON[ops.RestorePlan](t, n, "undo", "restore", "--to", then, "--user", "app").Settings {
+	for _, s := range runCLIJSON[ops.RestorePlan](t, n, "undo", "restore", "--to", then, "--user", "app").Settings {
 		got = append(got, strings.TrimSpace(s.Bucket+" "+s.Setting+" "+strings.Join(strings.Fields(s.Remains + " . .")[:2], " ")))
 	}
 	require.Equal(t, []string{
 		"denied policy . .", "denied quota . .", "fixed lifecycle somebody else", "gone policy . .", "gone lifecycle . .",
 		"locked object-lock object lock", "locked versioning versioning cannot", "quiet lifecycle . .", "quiet notification . .", "quiet versioning . .",
 	}, got)
-	out := undoCLI(t, n, 8, "undo", "restore", "--to", then, "--key", key, "--yes")
+	out := runCLI(t, n, 8, "undo", "restore", "--to", then, "--key", key, "--yes")
 	require.Contains(t, out, "not reverted: the setting lifecycle of fixed")
 	for bucket, want := range map[string]string{"gone": "", "denied": "", "quiet": "900d Enabled", "locked": "Enabled", "fixed": "30d"} {
 		require.Equal(t, want, configOf(t, c, bucket), bucket)
@@ -147,23 +147,23 @@ func TestRestoreRevertsTheConfigurationOfAKey(t *testing.T) {
 	require.Greater(t, head.ObjectLockRetainUntilDate.Year(), time.Now().Year()+98)
 
 	// The restore of the configuration can be undone, too.
-	for _, job := range undoJSON[ops.RestoreJobs](t, n, "undo", "jobs").Jobs[1:] {
+	for _, job := range runCLIJSON[ops.RestoreJobs](t, n, "undo", "jobs").Jobs[1:] {
 		if job.Bucket == "quiet" {
-			undoCLI(t, n, 0, "undo", "restore", "quiet", "--to", job.ID, "--key", "restore-"+job.ID, "--yes")
+			runCLI(t, n, 0, "undo", "restore", "quiet", "--to", job.ID, "--key", "restore-"+job.ID, "--yes")
 		}
 	}
 	require.Equal(t, "1d Suspended", configOf(t, c, "quiet"))
-	requireSound(t, n)
+	requireIntact(t, n)
 }
 
 // A restore changes only the configuration that its caller may change. A deleted bucket returns
 // with that of the moment.
-func TestRestoreOfTheConfigurationNeedsItsActions(t *testing.T) {
+func TestRestoreOfBucketConfigNeedsPermissions(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	c := n.AWS()
 	key, secret := addUser(t, n, "app", "readwrite")
-	undoCLI(t, n, 0, "policy", "add", "helpdesk", harness.WriteConfig(t,
+	runCLI(t, n, 0, "policy", "add", "helpdesk", harness.WriteConfig(t,
 		`{"Statement":{"Effect":"Allow","Action":["undo:*","s3:ListBucket","s3:PutLifecycleConfiguration"],"Resource":"*"}}`))
 	helpKey, helpSecret := addUser(t, n, "helen", "helpdesk")
 	makeBucket(t, c, "photos", map[string]string{"a": "a"})
@@ -182,13 +182,13 @@ func TestRestoreOfTheConfigurationNeedsItsActions(t *testing.T) {
 	harness.RequireStatus(t, err, http.StatusForbidden, "AccessDenied")
 
 	removeBucket(t, c, "photos")
-	require.Contains(t, undoCLI(t, n, 0, "undelete", "photos"), "photos returns with a public policy")
-	require.NotContains(t, undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--yes"), "public")
+	require.Contains(t, runCLI(t, n, 0, "undelete", "photos"), "photos returns with a public policy")
+	require.NotContains(t, runCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--yes"), "public")
 	require.Empty(t, configOf(t, c, "photos"))
 }
 
 // A restore by caller never ends with exit code 0 while a bucket is public by that caller's doing.
-func TestRestoreNamesWhatStaysPublic(t *testing.T) {
+func TestRestoreNamesBucketsThatStayPublic(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})
 	c := n.AWS()
@@ -199,7 +199,7 @@ func TestRestoreNamesWhatStaysPublic(t *testing.T) {
 	}
 	then := nextSecond(t)
 	restore := func(code int, bucket string) string {
-		return undoCLI(t, n, code, "undo", "restore", bucket, "--to", then, "--key", key, "--yes")
+		return runCLI(t, n, code, "undo", "restore", bucket, "--to", then, "--key", key, "--yes")
 	}
 	for _, bucket := range []string{"removed", "edited"} { // root builds on the key's policy
 		putPolicyFor(t, leaked, bucket, "Allow", "s3:GetObject")
@@ -226,14 +226,14 @@ func TestRestoreNamesWhatStaysPublic(t *testing.T) {
 		_, err := leaked.DeleteBucket(t.Context(), &s3.DeleteBucketInput{Bucket: new("expired")})
 		return err
 	})
-	require.Contains(t, undoCLI(t, n, 8, "undelete", "expired", "--key", key, "--yes"), "--lifecycle")
-	undoCLI(t, n, 0, "undelete", "expired", "--lifecycle", "--yes")
+	require.Contains(t, runCLI(t, n, 8, "undelete", "expired", "--key", key, "--yes"), "--lifecycle")
+	runCLI(t, n, 0, "undelete", "expired", "--lifecycle", "--yes")
 	require.Empty(t, configOf(t, c, "expired"))
 	require.Equal(t, []string{"a"}, harness.ListKeys(t, c, "expired"))
 }
 
 // A filter that selects nothing says who did make changes.
-func TestRestoreThatMatchesNoChange(t *testing.T) {
+func TestRestoreWithUnmatchedFilterListsCallers(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})
 	c := n.AWS()
@@ -249,8 +249,8 @@ func TestRestoreThatMatchesNoChange(t *testing.T) {
 		}
 		return nil
 	})
-	require.Regexp(t, "by-rule\t.*\tlifecycle\n", undoCLI(t, n, 0, "undo", "ls", "photos"))
-	require.Contains(t, undoCLI(t, n, 0, "undelete", "photos", "--lifecycle"), "still has lifecycle rules")
+	require.Regexp(t, "by-rule\t.*\tlifecycle\n", runCLI(t, n, 0, "undo", "ls", "photos"))
+	require.Contains(t, runCLI(t, n, 0, "undelete", "photos", "--lifecycle"), "still has lifecycle rules")
 	_, err := n.AWSAs(key, secret).DeleteBucketLifecycle(t.Context(), &s3.DeleteBucketLifecycleInput{Bucket: new("photos")})
 	require.NoError(t, err)
 
@@ -258,7 +258,7 @@ func TestRestoreThatMatchesNoChange(t *testing.T) {
 		"undo restore photos --user nosuch --yes --to " + then, "undo restore --key app --yes --to " + then,
 		"undo restore photos --key app --to " + then, "undelete photos --user ap --yes",
 	} {
-		out := undoCLI(t, n, 8, strings.Fields(args)...)
+		out := runCLI(t, n, 8, strings.Fields(args)...)
 		for _, caller := range []string{"--key " + key + ", or --user app:", "--key " + harness.RootUser + ", or --user root\n", "  --lifecycle\n"} {
 			require.Contains(t, out, caller, args)
 		}
@@ -268,12 +268,12 @@ func TestRestoreThatMatchesNoChange(t *testing.T) {
 	require.True(t, jobs.Unmatched)
 	require.Len(t, jobs.Callers, 1)
 	require.Empty(t, harness.ListKeys(t, c, "photos"))
-	undoCLI(t, n, 1, "undelete", "photos", "--lifecycle", "--user", "app")
+	runCLI(t, n, 1, "undelete", "photos", "--lifecycle", "--user", "app")
 
 	// The key has removed its rule again, but what the rule deleted is not forgotten.
-	require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "repeat the command with --lifecycle")
-	undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--lifecycle", "--yes")
+	require.Contains(t, runCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "repeat the command with --lifecycle")
+	runCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--lifecycle", "--yes")
 	require.Equal(t, []string{"by-app", "by-rule"}, harness.ListKeys(t, c, "photos"))
-	undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--user", "root", "--yes")
+	runCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--user", "root", "--yes")
 	require.Equal(t, []string{"by-app", "by-root", "by-rule"}, harness.ListKeys(t, c, "photos"))
 }

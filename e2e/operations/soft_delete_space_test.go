@@ -18,7 +18,7 @@ import (
 
 // addAccount creates an account, and returns a client of its root user.
 func addAccount(t *testing.T, n *harness.Node, name string) *s3.Client {
-	words := strings.Fields(undoCLI(t, n, 0, "account", "add", name)) // access key ID secret key SECRET
+	words := strings.Fields(runCLI(t, n, 0, "account", "add", name)) // access key ID secret key SECRET
 	return n.AWSAs(words[2], words[5], harness.Retries)
 }
 
@@ -27,13 +27,13 @@ func addAccount(t *testing.T, n *harness.Node, name string) *s3.Client {
 func awaitTrimmer(t *testing.T, n *harness.Node) {
 	c, bucket := n.AWS(harness.Retries), "short-period"
 	makeBucket(t, c, bucket, map[string]string{"a": ""})
-	undoCLI(t, n, 0, "undo", "set", bucket, "1s")
+	runCLI(t, n, 0, "undo", "set", bucket, "1s")
 	deleteAll(t, c, bucket, "a")
-	harness.StatusShows(t, n, "the end of a period", func(ops.StatusAnswer) bool { return keptOf(t, n, bucket).Objects == 0 })
+	harness.StatusShows(t, n, "the end of a period", func(ops.StatusAnswer) bool { return undoStatusOf(t, n, bucket).Objects == 0 })
 }
 
-func keptOf(t *testing.T, n *harness.Node, bucket string) ops.BucketState {
-	return undoJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0]
+func undoStatusOf(t *testing.T, n *harness.Node, bucket string) ops.BucketState {
+	return runCLIJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0]
 }
 
 // Neither copies nor overwrites in one account cost another its history.
@@ -50,12 +50,12 @@ func TestUndoSurvivesFloodsOfOtherAccounts(t *testing.T) {
 		_, err := c.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: &scratch, Key: new("copy"), CopySource: new(scratch + "/source")})
 		require.NoError(t, err)
 	}
-	require.Zero(t, keptOf(t, n, scratch).Bytes)
+	require.Zero(t, undoStatusOf(t, n, scratch).Bytes)
 	for range 20 {
 		putAll(t, c, scratch, map[string]string{"overwritten": body})
 	}
 	harness.StatusShows(t, n, "the limit", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Bytes <= 1<<20 })
-	require.EqualValues(t, len(body), keptOf(t, n, "data").Bytes)
+	require.EqualValues(t, len(body), undoStatusOf(t, n, "data").Bytes)
 }
 
 // While writes work, a full disk costs no history, also if it is the leader's.
@@ -84,13 +84,13 @@ func TestUndoSurvivesOneFullNode(t *testing.T) {
 	}
 	putAll(t, c, bucket, map[string]string{"new": string(harness.ForVolumes("x"))})
 	awaitTrimmer(t, n)
-	require.EqualValues(t, 3, keptOf(t, n, bucket).Objects)
+	require.EqualValues(t, 3, undoStatusOf(t, n, bucket).Objects)
 }
 
 // A restored store keeps the data of its history until it is resumed: another backup may need it.
 //
 //ci:part undo
-func TestUndoWaitsForResume(t *testing.T) {
+func TestRestoredStoreKeepsHistoryDataUntilResume(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--queue.delay=1s"}})
 	c, body, dir := n.AWS(harness.Retries), string(harness.ForVolumes("cat")), t.TempDir()
@@ -103,13 +103,13 @@ func TestUndoWaitsForResume(t *testing.T) {
 	}
 	makeBucket(t, c, "photos", map[string]string{"cat": body})
 	makeBucket(t, c, "purged", map[string]string{"dog": body})
-	undoCLI(t, n, 0, "backup", filepath.Join(dir, "monday"))
+	runCLI(t, n, 0, "backup", filepath.Join(dir, "monday"))
 	deleteAll(t, c, "photos", "cat")
 	deleteAll(t, c, "purged", "dog")
-	undoCLI(t, n, 0, "backup", filepath.Join(dir, "tuesday"))
+	runCLI(t, n, 0, "backup", filepath.Join(dir, "tuesday"))
 
 	restore("tuesday")
-	undoCLI(t, n, 0, "undo", "purge", "purged", "--yes")
+	runCLI(t, n, 0, "undo", "purge", "purged", "--yes")
 	harness.StatusShows(t, n, "that the purged data is gone", func(st ops.StatusAnswer) bool {
 		return st.Counts != nil && st.Counts.Queued == 0 && st.Volumes[0].Blobs <= 1
 	})
@@ -117,33 +117,33 @@ func TestUndoWaitsForResume(t *testing.T) {
 	require.Equal(t, map[string]string{"cat": body}, bodiesOf(t, c, "photos"))
 
 	restore("tuesday")
-	undoCLI(t, n, 0, "resume")
+	runCLI(t, n, 0, "resume")
 	harness.StatusShows(t, n, "the end of the history", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Objects == 0 })
 }
 
 // The deleted bucket of a removed account does not return, in a new store and in an upgraded one.
 //
 //ci:part undo
-func TestUndoNeedsTheOwner(t *testing.T) {
+func TestUndoRefusesBucketOfRemovedAccount(t *testing.T) {
 	t.Parallel()
 	for _, upgraded := range []bool{false, true} {
 		n := harness.Start(t, harness.Options{Release: upgraded})
-		undoCLI(t, n, 0, "status")
+		runCLI(t, n, 0, "status")
 		require.NoError(t, n.Stop())
 		n.SetRelease(false)
 		n.Run()
-		undoCLI(t, n, 0, "undo", "set", "--default", "24h")
+		runCLI(t, n, 0, "undo", "set", "--default", "24h")
 		tenant := addAccount(t, n, "tenant")
 		makeBucket(t, tenant, "data", map[string]string{"a": "a"})
 		then := nextSecond(t)
 		removeBucket(t, tenant, "data")
-		undoCLI(t, n, 0, "account", "remove", "tenant")
+		runCLI(t, n, 0, "account", "remove", "tenant")
 		for _, args := range [][]string{{"undelete", "data", "--yes"}, {"undo", "restore", "--to", then, "--yes"}} {
 			r := n.Ask(t, args...)
 			require.NotZero(t, r.Code)
 			require.Contains(t, r.Out+r.Err, "its account was removed")
 		}
-		require.NotZero(t, keptOf(t, n, "data").DeletedMs)
-		undoCLI(t, n, 0, "undo", "purge", "data", "--yes")
+		require.NotZero(t, undoStatusOf(t, n, "data").DeletedMs)
+		runCLI(t, n, 0, "undo", "purge", "data", "--yes")
 	}
 }

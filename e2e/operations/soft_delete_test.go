@@ -28,21 +28,21 @@ func nextSecond(t *testing.T) string {
 	return next.UTC().Format(object.MomentLayout)
 }
 
-// undoCLI runs a command that must end with a code, and returns its output.
-func undoCLI(t *testing.T, n *harness.Node, code int, args ...string) string {
+// runCLI runs a command that must end with a code, and returns its output.
+func runCLI(t *testing.T, n *harness.Node, code int, args ...string) string {
 	t.Helper()
 	r := n.Ask(t, args...)
 	require.Equal(t, code, r.Code, "%v: %s%s", args, r.Out, r.Err)
 	return r.Out + r.Err
 }
 
-func undoJSON[A any](t *testing.T, n *harness.Node, args ...string) (a A) {
+func runCLIJSON[A any](t *testing.T, n *harness.Node, args ...string) (a A) {
 	t.Helper()
-	require.NoError(t, json.Unmarshal([]byte(undoCLI(t, n, 0, append(args, "--json")...)), &a))
+	require.NoError(t, json.Unmarshal([]byte(runCLI(t, n, 0, append(args, "--json")...)), &a))
 	return a
 }
 
-func awaitOutput(t *testing.T, n *harness.Node, text string) {
+func awaitLog(t *testing.T, n *harness.Node, text string) {
 	harness.Eventually(t, time.Minute, text, func() error {
 		if !strings.Contains(n.Log(), text) {
 			return errors.New("the server has not printed it")
@@ -53,7 +53,7 @@ func awaitOutput(t *testing.T, n *harness.Node, text string) {
 
 // addUser creates a user with a managed policy, and returns its key and secret.
 func addUser(t *testing.T, n *harness.Node, name, policy string) (key, secret string) {
-	words := strings.Fields(undoCLI(t, n, 0, "user", "add", name, "--policy", policy))
+	words := strings.Fields(runCLI(t, n, 0, "user", "add", name, "--policy", policy))
 	at := slices.Index(words, "secret")
 	return words[at-1], words[at+2]
 }
@@ -86,7 +86,7 @@ func TestSoftDelete(t *testing.T) {
 	n := harness.Start(t, harness.Options{Args: []string{"--queue.delay=0s", "--encrypt=true"}})
 	key, secret := addUser(t, n, "mallory", "readwrite")
 	ctx, root, mallory, admin := t.Context(), n.AWS(), n.AWSAs(key, secret), n.AWSAs(addUser(t, n, "ann", "AdministratorAccess"))
-	require.Contains(t, undoCLI(t, n, 0, "status"), "default period 24h")
+	require.Contains(t, runCLI(t, n, 0, "status"), "default period 24h")
 	for _, versioning := range []types.BucketVersioningStatus{"", types.BucketVersioningStatusEnabled} {
 		bucket := "photos" + strings.ToLower(string(versioning))
 		_, err := root.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
@@ -118,25 +118,25 @@ func TestSoftDelete(t *testing.T) {
 			require.Equal(t, 6, harness.Command(t, env, args...).Code, args)
 		}
 		require.Regexp(t, "^deleted\tdir/staged\t2000\t.*"+key+" of mallory:.*\ndeleted\tdir/tiny.*\nmodified\tlarge.*\nadded\transom.*\nmodified\tshared.*\n$",
-			undoCLI(t, n, 0, "diff", bucket, then))
+			runCLI(t, n, 0, "diff", bucket, then))
 
 		wrecked := bodiesOf(t, root, bucket)
-		require.Contains(t, undoCLI(t, n, 0, "undo", "restore", bucket, "--to", then, "--user", "mallory"), "2 undeleted, 1 reverted, 1 deleted, 1 left alone")
+		require.Contains(t, runCLI(t, n, 0, "undo", "restore", bucket, "--to", then, "--user", "mallory"), "2 undeleted, 1 reverted, 1 deleted, 1 left alone")
 		require.Equal(t, wrecked, bodiesOf(t, root, bucket), "a plan changes nothing")
-		out := undoCLI(t, n, 8, "undo", "restore", "--to", then, "--key", key, "--yes")
+		out := runCLI(t, n, 8, "undo", "restore", "--to", then, "--key", key, "--yes")
 		require.Contains(t, out, "left alone: shared")
 		good["shared"] = "later"
 		require.Equal(t, good, bodiesOf(t, root, bucket))
 
 		_, hint, _ := strings.Cut(out, "to undo it: minikv ")
 		hint, _, _ = strings.Cut(hint, "\n")
-		undoCLI(t, n, 0, append(strings.Fields(hint), "--yes")...)
+		runCLI(t, n, 0, append(strings.Fields(hint), "--yes")...)
 		require.Equal(t, wrecked, bodiesOf(t, root, bucket))
 		_, err = root.CopyObject(ctx, &s3.CopyObjectInput{Bucket: &bucket, Key: new("copy"), CopySource: new(alias + "/large")})
 		require.NoError(t, err)
 		require.Equal(t, good["large"], string(harness.Get(t, root, bucket, "copy")))
 	}
-	requireSound(t, n)
+	requireIntact(t, n)
 }
 
 // A deleted bucket returns after a restart. A purge ends the past, except for snapshots.
@@ -152,24 +152,24 @@ func TestUndeleteSnapshotAndPurge(t *testing.T) {
 	require.NoError(t, err)
 	n.Restart()
 	require.Equal(t, good, bodiesOf(t, c, object.Alias(bucket, then)))
-	undoCLI(t, n, 0, "undelete", bucket, "--yes")
+	runCLI(t, n, 0, "undelete", bucket, "--yes")
 	require.Equal(t, good, bodiesOf(t, c, bucket))
 
-	undoCLI(t, n, 0, "snapshot", "add", bucket, "good")
+	runCLI(t, n, 0, "snapshot", "add", bucket, "good")
 	putAll(t, c, bucket, map[string]string{"a": "bad", "c": "bad"})
-	require.Contains(t, undoCLI(t, n, 0, "undo", "purge", bucket, "--yes"), "1 snapshots still hold")
+	require.Contains(t, runCLI(t, n, 0, "undo", "purge", bucket, "--yes"), "1 snapshots still hold")
 	_, err = c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: new(object.Alias(bucket, then))})
 	harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
 	require.Equal(t, good, bodiesOf(t, c, object.Alias(bucket, "good")))
-	undoCLI(t, n, 0, "undo", "restore", bucket, "--to", "good", "--yes")
+	runCLI(t, n, 0, "undo", "restore", bucket, "--to", "good", "--yes")
 	require.Equal(t, good, bodiesOf(t, c, bucket))
 
-	undoCLI(t, n, 0, "snapshot", "rm", bucket, "good")
-	undoCLI(t, n, 0, "undo", "set", bucket, "1s")
+	runCLI(t, n, 0, "snapshot", "rm", bucket, "good")
+	runCLI(t, n, 0, "undo", "set", bucket, "1s")
 	harness.StatusShows(t, n, "that nothing is kept", func(st ops.StatusAnswer) bool {
 		return st.SoftDelete != nil && st.SoftDelete.Objects+st.SoftDelete.SnapshotBytes == 0
 	})
-	requireSound(t, n)
+	requireIntact(t, n)
 }
 
 // putMany writes numbered objects to the bucket of the REST API.
@@ -219,18 +219,18 @@ func requireMassRestored(t *testing.T, n *harness.Node, objects int, job ops.Res
 }
 
 // The leader, which runs the job, is killed while a quota holds the job at its middle.
-func TestMassRestoreSurvivesTheLeader(t *testing.T) {
+func TestMassRestoreSurvivesLeaderCrash(t *testing.T) {
 	const objects = 30_000
 	leader, followers := harness.StartCluster(t, 3, nil, "--rest-bucket=mass").Roles()
 	n := followers[0]
 	key, then, _ := massDelete(t, n, objects)
-	undoCLI(t, n, 0, "quota", "set", "mass", "--objects", fmt.Sprint(objects-objects/20))
-	require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "mass", "--to", then, "--key", key, "--yes"), "is waiting: 1000 undeleted")
+	runCLI(t, n, 0, "quota", "set", "mass", "--objects", fmt.Sprint(objects-objects/20))
+	require.Contains(t, runCLI(t, n, 8, "undo", "restore", "mass", "--to", then, "--key", key, "--yes"), "is waiting: 1000 undeleted")
 	leader.Kill()
-	undoCLI(t, n, 0, "quota", "set", "mass", "--objects", fmt.Sprint(objects))
+	runCLI(t, n, 0, "quota", "set", "mass", "--objects", fmt.Sprint(objects))
 	var job ops.RestoreJob
 	harness.Eventually(t, time.Minute, "the end of the job", func() error {
-		if job = undoJSON[ops.RestoreJobs](t, n, "undo", "jobs").Jobs[0]; job.State != "done" {
+		if job = runCLIJSON[ops.RestoreJobs](t, n, "undo", "jobs").Jobs[0]; job.State != "done" {
 			return fmt.Errorf("%+v", job)
 		}
 		return nil

@@ -65,7 +65,7 @@ func awaitMoved(t *testing.T, n *harness.Node) *ops.StatusCounts {
 	}).Counts
 }
 
-func requireSound(t *testing.T, n *harness.Node) {
+func requireIntact(t *testing.T, n *harness.Node) {
 	t.Helper()
 	a, problems, _ := harness.Verify(t, n, "--deep")
 	require.Empty(t, problems)
@@ -109,7 +109,7 @@ func TestStagingAndBackup(t *testing.T) {
 	harness.StatusShows(t, n, "no staged object", func(st ops.StatusAnswer) bool { return st.Counts.StagedObjects == 0 })
 	require.EqualValues(t, 3, harness.Metric(t, n, "minikv_meta_inline_objects"))
 	s.check(n)
-	requireSound(t, n)
+	requireIntact(t, n)
 }
 
 // While the volumes are down, objects are staged up to the limit and stay readable. Another gateway
@@ -150,5 +150,5 @@ func TestStagingWithoutVolumes(t *testing.T) {
 	holder.Run()
 	require.EqualValues(t, 1, awaitMoved(t, g).InlineObjects)
 	s.check(g)
-	requireSound(t, g)
+	requireIntact(t, g)
 }

@@ -52,7 +52,7 @@ func TestStandbyIsPromotedAfterARollback(t *testing.T) {
 // I18: after a rollback, new writes replace the replicas from the lost time, and old ones do not.
 //
 //ci:part standby
-func TestRuleAfterARollback(t *testing.T) {
+func TestReplicationRuleAfterSourceRollback(t *testing.T) {
 	t.Parallel()
 	a, remote := startDRSite(t, false), startDRSite(t, false)
 	a.create("photos")
@@ -136,7 +136,7 @@ func TestStandbyPairWithTheLastRelease(t *testing.T) {
 }
 
 //ci:part standby
-func TestStandbyOfAPrimaryFromBeforeThePair(t *testing.T) {
+func TestStandbyDetectsRollbackToBeforePairing(t *testing.T) {
 	t.Parallel()
 	a, b := startDRSite(t, false), startDRSite(t, false)
 	a.create("photos")

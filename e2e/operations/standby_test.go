@@ -29,15 +29,15 @@ type drWrite struct{ key, body string }
 
 // drLoad writes to whichever site accepts writes, as clients behind a load balancer do.
 type drLoad struct {
-	mu     sync.Mutex
-	acked  map[string]drWrite // by version id
-	bySite [2]int
-	unsure map[string]bool // keys of the writes whose outcome is unknown
-	stop   func()
+	mu             sync.Mutex
+	acked          map[string]drWrite // by version id
+	bySite         [2]int
+	unknownOutcome map[string]bool // keys of the writes whose outcome is unknown
+	stop           func()
 }
 
 func startDRLoad(t *testing.T, sites ...*harness.Cluster) *drLoad {
-	l := &drLoad{acked: map[string]drWrite{}, unsure: map[string]bool{}}
+	l := &drLoad{acked: map[string]drWrite{}, unknownOutcome: map[string]bool{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	var writers sync.WaitGroup
 	for w := range 6 {
@@ -61,7 +61,7 @@ func startDRLoad(t *testing.T, sites ...*harness.Cluster) *drLoad {
 				} else if status == http.StatusForbidden {
 					at = (at + 1) % len(clients)
 				} else {
-					l.unsure[write.key] = true
+					l.unknownOutcome[write.key] = true
 				}
 				l.mu.Unlock()
 			}
@@ -193,7 +193,7 @@ func TestStandbySitesFailOver(t *testing.T) {
 		require.NoError(t, lines.Decode(&w))
 		if w.Version != "" {
 			require.Contains(t, missing, w.Version)
-			require.True(t, load.acked[w.Version].key == w.Key || load.unsure[w.Key], "nobody wrote %+v", w)
+			require.True(t, load.acked[w.Version].key == w.Key || load.unknownOutcome[w.Key], "nobody wrote %+v", w)
 			listed[w.Version] = true
 		}
 	}

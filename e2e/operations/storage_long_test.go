@@ -31,14 +31,14 @@ func TestCodedAndCompressedObjectsAreImportedAndRestored(t *testing.T) {
 		Origin: ops.Origin{Bucket: bucket, Endpoint: source.S3, From: from}, AccessKey: harness.RootUser, SecretKey: harness.RootPassword,
 	}, new(map[string]any)))
 	requireObjects(t, n, bucket, want)
-	succeeds(t, n, "origin", "copy", bucket)
-	succeeds(t, n, "origin", "end", bucket)
+	mustRun(t, n, "origin", "copy", bucket)
+	mustRun(t, n, "origin", "end", bucket)
 	source.Kill()
-	requireForm(t, n, bucket, "text", "compressed 2+2")
-	requireForm(t, n, bucket, "noise", "2+2")
+	requireStorageForm(t, n, bucket, "text", "compressed 2+2")
+	requireStorageForm(t, n, bucket, "noise", "2+2")
 
 	file := filepath.Join(t.TempDir(), "backup")
-	succeeds(t, n, "backup", file)
+	mustRun(t, n, "backup", file)
 	require.NoError(t, n.Stop())
 	restore := []string{"restore", file}
 	for _, disk := range n.Disks {
@@ -68,7 +68,7 @@ func TestAnOlderGatewayServesNoCodedOrCompressedBytes(t *testing.T) {
 	}
 	bucket, c, text := g.Bucket(t), g.AWS(harness.Retries), compressible(1, 100_000)
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "before", text))
-	succeeds(t, g, "storage", "set", "--compress", "off")
+	mustRun(t, g, "storage", "set", "--compress", "off")
 	st, _ := harness.StatusOf(t, g)
 	require.Contains(t, strings.Join(st.Notes, "\n"), "compression on has no effect")
 
@@ -76,13 +76,13 @@ func TestAnOlderGatewayServesNoCodedOrCompressedBytes(t *testing.T) {
 	harness.Eventually(t, time.Minute, "volumes that can hold pieces", func() error {
 		return g.Operate("pool/add", map[string]any{"code": "2+2", "default": true, "yes": true}, new(map[string]any))
 	})
-	succeeds(t, g, "storage", "set", bucket, "--compress", "on")
+	mustRun(t, g, "storage", "set", bucket, "--compress", "on")
 	old.Run()
 	want := map[string][]byte{"compressed replicas": text, "2+2": harness.Noise(2, 1<<20), "compressed 2+2": compressible(3, 1<<20)}
 	for form, body := range want {
 		harness.Eventually(t, time.Minute, form, func() error {
 			require.NoError(t, harness.PutKey(t.Context(), c, bucket, form, body))
-			if got := formOf(t, g, bucket, form); got != form {
+			if got := storageFormOf(t, g, bucket, form); got != form {
 				return fmt.Errorf("stored as %s", got)
 			}
 			return nil

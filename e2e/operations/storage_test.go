@@ -43,8 +43,8 @@ func storedAs(t *testing.T, n *harness.Node, bucket, key string) (a ops.StorageU
 	return a
 }
 
-// formOf names how an object is stored, such as "compressed replicas 2+2".
-func formOf(t *testing.T, n *harness.Node, bucket, key string) string {
+// storageFormOf names how an object is stored, such as "compressed replicas 2+2".
+func storageFormOf(t *testing.T, n *harness.Node, bucket, key string) string {
 	t.Helper()
 	var words []string
 	a := storedAs(t, n, bucket, key)
@@ -57,18 +57,18 @@ func formOf(t *testing.T, n *harness.Node, bucket, key string) string {
 	return strings.Join(words, " ")
 }
 
-// requireForm checks how an object is stored. On a machine that stalls, a stripe may have become
-// replicas, which the gateway must have counted.
-func requireForm(t *testing.T, n *harness.Node, bucket, key, want string) {
+// requireStorageForm checks how an object is stored. On a machine that stalls, a stripe may have
+// become replicas, which the gateway must have counted.
+func requireStorageForm(t *testing.T, n *harness.Node, bucket, key, want string) {
 	t.Helper()
-	got := formOf(t, n, bucket, key)
+	got := storageFormOf(t, n, bucket, key)
 	if got != want && harness.Metric(t, n, "minikv_gateway_stripe_fallbacks_total") > 0 {
 		got = strings.NewReplacer("replicas 2+2", "2+2", "replicas", "2+2").Replace(got)
 	}
 	require.Equal(t, want, got, key)
 }
 
-func succeeds(t *testing.T, n *harness.Node, args ...string) string {
+func mustRun(t *testing.T, n *harness.Node, args ...string) string {
 	t.Helper()
 	r := n.Ask(t, args...)
 	require.Zero(t, r.Code, "%v: %s%s", args, r.Out, r.Err)
@@ -158,7 +158,7 @@ func writeInEveryWay(t *testing.T, n *harness.Node) map[string][]byte {
 // requireZip reads objects through the REST API, as a zip archive.
 func requireZip(t *testing.T, n *harness.Node, bucket string, want map[string][]byte) {
 	t.Helper()
-	out := succeeds(t, n, "zip", bucket+"/", "--output", "-")
+	out := mustRun(t, n, "zip", bucket+"/", "--output", "-")
 	archive, err := zip.NewReader(strings.NewReader(out), int64(len(out)))
 	require.NoError(t, err)
 	for key, body := range want {
@@ -198,21 +198,21 @@ func TestCodedAndCompressedObjects(t *testing.T) {
 		}
 		_, err := c.PutObject(t.Context(), in)
 		require.NoError(t, err)
-		requireForm(t, n, bucket, key, form)
+		requireStorageForm(t, n, bucket, key, form)
 	}
 	sse := func(in *s3.PutObjectInput) { in.ServerSideEncryption = types.ServerSideEncryptionAes256 }
 	put("k", "2+2", text, nil) // compression is off by default
 	if p := storedAs(t, n, bucket, "k").Pools[0]; p.Code == "2+2" {
 		require.EqualValues(t, 2*len(text)+4*4*5*4, p.RawBytes, "four pieces, each with 4 x 5 checksums")
 	}
-	succeeds(t, n, "storage", "set", "--compress", "on")
+	mustRun(t, n, "storage", "set", "--compress", "on")
 	put("k", "compressed 2+2", text, nil)
 	put("k", "2+2", harness.Noise(1, 600_000), nil)
 	put("k", "2+2", text, sse)
 	put("k", "2+2", text, func(in *s3.PutObjectInput) { in.ContentEncoding = new("gzip") })
 	put("k", "compressed replicas", text[:100_000], nil)
-	succeeds(t, n, "storage", "set", bucket, "--compress", "encrypted")
-	shown := succeeds(t, n, "storage", "set", bucket, "--class", "STANDARD_IA", "--code", "replicas", "--compress", "off")
+	mustRun(t, n, "storage", "set", bucket, "--compress", "encrypted")
+	shown := mustRun(t, n, "storage", "set", bucket, "--class", "STANDARD_IA", "--code", "replicas", "--compress", "off")
 	require.Regexp(t, `minikv +\(all\) +2\+2 \(default\) +encrypted\nminikv +STANDARD_IA +replicas +off\n`, shown)
 	put("k", "replicas", text, func(in *s3.PutObjectInput) { in.StorageClass = types.StorageClassStandardIa })
 	put("k", "compressed 2+2", text, sse)
@@ -221,18 +221,18 @@ func TestCodedAndCompressedObjects(t *testing.T) {
 	want["k"] = text
 	var size uint64
 	for key, body := range want {
-		requireForm(t, n, bucket, key, "compressed 2+2")
+		requireStorageForm(t, n, bucket, key, "compressed 2+2")
 		size += uint64(len(body))
 	}
 	st, _ := harness.StatusOf(t, n)
 	require.EqualValues(t, size, st.Counts.Bytes, "usage is logical")
-	require.Regexp(t, `objects: +9, of which 9 are compressed\n.*\ncompression: .* which saves .* \([45]\d % of the size\)`, succeeds(t, n, "storage", "usage", bucket))
+	require.Regexp(t, `objects: +9, of which 9 are compressed\n.*\ncompression: .* which saves .* \([45]\d % of the size\)`, mustRun(t, n, "storage", "usage", bucket))
 	_, problems, code := harness.Verify(t, n, "--deep")
 	require.Zero(t, code, problems)
 
 	n.Kill()
 	n.Restart()
-	require.Equal(t, shown, succeeds(t, n, "storage", "show", bucket))
+	require.Equal(t, shown, mustRun(t, n, "storage", "show", bucket))
 	requireObjects(t, n, bucket, want)
 
 	require.NoError(t, n.Stop())
@@ -251,23 +251,23 @@ func TestCodedAndCompressedObjectsInACluster(t *testing.T) {
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 5, Gateways: 2})
 	g, other, c := f.Gateways()[0], f.Gateways()[1], f.Gateways()[0].AWS(harness.Retries)
 	const bucket = "minikv"
-	succeeds(t, g, "pool", "add", "2+2", "--yes")
-	succeeds(t, g, "storage", "set", bucket, "--code", "2+2", "--compress", "encrypted")
+	mustRun(t, g, "pool", "add", "2+2", "--yes")
+	mustRun(t, g, "storage", "set", bucket, "--code", "2+2", "--compress", "encrypted")
 	want := writeInEveryWay(t, g)
 	for key := range want {
-		requireForm(t, g, bucket, key, "compressed 2+2")
+		requireStorageForm(t, g, bucket, key, "compressed 2+2")
 	}
 	requireObjects(t, other, bucket, want)
 
 	// The past and noncurrent versions, of objects that are coded but not compressed too.
 	versioned := g.Bucket(t)
-	succeeds(t, g, "storage", "set", "--code", "2+2")
+	mustRun(t, g, "storage", "set", "--code", "2+2")
 	_, err := c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: &versioned, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
 	require.NoError(t, err)
 	large := harness.Noise(7, 9<<20+5)
 	first, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &versioned, Key: new("k"), Body: bytes.NewReader(large)})
 	require.NoError(t, err)
-	requireForm(t, g, versioned, "k", "2+2")
+	requireStorageForm(t, g, versioned, "k", "2+2")
 	require.NoError(t, harness.PutKey(t.Context(), c, versioned, "k", []byte("newer")))
 	var snapshot ops.Snapshot
 	require.NoError(t, g.Operate("snapshot/add", ops.SnapshotRequest{Bucket: bucket, Name: "before"}, &snapshot))
@@ -277,7 +277,7 @@ func TestCodedAndCompressedObjectsInACluster(t *testing.T) {
 	harness.Eventually(t, time.Minute, "stripes on the other volumes", func() error {
 		want["put"] = compressible(50, 3<<20)
 		require.NoError(t, harness.PutKey(t.Context(), c, bucket, "put", want["put"]))
-		if form := formOf(t, g, bucket, "put"); form != "compressed 2+2" {
+		if form := storageFormOf(t, g, bucket, "put"); form != "compressed 2+2" {
 			return fmt.Errorf("stored as %s", form)
 		}
 		return nil
@@ -294,7 +294,7 @@ func TestCodedAndCompressedObjectsInACluster(t *testing.T) {
 	require.True(t, bytes.Equal(large, got))
 	require.NotZero(t, harness.Metric(t, other, "minikv_gateway_degraded_reads_total"))
 
-	if formOf(t, g, bucket, "rest") != "compressed 2+2" {
+	if storageFormOf(t, g, bucket, "rest") != "compressed 2+2" {
 		return // a replica might be left
 	}
 	for _, v := range f.Volumes()[3:] {

@@ -14,18 +14,18 @@ import (
 
 // A service that is watched tells systemd of itself, from its start to its end.
 // TestWhatAStartWaitsFor has a node that lacks others.
-func TestTheServiceManagerHears(t *testing.T) {
+func TestServeNotifiesSystemd(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
 		t.Skip("it needs a process of its own")
 	}
-	socket, hears := harness.ServiceManager(t)
+	socket, awaitMessage := harness.ServiceManager(t)
 	n := harness.Start(t, harness.Options{Env: map[string]string{"NOTIFY_SOCKET": socket, "WATCHDOG_USEC": "200000"}})
-	require.Contains(t, hears("READY=1"), "STATUS=serving S3 on "+strings.TrimPrefix(n.S3, "http://"))
-	hears("WATCHDOG=1")
+	require.Contains(t, awaitMessage("READY=1"), "STATUS=serving S3 on "+strings.TrimPrefix(n.S3, "http://"))
+	awaitMessage("WATCHDOG=1")
 	require.NoError(t, syscall.Kill(n.Pid(), syscall.SIGHUP))
-	hears("RELOADING=1\nMONOTONIC_USEC=")
-	hears("READY=1")
+	awaitMessage("RELOADING=1\nMONOTONIC_USEC=")
+	awaitMessage("READY=1")
 	require.NoError(t, n.Stop())
-	hears("STOPPING=1")
+	awaitMessage("STOPPING=1")
 }

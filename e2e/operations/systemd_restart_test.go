@@ -15,9 +15,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestTheUnitRestartsAfterACrash: with the unit's environment, the watchdog's signal ends the
-// process otherwise than invalid settings do, which systemd must not restart.
-func TestTheUnitRestartsAfterACrash(t *testing.T) {
+// TestSystemdUnitRestartsAfterWatchdogAbort: with the unit's environment, the watchdog's signal
+// ends the process otherwise than invalid settings do, which systemd must not restart.
+func TestSystemdUnitRestartsAfterWatchdogAbort(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
 		t.Skip("it needs a process of its own")

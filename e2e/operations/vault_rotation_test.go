@@ -41,7 +41,7 @@ func startTransit(t *testing.T, binary string) (url string, do func(path, body s
 	}
 	do = func(path, body string) int { return post("transit/"+path, body) }
 	if binary == "" {
-		s := httptest.NewServer(&transit{versions: map[string]int{}, retired: map[string]int{}})
+		s := httptest.NewServer(&mockTransit{versions: map[string]int{}, minVersions: map[string]int{}})
 		t.Cleanup(s.Close)
 		url = s.URL
 		return url, do

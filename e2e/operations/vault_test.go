@@ -24,23 +24,23 @@ import (
 	"minikv/e2e/harness"
 )
 
-// transit stands for Vault's transit engine. It makes keys when they are first used, and what it
-// has sealed shows the text.
-type transit struct {
-	mu       sync.Mutex
-	versions map[string]int // of keys, by name
-	retired  map[string]int // their min_decryption_version
-	opened   atomic.Int64
+// mockTransit stands for Vault's transit engine. It makes keys when they are first used, and what
+// it has sealed shows the text.
+type mockTransit struct {
+	mu          sync.Mutex
+	versions    map[string]int // of keys, by name
+	minVersions map[string]int // their min_decryption_version
+	decrypts    atomic.Int64
 }
 
-func (v *transit) rotate(key string) {
+func (v *mockTransit) rotate(key string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.versions[key]++
 }
 
 // ServeHTTP implements http.Handler.
-func (v *transit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (v *mockTransit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var q struct {
 		Plaintext, Ciphertext string
 		Least                 int `json:"min_decryption_version"`
@@ -61,7 +61,7 @@ func (v *transit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case what == "rotate":
 			v.versions[key]++
 		default:
-			v.retired[key] = q.Least
+			v.minVersions[key] = q.Least
 		}
 	case "encrypt":
 		v.versions[key] = max(v.versions[key], 1)
@@ -72,12 +72,12 @@ func (v *transit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
-		if version, _ := strconv.Atoi(f[1][1:]); version < v.retired[key] {
+		if version, _ := strconv.Atoi(f[1][1:]); version < v.minVersions[key] {
 			w.WriteHeader(http.StatusBadRequest)
 			_, _ = w.Write([]byte(`{"errors":["ciphertext or signature version is disallowed by policy (too old)"]}`))
 			return
 		}
-		v.opened.Add(1)
+		v.decrypts.Add(1)
 		answer["plaintext"] = f[3]
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{"data": answer})
@@ -87,7 +87,7 @@ func (v *transit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // rotated, and a restore says first which of its keys are missing.
 func TestVault(t *testing.T) {
 	t.Parallel()
-	v := &transit{versions: map[string]int{}}
+	v := &mockTransit{versions: map[string]int{}}
 	at := httptest.NewServer(v)
 	t.Cleanup(at.Close)
 	token, settings := filepath.Join(t.TempDir(), "token"), filepath.Join(t.TempDir(), "minikv.yaml")
@@ -118,7 +118,7 @@ func TestVault(t *testing.T) {
 		require.Equal(t, ":key/"+master, (*out.SSEKMSKeyId)[strings.LastIndexByte(*out.SSEKMSKeyId, ':'):])
 		require.Equal(t, body, harness.Get(t, n.AWS(), bucket, master))
 	}
-	require.EqualValues(t, 2, v.opened.Load(), "the Vault is asked once for each key, not for each object")
+	require.EqualValues(t, 2, v.decrypts.Load(), "the Vault is asked once for each key, not for each object")
 
 	file := filepath.Join(t.TempDir(), "backup")
 	require.Zero(t, n.Ask(t, "backup", file).Code)

@@ -22,14 +22,14 @@ func TestVerifyReadsContents(t *testing.T) {
 	c, bucket := n.AWS(), n.Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "empty", nil))
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "plain", harness.Noise(1, 6<<20)))
-	seals := []types.ServerSideEncryption{"", types.ServerSideEncryptionAes256, types.ServerSideEncryptionAwsKms}
+	encryptions := []types.ServerSideEncryption{"", types.ServerSideEncryptionAes256, types.ServerSideEncryptionAwsKms}
 	for i, a := range []types.ChecksumAlgorithm{types.ChecksumAlgorithmSha1, types.ChecksumAlgorithmSha256, types.ChecksumAlgorithmCrc32c, types.ChecksumAlgorithmSha512} {
-		_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("sum-" + string(a)), Body: bytes.NewReader(harness.Noise(2, 70_000)), ChecksumAlgorithm: a, ServerSideEncryption: seals[i%3]})
+		_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("sum-" + string(a)), Body: bytes.NewReader(harness.Noise(2, 70_000)), ChecksumAlgorithm: a, ServerSideEncryption: encryptions[i%3]})
 		require.NoError(t, err)
 	}
 	for i, a := range []types.ChecksumAlgorithm{"", types.ChecksumAlgorithmSha256} {
 		u := harness.NewUpload(t, c, &bucket, "parts-"+string(a), func(in *s3.CreateMultipartUploadInput) {
-			in.ChecksumAlgorithm, in.ServerSideEncryption = a, seals[i+1]
+			in.ChecksumAlgorithm, in.ServerSideEncryption = a, encryptions[i+1]
 		})
 		for i, size := range []int{harness.PartMin + 70_000, 5} {
 			_, err := u.Put(int32(2*i+1), harness.Noise(uint64(i), size), func(in *s3.UploadPartInput) { in.ChecksumAlgorithm = a })

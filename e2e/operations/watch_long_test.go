@@ -32,8 +32,8 @@ func TestWatchWithMinIOClient(t *testing.T) {
 		_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 		require.NoError(t, err)
 	}
-	next := startPrinting(t, nil, mc, "--config-dir", config, "--json", "watch", "s/photos")
-	startPrinting(t, nil, mc, "--config-dir", config, "mirror", "--watch", "--remove", "s/photos", "s/copy")
+	next := startLineReader(t, nil, mc, "--config-dir", config, "--json", "watch", "s/photos")
+	startLineReader(t, nil, mc, "--config-dir", config, "mirror", "--watch", "--remove", "s/photos", "s/copy")
 	awaitStreams(t, n, 2)
 	mirrored := func(want error) {
 		harness.Eventually(t, time.Minute, "mc mirror", func() error {

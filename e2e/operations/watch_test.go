@@ -22,9 +22,9 @@ import (
 	"minikv/internal/changestream"
 )
 
-// startPrinting starts a program that runs until the test ends, and returns a function that waits
+// startLineReader starts a program that runs until the test ends, and returns a function that waits
 // for its next line of output.
-func startPrinting(t *testing.T, env []string, program string, args ...string) (next func() string) {
+func startLineReader(t *testing.T, env []string, program string, args ...string) (next func() string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = append(env, "HOME="+t.TempDir())
@@ -42,7 +42,7 @@ func startPrinting(t *testing.T, env []string, program string, args ...string) (
 
 func startWatch(t *testing.T, n *harness.Node, args ...string) (next func() changestream.Change) {
 	env := []string{"MINIKV_ENDPOINT=" + n.REST, "MINIKV_ACCESS_KEY=" + harness.RootUser, "MINIKV_SECRET_KEY=" + harness.RootPassword}
-	line := startPrinting(t, env, harness.Binary(t), append([]string{"watch", "--json"}, args...)...)
+	line := startLineReader(t, env, harness.Binary(t), append([]string{"watch", "--json"}, args...)...)
 	return func() (c changestream.Change) {
 		t.Helper()
 		require.NoError(t, json.Unmarshal([]byte(line()), &c))
@@ -54,7 +54,7 @@ func startWatch(t *testing.T, n *harness.Node, args ...string) (next func() chan
 func watchedBucket(t *testing.T, n *harness.Node, bucket string) (position string) {
 	_, err := n.AWS(harness.Retries).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 	require.NoError(t, err)
-	return regexp.MustCompile(`--after (\S+)`).FindStringSubmatch(undoCLI(t, n, 0, "watch", bucket, "--no-follow"))[1]
+	return regexp.MustCompile(`--after (\S+)`).FindStringSubmatch(runCLI(t, n, 0, "watch", bucket, "--no-follow"))[1]
 }
 
 func awaitStreams(t *testing.T, n *harness.Node, want float64) {
@@ -117,8 +117,8 @@ func TestWatch(t *testing.T) {
 		}
 		return nil
 	})
-	undoCLI(t, n, 0, "watch", "photos", "--after", last.ID, "--no-follow")
-	require.Contains(t, undoCLI(t, n, 2, "watch", "photos", "--after", "yesterday"), "not the id of a change")
+	runCLI(t, n, 0, "watch", "photos", "--after", last.ID, "--no-follow")
+	require.Contains(t, runCLI(t, n, 2, "watch", "photos", "--after", "yesterday"), "not the id of a change")
 }
 
 // A watcher of a cluster misses and repeats nothing when the leader and its own gateway are killed.

@@ -63,9 +63,9 @@ func TestWorkersShowFailuresAndLosses(t *testing.T) {
 	w := await("the failure", ops.Degraded, func(w ops.BucketWorker) bool { return w.Error != "" && w.LagChanges == 2 })
 	require.Equal(t, []float64{1, 2}, []float64{metric("minikv_worker_failing", w), metric("minikv_worker_lag_changes", w)})
 	require.Positive(t, metric("minikv_worker_lag_seconds", w))
-	require.Regexp(t, `\ninbox +`+w.Worker+` +\S+ +2 +\d+s +0 +0 +.*400`, undoCLI(t, n, 8, "status"))
+	require.Regexp(t, `\ninbox +`+w.Worker+` +\S+ +2 +\d+s +0 +0 +.*400`, runCLI(t, n, 8, "status"))
 	require.Regexp(t, `^skipped 1 change\ninbox to \S+: the first skipped change was of the key bad, at .*\n$`,
-		undoCLI(t, n, 0, "worker", "skip", "inbox", w.Worker))
+		runCLI(t, n, 0, "worker", "skip", "inbox", w.Worker))
 	require.EqualValues(t, 1, await("the skip", ops.Healthy, inStep).Skipped)
 	_, arrived := taken.Load("good")
 	require.True(t, arrived)
@@ -82,7 +82,7 @@ func TestWorkersShowFailuresAndLosses(t *testing.T) {
 	n.Run()
 	w = await("the loss to changes.unsent", ops.Degraded, inStep)
 	require.Equal(t, []float64{refused, refused}, []float64{float64(w.Lost), metric("minikv_worker_lost_changes", w)})
-	require.Contains(t, undoCLI(t, n, 8, "status"), "minikv worker ack inbox")
-	require.Equal(t, "acknowledged the loss of 100 changes\n", undoCLI(t, n, 0, "worker", "ack", "inbox"))
+	require.Contains(t, runCLI(t, n, 8, "status"), "minikv worker ack inbox")
+	require.Equal(t, "acknowledged the loss of 100 changes\n", runCLI(t, n, 0, "worker", "ack", "inbox"))
 	await("the acknowledgement", ops.Healthy, inStep)
 }

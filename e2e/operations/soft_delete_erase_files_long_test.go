@@ -28,8 +28,8 @@ import (
 
 //ci:part undo
 func TestEraseOnFourDisks(t *testing.T) {
-	n := startWithFiles(t, harness.Options{Disks: 4})
-	s := plant(t, n)
+	n := startSingleProcess(t, harness.Options{Disks: 4})
+	s := writeMarkedObjects(t, n)
 	deletePeople(t, n)
 	s.requireErased(t, n)
 }
@@ -38,8 +38,8 @@ func TestEraseOnFourDisks(t *testing.T) {
 //
 //ci:part undo
 func TestEraseNamesAMissingDisk(t *testing.T) {
-	n := startWithFiles(t, harness.Options{Disks: 4})
-	s := plant(t, n)
+	n := startSingleProcess(t, harness.Options{Disks: 4})
+	s := writeMarkedObjects(t, n)
 	deletePeople(t, n)
 	require.NoError(t, n.Stop())
 	disk := n.Disks[1]
@@ -51,7 +51,7 @@ func TestEraseNamesAMissingDisk(t *testing.T) {
 	require.NoError(t, errors.Join(os.RemoveAll(disk), os.Rename(disk+".gone", disk)))
 	n.Run()
 	require.Contains(t, erasePeople(t, n, 0), "purged 0 objects")
-	require.Empty(t, s.found(t, n))
+	require.Empty(t, s.filesByMarker(t, n))
 	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(), "crm")))
 }
 
@@ -59,7 +59,7 @@ func TestEraseNamesAMissingDisk(t *testing.T) {
 func TestEraseInACluster(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
-	s := plant(t, c.Nodes[0])
+	s := writeMarkedObjects(t, c.Nodes[0])
 	deletePeople(t, c.Nodes[0])
 	s.requireErased(t, c.Nodes...)
 }
@@ -69,9 +69,9 @@ func TestEraseNamesARemovedCoordinator(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
 	leader, followers := c.Roles()
-	plant(t, leader)
+	writeMarkedObjects(t, leader)
 	removed, _ := harness.StatusOf(t, followers[0])
-	undoCLI(t, leader, 0, "raft", "remove", removed.Node)
+	runCLI(t, leader, 0, "raft", "remove", removed.Node)
 	deletePeople(t, leader)
 	require.Contains(t, erasePeople(t, leader, 8), removed.Node+": its coordinator is not a member")
 }
@@ -80,12 +80,12 @@ func TestEraseNamesARemovedCoordinator(t *testing.T) {
 //
 //ci:part undo
 func TestEraseNamesANodeThatIsDown(t *testing.T) {
-	eraseWithout(t, func(n *harness.Node) { require.NoError(t, n.Stop()) }, (*harness.Node).Run)
+	testEraseWithAbsentNode(t, func(n *harness.Node) { require.NoError(t, n.Stop()) }, (*harness.Node).Run)
 }
 
 //ci:part undo
 func TestEraseNamesANodeThatHangs(t *testing.T) {
-	eraseWithout(t, (*harness.Node).Freeze, (*harness.Node).Thaw)
+	testEraseWithAbsentNode(t, (*harness.Node).Freeze, (*harness.Node).Thaw)
 }
 
 //ci:part undo
@@ -93,14 +93,14 @@ func TestEraseWithSeparateRoles(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1})
 	n, hung := f.Gateways()[0], f.Volumes()[0]
-	s := plant(t, n)
+	s := writeMarkedObjects(t, n)
 	deletePeople(t, n)
 	hung.Freeze()
 	require.Contains(t, erasePeople(t, n, 8), hung.Name+": nothing is erased: the node does not answer")
 	hung.Thaw()
 	harness.StatusShows(t, n, "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
 	require.Contains(t, erasePeople(t, n, 0), "3 coordinators and 3 volumes")
-	require.Empty(t, s.found(t, slices.Collect(maps.Values(f.Nodes))...))
+	require.Empty(t, s.filesByMarker(t, slices.Collect(maps.Values(f.Nodes))...))
 	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
 }
 
@@ -116,28 +116,28 @@ func TestEraseNamesAnOlderRelease(t *testing.T) {
 		n.Run()
 	}
 	n := c.Nodes[0]
-	s := plant(t, n)
+	s := writeMarkedObjects(t, n)
 	deletePeople(t, n)
 	upgrade(n)
 	upgrade(c.Nodes[1])
 	before, _ := harness.StatusOf(t, n)
-	erase := func(code int) string { return undoCLI(t, n, code, "undo", "purge", "crm", "--erase", "--yes") }
-	undoCLI(t, n, 0, "raft", "transfer", "n3")
+	erase := func(code int) string { return runCLI(t, n, code, "undo", "purge", "crm", "--erase", "--yes") }
+	runCLI(t, n, 0, "raft", "transfer", "n3")
 	require.Contains(t, erase(8), "nothing was purged")
-	undoCLI(t, n, 0, "raft", "transfer", "n1")
+	runCLI(t, n, 0, "raft", "transfer", "n1")
 	require.Contains(t, erase(8), "n3: nothing is erased, because its version")
 	upgrade(c.Nodes[2])
 	require.Contains(t, erase(8), "run minikv format raise")
 	after, _ := harness.StatusOf(t, n)
 	require.Equal(t, before.Level, after.Level)
-	undoCLI(t, n, 0, "format", "raise")
+	runCLI(t, n, 0, "format", "raise")
 	erase(0)
-	require.Empty(t, s.found(t, c.Nodes...))
+	require.Empty(t, s.filesByMarker(t, c.Nodes...))
 	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
 }
 
 //ci:part undo
-func TestEraseNamesWhatStays(t *testing.T) {
+func TestEraseNamesRemainingCopies(t *testing.T) {
 	var accepts atomic.Bool
 	accepts.Store(true)
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -146,12 +146,12 @@ func TestEraseNamesWhatStays(t *testing.T) {
 		}
 	}))
 	t.Cleanup(hook.Close)
-	n := startWithFiles(t, harness.Options{
+	n := startSingleProcess(t, harness.Options{
 		Args: []string{"--reach.allow=127.0.0.1/32"},
 		Env:  map[string]string{"MINIKV_NOTIFY_TARGETS": fmt.Sprintf("[{name: hook, type: webhook, url: %q}]", hook.URL)},
 	})
-	s, c := plant(t, n), n.AWS()
-	undoCLI(t, n, 0, "snapshot", "add", "crm", "monthly")
+	s, c := writeMarkedObjects(t, n), n.AWS()
+	runCLI(t, n, 0, "snapshot", "add", "crm", "monthly")
 	makeBucket(t, c, "archive", nil)
 	_, err := c.CopyObject(t.Context(), &s3.CopyObjectInput{
 		Bucket: new("archive"), Key: new("copy"), CopySource: new("crm/people/" + s.markers["key of 100000 bytes"]),
@@ -171,7 +171,7 @@ func TestEraseNamesWhatStays(t *testing.T) {
 	refused := harness.Command(t, tenant, "undo", "purge", "crm", "--erase", "--yes")
 	require.Equal(t, 6, refused.Code)
 	require.Contains(t, refused.Err, "nothing was purged")
-	require.Equal(t, 5, strings.Count(undoCLI(t, n, 0, "undo", "ls", "crm"), "people/"))
+	require.Equal(t, 5, strings.Count(runCLI(t, n, 0, "undo", "ls", "crm"), "people/"))
 
 	old, lost := filepath.Join(n.Data, "coordinator.old-1"), filepath.Join(n.Data, "volume-1", "00000099.small.seg.lost.checked")
 	require.NoError(t, errors.Join(os.Mkdir(old, 0o700), os.WriteFile(lost, nil, 0o600)))
@@ -182,23 +182,23 @@ func TestEraseNamesWhatStays(t *testing.T) {
 	require.NoError(t, errors.Join(os.Remove(old), os.Remove(lost)))
 	accepts.Store(true)
 	harness.StatusShows(t, n, "the delivery", func(st ops.StatusAnswer) bool { return st.BucketWorkers[0].LagChanges == 0 })
-	undoCLI(t, n, 0, "snapshot", "rm", "crm", "monthly")
+	runCLI(t, n, 0, "snapshot", "rm", "crm", "monthly")
 	require.Contains(t, erasePeople(t, n, 8), `"archive/copy" shares data`)
 	require.Len(t, harness.Get(t, c, "archive", "copy"), 100_000)
 
 	removeBucket(t, c, "archive")
-	undoCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--yes")
-	require.Contains(t, undoCLI(t, n, 3, "undo", "purge", "archive", "--erase", "--yes"), "add --gone")
-	require.Contains(t, undoCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--gone", "--yes"), "there is no bucket archive")
-	require.Empty(t, s.found(t, n))
+	runCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--yes")
+	require.Contains(t, runCLI(t, n, 3, "undo", "purge", "archive", "--erase", "--yes"), "add --gone")
+	require.Contains(t, runCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--gone", "--yes"), "there is no bucket archive")
+	require.Empty(t, s.filesByMarker(t, n))
 }
 
 // A download that has begun gets all its bytes.
 //
 //ci:part undo
 func TestEraseWaitsForReads(t *testing.T) {
-	n := startWithFiles(t, harness.Options{})
-	s, c := &secrets{markers: map[string]string{}}, n.AWS()
+	n := startSingleProcess(t, harness.Options{})
+	s, c := &markedObjects{markers: map[string]string{}}, n.AWS()
 	body := s.body("body", 64<<20)
 	makeBucket(t, c, "crm", map[string]string{"people/1": string(body)})
 	download, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: new("crm"), Key: new("people/1")})
@@ -210,32 +210,32 @@ func TestEraseWaitsForReads(t *testing.T) {
 	require.NoError(t, errors.Join(err, download.Body.Close()))
 	require.True(t, bytes.Equal(body, got.Bytes()))
 	erasePeople(t, n, 0)
-	require.Empty(t, s.found(t, n))
+	require.Empty(t, s.filesByMarker(t, n))
 }
 
 //ci:part undo
 func TestEraseRefusesAPausedStore(t *testing.T) {
-	n := startWithFiles(t, harness.Options{})
-	s, file := plant(t, n), filepath.Join(t.TempDir(), "backup")
+	n := startSingleProcess(t, harness.Options{})
+	s, file := writeMarkedObjects(t, n), filepath.Join(t.TempDir(), "backup")
 	deletePeople(t, n)
-	undoCLI(t, n, 0, "backup", file)
+	runCLI(t, n, 0, "backup", file)
 	require.NoError(t, n.Stop())
 	require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
-	undoCLI(t, n, 0, "restore", file, "--data", n.Data)
+	runCLI(t, n, 0, "restore", file, "--data", n.Data)
 	n.Run()
 	require.Regexp(t, "nothing was purged.*minikv resume", erasePeople(t, n, 8))
-	require.Contains(t, s.found(t, n), "part")
-	undoCLI(t, n, 0, "resume")
-	undoCLI(t, n, 0, "undo", "purge", "--all", "--erase", "--yes")
-	require.Empty(t, s.found(t, n))
+	require.Contains(t, s.filesByMarker(t, n), "part")
+	runCLI(t, n, 0, "resume")
+	runCLI(t, n, 0, "undo", "purge", "--all", "--erase", "--yes")
+	require.Empty(t, s.filesByMarker(t, n))
 }
 
 // The server is killed when each step of an erasure has left its first file.
 //
 //ci:part undo
 func TestEraseSurvivesACrash(t *testing.T) {
-	n := startWithFiles(t, harness.Options{})
-	s := plant(t, n)
+	n := startSingleProcess(t, harness.Options{})
+	s := writeMarkedObjects(t, n)
 	deletePeople(t, n)
 	for _, pattern := range []string{"log/*.wal", "state/*", "snapshots/*"} {
 		list := func() []string {
@@ -252,6 +252,6 @@ func TestEraseSurvivesACrash(t *testing.T) {
 		require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(), "crm")))
 	}
 	erasePeople(t, n, 0)
-	require.Empty(t, s.found(t, n))
-	requireSound(t, n)
+	require.Empty(t, s.filesByMarker(t, n))
+	requireIntact(t, n)
 }

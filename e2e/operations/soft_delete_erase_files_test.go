@@ -28,19 +28,20 @@ import (
 
 // These tests search the data directories for what undo purge --erase has removed.
 
-// secrets are random texts in the objects below crm/people/, which compression hardly changes.
-type secrets struct {
+// markedObjects are random texts in the objects below crm/people/, which compression hardly
+// changes.
+type markedObjects struct {
 	markers map[string]string // by what they are in
 	live    map[string]string // the bodies of the other objects
 }
 
-func (s *secrets) marker(what string) string {
+func (s *markedObjects) marker(what string) string {
 	s.markers[what] = rand.Text()
 	return s.markers[what]
 }
 
 // body has its marker in every piece of a stripe.
-func (s *secrets) body(what string, size int) []byte {
+func (s *markedObjects) body(what string, size int) []byte {
 	b, marker := harness.Noise(uint64(size), size), s.marker(what)
 	for at := 0; at+len(marker) <= size; at += 8192 {
 		copy(b[at:], marker)
@@ -48,10 +49,10 @@ func (s *secrets) body(what string, size int) []byte {
 	return b
 }
 
-// plant writes inline, staged, small, large and multipart objects between others, into a bucket
-// with a change feed.
-func plant(t *testing.T, n *harness.Node) *secrets {
-	s, c, ctx := &secrets{map[string]string{}, map[string]string{}}, n.AWS(harness.Retries), t.Context()
+// writeMarkedObjects writes inline, staged, small, large and multipart objects between others, into
+// a bucket with a change feed.
+func writeMarkedObjects(t *testing.T, n *harness.Node) *markedObjects {
+	s, c, ctx := &markedObjects{map[string]string{}, map[string]string{}}, n.AWS(harness.Retries), t.Context()
 	watchedBucket(t, n, "crm")
 	for _, size := range []int{200, 3000, 100_000, 3 << 20} {
 		what := fmt.Sprintf(" of %d bytes", size)
@@ -76,7 +77,7 @@ func plant(t *testing.T, n *harness.Node) *secrets {
 	})
 	require.NoError(t, err)
 	deleteAll(t, c, "crm", key)
-	undoCLI(t, n, 0, "undelete", "crm/"+key, "--exact", "--yes") // the job's record has the key
+	runCLI(t, n, 0, "undelete", "crm/"+key, "--exact", "--yes") // the job's record has the key
 	return s
 }
 
@@ -101,8 +102,8 @@ func eachFile(t *testing.T, nodes []*harness.Node, f func(path string)) {
 	}
 }
 
-// found returns the files that have each marker.
-func (s *secrets) found(t *testing.T, nodes ...*harness.Node) map[string][]string {
+// filesByMarker returns the files that have each marker.
+func (s *markedObjects) filesByMarker(t *testing.T, nodes ...*harness.Node) map[string][]string {
 	found := map[string][]string{}
 	eachFile(t, nodes, func(path string) {
 		b, _ := os.ReadFile(path) // it may be gone
@@ -129,15 +130,15 @@ func metadataFiles(t *testing.T, nodes ...*harness.Node) (paths []string) {
 
 func erasePeople(t *testing.T, n *harness.Node, code int) string {
 	t.Helper()
-	return undoCLI(t, n, code, "undo", "purge", "crm/people/", "--erase", "--yes")
+	return runCLI(t, n, code, "undo", "purge", "crm/people/", "--erase", "--yes")
 }
 
 // requireErased erases while a client writes, and checks the files and the other objects, also
 // after a crash.
-func (s *secrets) requireErased(t *testing.T, nodes ...*harness.Node) {
+func (s *markedObjects) requireErased(t *testing.T, nodes ...*harness.Node) {
 	t.Helper()
 	n, c := nodes[0], nodes[0].AWS(harness.Retries)
-	require.ElementsMatch(t, slices.Collect(maps.Keys(s.markers)), slices.Collect(maps.Keys(s.found(t, nodes...))), "before the erasure")
+	require.ElementsMatch(t, slices.Collect(maps.Keys(s.markers)), slices.Collect(maps.Keys(s.filesByMarker(t, nodes...))), "before the erasure")
 	before := metadataFiles(t, nodes...)
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -154,15 +155,15 @@ func (s *secrets) requireErased(t *testing.T, nodes ...*harness.Node) {
 	wg.Wait()
 	require.Zero(t, r.Code, r.Out+r.Err)
 	require.Contains(t, r.Out, "are not overwritten")
-	require.Empty(t, s.found(t, nodes...))
+	require.Empty(t, s.filesByMarker(t, nodes...))
 	for _, path := range before {
 		require.NoFileExists(t, path)
 	}
 	require.True(t, maps.Equal(s.live, bodiesOf(t, c, "crm")))
 	restartAll(t, nodes)
 	require.True(t, maps.Equal(s.live, bodiesOf(t, c, "crm")))
-	requireSound(t, n)
-	require.Empty(t, s.found(t, nodes...))
+	requireIntact(t, n)
+	require.Empty(t, s.filesByMarker(t, nodes...))
 }
 
 func restartAll(t *testing.T, nodes []*harness.Node) {
@@ -178,7 +179,7 @@ func restartAll(t *testing.T, nodes []*harness.Node) {
 	harness.StatusShows(t, nodes[0], "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
 }
 
-func startWithFiles(t *testing.T, opts harness.Options) *harness.Node {
+func startSingleProcess(t *testing.T, opts harness.Options) *harness.Node {
 	t.Parallel()
 	if harness.Tiers() {
 		t.Skip("looks into the data directory of a single process")
@@ -188,13 +189,13 @@ func startWithFiles(t *testing.T, opts harness.Options) *harness.Node {
 }
 
 func TestEraseOnOneDisk(t *testing.T) {
-	n := startWithFiles(t, harness.Options{})
-	s := plant(t, n)
+	n := startSingleProcess(t, harness.Options{})
+	s := writeMarkedObjects(t, n)
 	erasePeople(t, n, 8) // leaves a snapshot of the objects, which still exist
 	n.Restart()          // leaves a torn tail, and the results of a dead gateway
 	deletePeople(t, n)
-	aside := filepath.Join(n.Data, "coordinator", "snapshots", fmt.Sprintf("%020d-%020d-1.bad", 1, 1))
-	require.NoError(t, errors.Join(os.Mkdir(aside, 0o700), os.WriteFile(filepath.Join(aside, "META"), []byte(s.marker("damaged snapshot")), 0o600)))
+	quarantined := filepath.Join(n.Data, "coordinator", "snapshots", fmt.Sprintf("%020d-%020d-1.bad", 1, 1))
+	require.NoError(t, errors.Join(os.Mkdir(quarantined, 0o700), os.WriteFile(filepath.Join(quarantined, "META"), []byte(s.marker("damaged snapshot")), 0o600)))
 	s.requireErased(t, n)
 }
 
@@ -213,31 +214,31 @@ func TestEraseNamesVersionsBehindADeleteMarker(t *testing.T) {
 	require.Contains(t, erasePeople(t, n, 8), "1 versions of deleted keys")
 }
 
-func eraseWithout(t *testing.T, leave, comeBack func(*harness.Node)) {
+func testEraseWithAbsentNode(t *testing.T, leave, comeBack func(*harness.Node)) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
 	_, followers := c.Roles()
 	n, down := followers[0], followers[1]
-	s := plant(t, n)
+	s := writeMarkedObjects(t, n)
 	leave(down)
 	deletePeople(t, n)
 	require.Contains(t, erasePeople(t, n, 8), down.Name+": nothing is erased: the node does not answer")
 	comeBack(down)
 	harness.StatusShows(t, n, "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
 	require.Contains(t, erasePeople(t, n, 0), "3 coordinators and 3 volumes")
-	require.Empty(t, s.found(t, c.Nodes...))
+	require.Empty(t, s.filesByMarker(t, c.Nodes...))
 	restartAll(t, c.Nodes)
 	require.True(t, maps.Equal(s.live, bodiesOf(t, down.AWS(harness.Retries), "crm")))
-	requireSound(t, n)
+	requireIntact(t, n)
 }
 
 func TestCompactWithDeadZero(t *testing.T) {
-	n := startWithFiles(t, harness.Options{Args: []string{"--queue.delay=0s", "--soft-delete.period=off"}})
+	n := startSingleProcess(t, harness.Options{Args: []string{"--queue.delay=0s", "--soft-delete.period=off"}})
 	c := n.AWS()
 	makeBucket(t, c, "crm", map[string]string{"people/1": string(harness.ForVolumes("ann")), "orders/1": string(harness.Noise(1, 200_000))})
 	deletePeople(t, n)
 	harness.StatusShows(t, n, "the deletion", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 1 })
 	n.Restart() // seals the segment
-	require.Zero(t, undoJSON[ops.CompactAnswer](t, n, "compact").Volumes[0].CopiedBytes)
-	require.EqualValues(t, 200_000, undoJSON[ops.CompactAnswer](t, n, "compact", "--dead", "0").Volumes[0].CopiedBytes)
+	require.Zero(t, runCLIJSON[ops.CompactAnswer](t, n, "compact").Volumes[0].CopiedBytes)
+	require.EqualValues(t, 200_000, runCLIJSON[ops.CompactAnswer](t, n, "compact", "--dead", "0").Volumes[0].CopiedBytes)
 }
