@@ -53,8 +53,8 @@ func startDiskLoad(t *testing.T, n *harness.Node) *diskLoad {
 	t.Cleanup(l.stop)
 	wg.Go(func() {
 		for ; ctx.Err() == nil; harness.Pause(ctx, 120*time.Millisecond) {
-			l.paused(func() {
-				if err := l.once(ctx); err != nil && ctx.Err() == nil {
+			l.whilePaused(func() {
+				if err := l.writeAndReadOne(ctx); err != nil && ctx.Err() == nil {
 					t.Errorf("%v: %v", time.Now(), err)
 				}
 			})
@@ -63,7 +63,7 @@ func startDiskLoad(t *testing.T, n *harness.Node) *diskLoad {
 	return l
 }
 
-func (l *diskLoad) once(ctx context.Context) error {
+func (l *diskLoad) writeAndReadOne(ctx context.Context) error {
 	i := int(l.requests.Add(1))
 	err := harness.PutMixed(ctx, l.client, l.bucket, fmt.Sprint(i), i, diskBody(i))
 	status, _ := harness.Status(err)
@@ -91,7 +91,7 @@ func (l *diskLoad) check(ctx context.Context, i int) error {
 func (l *diskLoad) write(objects int) {
 	l.t.Helper()
 	for range objects {
-		require.NoError(l.t, l.once(l.t.Context()))
+		require.NoError(l.t, l.writeAndReadOne(l.t.Context()))
 	}
 }
 
@@ -102,7 +102,7 @@ func (l *diskLoad) checkAll() {
 	}
 }
 
-func (l *diskLoad) paused(f func()) {
+func (l *diskLoad) whilePaused(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f()
@@ -115,7 +115,7 @@ func (l *diskLoad) await(requests int64) {
 	require.Eventually(l.t, func() bool { return l.requests.Load() > want }, 2*time.Minute, 20*time.Millisecond)
 }
 
-func contains(text string, parts ...string) error {
+func containsAll(text string, parts ...string) error {
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
 			return fmt.Errorf("%q is not in %.2000q", part, text)
@@ -142,7 +142,7 @@ func awaitStatus(t *testing.T, n *harness.Node, what string, ok func(health ops.
 // awaitAdvice waits until the status says all of the texts.
 func awaitAdvice(t *testing.T, n *harness.Node, texts ...string) {
 	t.Helper()
-	awaitStatus(t, n, "the advice", func(_ ops.Health, text string) error { return contains(text, texts...) })
+	awaitStatus(t, n, "the advice", func(_ ops.Health, text string) error { return containsAll(text, texts...) })
 }
 
 func awaitHealthy(t *testing.T, n *harness.Node) {

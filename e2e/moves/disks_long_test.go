@@ -86,10 +86,10 @@ func TestRestoreOnSeveralDisks(t *testing.T) {
 	awaitHealthy(t, n)
 }
 
-// TestADamagedCopyOfTheMetadata: the start goes on with the next copy.
+// TestStartSkipsDamagedMetadataCopy: the start goes on with the next copy.
 //
 //ci:part growth
-func TestADamagedCopyOfTheMetadata(t *testing.T) {
+func TestStartSkipsDamagedMetadataCopy(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 3})
 	load := newDiskLoad(t, n)
@@ -105,11 +105,11 @@ func TestADamagedCopyOfTheMetadata(t *testing.T) {
 	awaitHealthy(t, n)
 }
 
-// TestDisksOfAClusterWithACode: the setting code makes a pool the default of a new cluster, also on
-// nodes with one disk.
+// TestCodeSettingCreatesDefaultPoolInCluster: the setting code makes a pool the default of a new
+// cluster, also on nodes with one disk.
 //
 //ci:part growth
-func TestDisksOfAClusterWithACode(t *testing.T) {
+func TestCodeSettingCreatesDefaultPoolInCluster(t *testing.T) {
 	t.Parallel()
 	n := harness.StartClusterWithDisks(t, 3, 1, "--shards", "24", "--code", "2+1").Nodes[0]
 	load := newDiskLoad(t, n)

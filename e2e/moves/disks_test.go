@@ -41,9 +41,9 @@ func requireStartRefused(t *testing.T, n *harness.Node, why string) {
 	require.Contains(t, n.Log(), why)
 }
 
-// TestTheFirstDiskIsLost (I26, I27): objects, metadata and the encryption key survive, and the
-// empty directory is left alone.
-func TestTheFirstDiskIsLost(t *testing.T) {
+// TestStoreSurvivesLossOfFirstDisk (I26, I27): objects, metadata and the encryption key survive,
+// and the empty directory is left alone.
+func TestStoreSurvivesLossOfFirstDisk(t *testing.T) {
 	if harness.Tiers() {
 		t.Skip("removes the disks of a single process")
 	}
@@ -65,9 +65,9 @@ func TestTheFirstDiskIsLost(t *testing.T) {
 	require.NoError(t, os.Remove(n.Disks[0]), "it is empty")
 }
 
-// TestDisksOfAClusterNode: a node outlives the disk with its first copy of the metadata, and
-// another node changes its disks.
-func TestDisksOfAClusterNode(t *testing.T) {
+// TestClusterNodeSurvivesLossOfFirstDisk: a node outlives the disk with its first copy of the
+// metadata, and another node changes its disks.
+func TestClusterNodeSurvivesLossOfFirstDisk(t *testing.T) {
 	t.Parallel()
 	c := harness.StartClusterWithDisks(t, 3, 2, "--shards", "24")
 	n1, n2 := c.Nodes[0], c.Nodes[1]

@@ -37,8 +37,8 @@ func runAll(t *testing.T, nodes ...*harness.Node) {
 	}
 }
 
-// operate uses the features of the last release that change the metadata.
-func operate(t *testing.T, n *harness.Node, load *diskLoad) {
+// useReleaseFeatures uses the features of the last release that change the metadata.
+func useReleaseFeatures(t *testing.T, n *harness.Node, load *diskLoad) {
 	t.Helper()
 	load.write(10)
 	mustRun(t, n, "snapshot", "add", load.bucket, "before")
@@ -63,11 +63,11 @@ func operate(t *testing.T, n *harness.Node, load *diskLoad) {
 		mustRun(t, n, args...)
 	}
 	load.write(5)
-	awaitSound(t, n, "--deep", "--repair")
+	awaitIntact(t, n, "--deep", "--repair")
 	mustRun(t, n, "repair")
 }
 
-func awaitSound(t *testing.T, n *harness.Node, flags ...string) {
+func awaitIntact(t *testing.T, n *harness.Node, flags ...string) {
 	t.Helper()
 	harness.Eventually(t, 3*time.Minute, "a sound store", func() error {
 		if a, problems, _ := harness.Verify(t, n, flags...); !a.Sound {
@@ -88,7 +88,7 @@ func requireDowngrade(t *testing.T, load *diskLoad, nodes ...*harness.Node) {
 	load.checkAll()
 	load.write(5)
 	awaitHealthy(t, nodes[0])
-	awaitSound(t, nodes[0], "--deep")
+	awaitIntact(t, nodes[0], "--deep")
 }
 
 // TestTheLastReleaseOpensAnOperatedStore: no start, election or operation that the last release
@@ -102,7 +102,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		load := newDiskLoad(t, n)
 		load.write(10)
 		switchNodes(t, false, n)
-		operate(t, n, load)
+		useReleaseFeatures(t, n, load)
 		n.Kill()
 		n.Run()
 		requireDowngrade(t, load, n)
@@ -113,7 +113,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		load := newDiskLoad(t, n)
 		load.write(10)
 		switchNodes(t, false, n)
-		operate(t, n, load)
+		useReleaseFeatures(t, n, load)
 		backup := takeBackup(t, n)
 
 		n.Kill()
@@ -148,7 +148,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		require.NoError(t, n.Stop())
 		n.SetRelease(false)
 		startAsAdvised(t, n)
-		followStatus(t, n, nil)
+		applyRemedies(t, n, nil)
 		requireDowngrade(t, load, n)
 	})
 	t.Run("cluster", func(t *testing.T) {
@@ -164,7 +164,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		awaitHealthy(t, n)
 		mustRun(t, n, "raft", "transfer")
 		mustRun(t, n, "rebalance", "start")
-		operate(t, n, load)
+		useReleaseFeatures(t, n, load)
 		requireDowngrade(t, load, c.Nodes...)
 	})
 }

@@ -50,17 +50,17 @@ func TestEveryLayoutRecoversDisksOfNodes(t *testing.T) {
 	awaitDisks(t, n, "two disks are missing", func(all []ops.Disk) bool {
 		return len(slices.DeleteFunc(all, func(d ops.Disk) bool { return d.Health != ops.DiskMissing })) == 2
 	})
-	objects.whileDegraded()
-	followStatus(t, n, nil)
-	objects.recovered(n)
+	objects.checkDegraded()
+	applyRemedies(t, n, nil)
+	objects.checkRecovered(n)
 }
 
-// TestTheLastReplicaLacksWrites: disk 3 misses some writes, and then the two disks that have them
-// are lost. The store recovers all else, and names exactly those objects. They are back when one of
-// the lost disks is.
+// TestVerifyNamesWritesMissingFromLastReplica: disk 3 misses some writes, and then the two disks
+// that have them are lost. The store recovers all else, and names exactly those objects. They are
+// back when one of the lost disks is.
 //
 //ci:part layouts
-func TestTheLastReplicaLacksWrites(t *testing.T) {
+func TestVerifyNamesWritesMissingFromLastReplica(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 5, Args: []string{"--code", "off", "--shards", "32", "--rebalance.auto=false"}})
 	load := newDiskLoad(t, n)
@@ -81,7 +81,7 @@ func TestTheLastReplicaLacksWrites(t *testing.T) {
 	requireNoWaiting(t, st)
 
 	report, unreadable := n.CLI(t, "verify").Out, 0
-	load.client = n.AWS(once)
+	load.client = n.AWS(noRetries)
 	for _, i := range load.acked {
 		err := load.check(t.Context(), i)
 		require.Equal(t, err != nil, strings.Contains(report, fmt.Sprintf("%q", fmt.Sprint(i))), "object %d: %v\n%s", i, err, report)

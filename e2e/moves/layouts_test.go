@@ -57,10 +57,10 @@ func loseDisks(t *testing.T, disks int, lost []int, running bool, args ...string
 	if !running || exited(t, n) { // it does when most of its disks fail at once
 		startAsAdvised(t, n)
 	}
-	objects.whileDegraded()
-	followStatus(t, n, nil)
+	objects.checkDegraded()
+	applyRemedies(t, n, nil)
 	awaitDisks(t, n, "the lost disks are gone", func(all []ops.Disk) bool { return len(all) == disks })
-	objects.recovered(n)
+	objects.checkRecovered(n)
 }
 
 // exited reports whether the process has ended, or does so within a moment.
@@ -143,7 +143,7 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 	if lost[1] >= len(c.Nodes) { // a majority of the coordinators is left
 		restore = nil
 		survivor.WaitReady()
-		objects.whileDegraded()
+		objects.checkDegraded()
 	}
 	harness.Eventually(t, time.Minute, "the cluster notices the loss", func() error {
 		var st ops.StatusAnswer
@@ -152,13 +152,13 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 		}
 		return nil
 	})
-	followStatus(t, survivor, restore)
-	objects.recovered(survivor)
+	applyRemedies(t, survivor, restore)
+	objects.checkRecovered(survivor)
 }
 
-// followStatus runs the remedies of the status until the store is healthy and nothing moves.
+// applyRemedies runs the remedies of the status until the store is healthy and nothing moves.
 // restore, if not nil, is called once if the status advises to recover from a coordinator.
-func followStatus(t *testing.T, n *harness.Node, restore func()) {
+func applyRemedies(t *testing.T, n *harness.Node, restore func()) {
 	t.Helper()
 	failures := map[string]int{}
 	harness.Eventually(t, 4*time.Minute, "a healthy store", func() error {
@@ -192,16 +192,16 @@ func followStatus(t *testing.T, n *harness.Node, restore func()) {
 	})
 }
 
-// allKinds is a bucket with inline, staged, replicated, erasure-coded and multipart objects.
-type allKinds struct {
+// mixedBucket is a bucket with inline, staged, replicated, erasure-coded and multipart objects.
+type mixedBucket struct {
 	*diskLoad
 	multipart []byte
 }
 
 // storeAllKinds also checks that the store has the code, and claims to survive two disks.
-func storeAllKinds(t *testing.T, n *harness.Node, code string) *allKinds {
+func storeAllKinds(t *testing.T, n *harness.Node, code string) *mixedBucket {
 	t.Helper()
-	x := &allKinds{newDiskLoad(t, n), harness.Noise(1, 5<<20+70_000)}
+	x := &mixedBucket{newDiskLoad(t, n), harness.Noise(1, 5<<20+70_000)}
 	x.write(40)
 	upload := harness.NewUpload(t, x.client, &x.bucket, "multipart")
 	upload.Must(1, x.multipart[:5<<20])
@@ -227,7 +227,7 @@ func defaultPool(t *testing.T, n *harness.Node) ops.Pool {
 	return a.Pools[slices.IndexFunc(a.Pools, func(p ops.Pool) bool { return p.Default })]
 }
 
-func (x *allKinds) readAll() {
+func (x *mixedBucket) readAll() {
 	x.t.Helper()
 	x.checkAll()
 	out, err := x.client.GetObject(x.t.Context(), &s3.GetObjectInput{Bucket: &x.bucket, Key: new("multipart")})
@@ -238,16 +238,16 @@ func (x *allKinds) readAll() {
 	require.True(x.t, bytes.Equal(x.multipart, got), "the multipart object has other bytes")
 }
 
-// whileDegraded reads everything, and writes an inline and a staged object.
-func (x *allKinds) whileDegraded() {
+// checkDegraded reads everything, and writes an inline and a staged object.
+func (x *mixedBucket) checkDegraded() {
 	x.t.Helper()
 	x.readAll()
 	x.requests.Add(4) // to the next inline body
 	x.write(2)
 }
 
-// recovered checks the objects and their redundancy, and that all kinds can be written again.
-func (x *allKinds) recovered(n *harness.Node) {
+// checkRecovered checks the objects and their redundancy, and that all kinds can be written again.
+func (x *mixedBucket) checkRecovered(n *harness.Node) {
 	x.t.Helper()
 	x.readAll()
 	x.write(5)

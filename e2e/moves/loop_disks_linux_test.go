@@ -171,9 +171,9 @@ func TestEachLoopDiskFails(t *testing.T) {
 		step("hangs", "has failed: an operation did not complete")
 		if i == 0 {
 			stopped := make(chan error)
-			load.paused(func() {
+			load.whilePaused(func() {
 				go func() { stopped <- n.Stop() }()
-				harness.Eventually(t, time.Minute, "the shutdown", func() error { return contains(n.Log(), "\tstopped") })
+				harness.Eventually(t, time.Minute, "the shutdown", func() error { return containsAll(n.Log(), "\tstopped") })
 				release() // the kernel keeps the process until then
 				require.NoError(t, <-stopped)
 				n.Run()
@@ -187,7 +187,7 @@ func TestEachLoopDiskFails(t *testing.T) {
 
 		require.NoError(t, unix.Unmount(d.path, unix.MNT_DETACH))
 		step("is unmounted", "is missing", "Mount it again")
-		load.paused(n.Restart)
+		load.whilePaused(n.Restart)
 		step("is unmounted at a start", "is missing: the directory is empty")
 		d.requireEmpty()
 		d.mount()

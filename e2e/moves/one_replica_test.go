@@ -9,9 +9,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestClusterOfOneReplicaMoves: with one replica of each blob, a move leaves no one who confirmed a
-// write before; still no request fails.
-func TestClusterOfOneReplicaMoves(t *testing.T) {
+// TestClusterMovesShardsWithOneReplica: with one replica of each blob, a move leaves no one who
+// confirmed a write before; still no request fails.
+func TestClusterMovesShardsWithOneReplica(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--replication", "1"}})
 	n1, n2, n3 := f.Nodes["n1"], f.Nodes["n2"], f.Nodes["n3"]
@@ -26,6 +26,6 @@ func TestClusterOfOneReplicaMoves(t *testing.T) {
 		return all["n1"].Shards > 0 && harness.Rebalance(t, n2, "rebalance/status", ops.None{}).State == "idle"
 	})
 	x.end()
-	x.tell()
+	x.logStats()
 	x.verify(n2)
 }

@@ -23,11 +23,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// movesMax is enough for a thousand moves of slots on a machine under load.
-const movesMax = 6 * time.Minute
+// movesTimeout is enough for a thousand moves of slots on a machine under load.
+const movesTimeout = 6 * time.Minute
 
-// striped is a bucket of objects that are large enough to be erasure-coded.
-type striped struct {
+// stripedBucket is a bucket of objects that are large enough to be erasure-coded.
+type stripedBucket struct {
 	t       *testing.T
 	gateway *harness.Node
 	bucket  string
@@ -36,7 +36,7 @@ type striped struct {
 
 func stripedBody(i int) []byte { return harness.Noise(uint64(i), 140_000+i%16*30_011) }
 
-func (s *striped) put(n int) {
+func (s *stripedBucket) put(n int) {
 	for range n {
 		err := harness.PutKey(s.t.Context(), s.gateway.AWS(harness.Retries), s.bucket, fmt.Sprint("k", s.count), stripedBody(s.count))
 		if err != nil {
@@ -47,8 +47,8 @@ func (s *striped) put(n int) {
 	}
 }
 
-// during keeps writing while do runs.
-func (s *striped) during(do func()) {
+// writeDuring keeps writing while do runs.
+func (s *stripedBucket) writeDuring(do func()) {
 	ctx, stop := context.WithCancel(s.t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -62,8 +62,8 @@ func (s *striped) during(do func()) {
 }
 
 // read returns the first error. Wrong bytes fail the test.
-func (s *striped) read(from *harness.Node) error {
-	client := from.AWS(once)
+func (s *stripedBucket) read(from *harness.Node) error {
+	client := from.AWS(noRetries)
 	for i := range s.count {
 		out, err := client.GetObject(s.t.Context(), &s3.GetObjectInput{Bucket: &s.bucket, Key: new(fmt.Sprint("k", i))})
 		if err != nil {
@@ -79,21 +79,21 @@ func (s *striped) read(from *harness.Node) error {
 	return nil
 }
 
-func (s *striped) readable(what string) {
+func (s *stripedBucket) awaitReadable(what string) {
 	s.t.Helper()
 	harness.Eventually(s.t, 2*time.Minute, what, func() error { return s.read(s.gateway) })
 }
 
-func (s *striped) run(code int, args ...string) string {
+func (s *stripedBucket) run(code int, args ...string) string {
 	s.t.Helper()
 	r := s.gateway.Ask(s.t, args...)
 	require.Equal(s.t, code, r.Code, "%v: %s%s", args, r.Out, r.Err)
 	return r.Out + r.Err
 }
 
-func (s *striped) await(what string, ok func(ops.Pool) bool) {
+func (s *stripedBucket) awaitPool(what string, ok func(ops.Pool) bool) {
 	s.t.Helper()
-	harness.Eventually(s.t, movesMax, what, func() error {
+	harness.Eventually(s.t, movesTimeout, what, func() error {
 		var a ops.PoolListAnswer
 		err := s.gateway.Operate("pool/list", ops.None{}, &a)
 		if err == nil && !ok(a.Pools[1]) {
@@ -103,9 +103,9 @@ func (s *striped) await(what string, ok func(ops.Pool) bool) {
 	})
 }
 
-func (s *striped) awaitVolumes(what string, ok func(map[string]ops.NodeVolume) bool) {
+func (s *stripedBucket) awaitVolumes(what string, ok func(map[string]ops.NodeVolume) bool) {
 	s.t.Helper()
-	harness.Eventually(s.t, movesMax, what, func() error {
+	harness.Eventually(s.t, movesTimeout, what, func() error {
 		if all := harness.VolumesByNode(s.t, s.gateway); !ok(all) {
 			harness.Pause(s.t.Context(), 500*time.Millisecond)
 			return fmt.Errorf("%+v", all)
@@ -114,7 +114,7 @@ func (s *striped) awaitVolumes(what string, ok func(map[string]ops.NodeVolume) b
 	})
 }
 
-func (s *striped) sound() {
+func (s *stripedBucket) awaitIntact() {
 	s.t.Helper()
 	harness.Eventually(s.t, 2*time.Minute, "a sound store", func() error {
 		if a, problems, _ := harness.Verify(s.t, s.gateway, "--deep"); !a.Sound {
@@ -125,16 +125,16 @@ func (s *striped) sound() {
 }
 
 // codedFleet has one coordinator, one gateway and so many volumes. The horizon is 10 s behind.
-func codedFleet(t *testing.T, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *striped) {
+func codedFleet(t *testing.T, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *stripedBucket) {
 	return codedFleetWith(t, 1, volumes, change, args...)
 }
 
-func codedFleetWith(t *testing.T, coordinators, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *striped) {
+func codedFleetWith(t *testing.T, coordinators, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *stripedBucket) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: coordinators, Volumes: volumes, Gateways: 1, Change: change, Args: append([]string{
 		"--shards", "8", "--epoch.interval", "1s", "--epoch.lag", "10", "--collect.interval", "1s", "--queue.delay", "1s",
 	}, args...)})
-	return f, &striped{t: t, gateway: f.Nodes["g1"], bucket: f.Nodes["g1"].Bucket(t)}
+	return f, &stripedBucket{t: t, gateway: f.Nodes["g1"], bucket: f.Nodes["g1"].Bucket(t)}
 }
 
 // TestCodedClusterRebuildsGrowsAndDrains, while it takes writes. At the end its pool is removed.
@@ -158,14 +158,14 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 	s.put(40)
 
 	f.Nodes["v1"].Kill()
-	s.readable("reads without a volume")
+	s.awaitReadable("reads without a volume")
 	require.Contains(t, g.CLI(t, "status").Out, "its pieces are rebuilt after out-after, or at once after minikv node remove")
-	s.await("one failure is left", func(p ops.Pool) bool { return p.Present.Disks == 1 && p.Whole.Disks == 2 })
-	s.during(func() {
+	s.awaitPool("one failure is left", func(p ops.Pool) bool { return p.Present.Disks == 1 && p.Whole.Disks == 2 })
+	s.writeDuring(func() {
 		s.run(0, "node", "remove", "v1", "--force")
-		s.await("the rebuild", func(p ops.Pool) bool { return p.Degraded == 0 && p.Moving == 0 })
+		s.awaitPool("the rebuild", func(p ops.Pool) bool { return p.Degraded == 0 && p.Moving == 0 })
 	})
-	s.sound()
+	s.awaitIntact()
 	harness.Eventually(t, time.Minute, "the replicas of small blobs are rebuilt too", func() error {
 		if n := harness.Metric(t, f.Leader(), `minikv_pool_tolerated_failures{code="2+2"}`); n != 2 {
 			return fmt.Errorf("the pool tolerates %v failures", n)
@@ -174,7 +174,7 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 	})
 	require.Contains(t, s.run(1, "node", "drain", "v2"), "no spare disk")
 
-	s.during(func() {
+	s.writeDuring(func() {
 		f.Join("v6", "volume")
 		s.awaitVolumes("the new volume gets its share", func(all map[string]ops.NodeVolume) bool { return all["v6"].Shards > 190 })
 		s.run(0, "node", "drain", "v2")
@@ -182,10 +182,10 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 	})
 	s.awaitVolumes("the drained volume is empty", func(all map[string]ops.NodeVolume) bool { return all["v2"].Blobs == 0 })
 	s.run(0, "node", "remove", "v2")
-	s.sound()
+	s.awaitIntact()
 	f.Nodes["v3"].Kill()
 	f.Nodes["v4"].Kill()
-	s.readable("reads from rebuilt and moved pieces")
+	s.awaitReadable("reads from rebuilt and moved pieces")
 	f.Nodes["v3"].Run()
 	f.Nodes["v4"].Run()
 
@@ -194,14 +194,14 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 		_, err := g.AWS(harness.Retries).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &s.bucket, Key: new(fmt.Sprint("k", i))})
 		require.NoError(t, err)
 	}
-	s.await("the stripes are deleted", func(p ops.Pool) bool { return p.Stripes == 0 })
+	s.awaitPool("the stripes are deleted", func(p ops.Pool) bool { return p.Stripes == 0 })
 	require.Contains(t, s.run(0, "pool", "remove", "2+2"), "replicas (default)")
 	s.awaitVolumes("no piece is left", func(all map[string]ops.NodeVolume) bool {
 		return all["v3"].Blobs+all["v4"].Blobs+all["v5"].Blobs+all["v6"].Blobs == 0
 	})
 	s.count = 0
 	s.put(2)
-	s.readable("replicas again")
+	s.awaitReadable("replicas again")
 }
 
 // TestRestoreAfterEverySlotHasMoved: the restored layout names only volumes that have forgotten
@@ -214,7 +214,7 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	s.run(0, "pool", "add", "2+2", "--default")
 	g.Restart() // so that it knows the pool
 	s.put(20)
-	s.await("stripes", func(p ops.Pool) bool { return p.Stripes == 20 })
+	s.awaitPool("stripes", func(p ops.Pool) bool { return p.Stripes == 20 })
 	backup := filepath.Join(t.TempDir(), "backup")
 	s.run(0, "backup", backup)
 
@@ -248,11 +248,11 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	c.Run()
 	harness.StatusShows(t, g, "the restored store", func(st ops.StatusAnswer) bool { return st.CollectionPaused })
 	s.run(0, "resume")
-	s.readable("reads after the restore")
+	s.awaitReadable("reads after the restore")
 	s.awaitVolumes("the pieces stay where they are", func(all map[string]ops.NodeVolume) bool {
 		return blobsOn(all, "v1", "v2", "v3", "v4") == 0 && blobsOn(all, "v5", "v6", "v7", "v8") == 80
 	})
-	s.sound()
+	s.awaitIntact()
 }
 
 // TestLostSegmentsOfPieces: m volumes that lose their data are repaired. With one more, reads fail,
@@ -278,10 +278,10 @@ func TestLostSegmentsOfPieces(t *testing.T) {
 		}
 	}
 	wipe("v1", "v2")
-	s.sound()
+	s.awaitIntact()
 	wipe("v3", "v4")
-	s.sound()
-	s.readable("reads of pieces that were all rebuilt")
+	s.awaitIntact()
+	s.awaitReadable("reads of pieces that were all rebuilt")
 
 	wipe("v1", "v2", "v3")
 	require.Error(t, s.read(s.gateway))
@@ -341,7 +341,7 @@ func TestOlderReleaseBesideAPool(t *testing.T) {
 		}
 		return nil
 	})
-	s.sound()
-	s.readable("reads")
-	s.await("nothing is missing", func(p ops.Pool) bool { return p.Stripes == 10 && p.Degraded == 0 })
+	s.awaitIntact()
+	s.awaitReadable("reads")
+	s.awaitPool("nothing is missing", func(p ops.Pool) bool { return p.Stripes == 10 && p.Degraded == 0 })
 }

@@ -34,13 +34,13 @@ type traffic struct {
 	nodes  []*harness.Node
 	strict bool // a failed request fails the test
 
-	stop   context.CancelFunc
-	wg     sync.WaitGroup
-	ops    atomic.Int64
-	errs   atomic.Int64
-	again  atomic.Int64 // requests that failed while another leader was elected, or the machine stood still
-	raised lastTerm
-	stalls *harness.Stalls // of strict traffic
+	stop    context.CancelFunc
+	wg      sync.WaitGroup
+	ops     atomic.Int64
+	errs    atomic.Int64
+	retries atomic.Int64 // requests that failed while another leader was elected, or the machine stood still
+	terms   termTracker
+	stalls  *harness.Stalls // of strict traffic
 
 	mu    sync.Mutex
 	known map[string]uint64 // key: seed of its bytes; only what was acknowledged and is not being written
@@ -49,14 +49,14 @@ type traffic struct {
 func startTraffic(t *testing.T, bucket string, strict bool, nodes ...*harness.Node) *traffic {
 	ctx, cancel := context.WithCancel(t.Context())
 	x := &traffic{t: t, bucket: bucket, nodes: nodes, strict: strict, stop: cancel, known: map[string]uint64{}}
-	x.raised.look(nodes)
+	x.terms.poll(nodes)
 	if strict {
 		x.stalls = harness.WatchStalls(t)
 	}
 	t.Cleanup(x.end)
 	x.wg.Go(func() {
-		for ; ctx.Err() == nil; harness.Pause(ctx, termLook) {
-			x.raised.look(nodes)
+		for ; ctx.Err() == nil; harness.Pause(ctx, termPollInterval) {
+			x.terms.poll(nodes)
 		}
 	})
 	for w := range 4 {
@@ -70,7 +70,7 @@ func (x *traffic) end() {
 	x.wg.Wait()
 }
 
-func once(o *s3.Options) { o.RetryMaxAttempts = 1 }
+func noRetries(o *s3.Options) { o.RetryMaxAttempts = 1 }
 
 func bytesOf(seed uint64) []byte { return harness.Noise(seed, int(seed%60_000)+1) }
 
@@ -82,10 +82,10 @@ func (x *traffic) try(what string, do func() error) (err error) {
 		if err = do(); err == nil {
 			return nil
 		}
-		if !x.strict || !x.excused(err, began) {
+		if !x.strict || !x.isExcusable(err, began) {
 			break
 		}
-		x.again.Add(1)
+		x.retries.Add(1)
 	}
 	x.errs.Add(1)
 	if x.strict {
@@ -94,27 +94,27 @@ func (x *traffic) try(what string, do func() error) (err error) {
 	return err
 }
 
-func (x *traffic) excused(err error, began time.Time) bool {
+func (x *traffic) isExcusable(err error, began time.Time) bool {
 	st, _ := harness.Status(err)
-	stood := x.stalls.Since(began) > 0
-	return st == http.StatusServiceUnavailable && x.raised.after(x.t.Context(), x.nodes, began) || stood
+	stalled := x.stalls.Since(began) > 0
+	return st == http.StatusServiceUnavailable && x.terms.electedAfter(x.t.Context(), x.nodes, began) || stalled
 }
 
 const (
-	trafficTries = 30
-	termLook     = 100 * time.Millisecond
-	termWait     = time.Minute
+	trafficTries     = 30
+	termPollInterval = 100 * time.Millisecond
+	leaderTimeout    = time.Minute
 )
 
-// lastTerm is the highest term of a leader that was seen, and when it was first.
-type lastTerm struct {
+// termTracker is the highest term of a leader that was seen, and when it was first.
+type termTracker struct {
 	mu   sync.Mutex // guards what follows
 	term uint64
 	seen time.Time
 }
 
-// look asks the nodes in turn until one knows who leads.
-func (l *lastTerm) look(nodes []*harness.Node) bool {
+// poll asks the nodes in turn until one knows who leads.
+func (l *termTracker) poll(nodes []*harness.Node) bool {
 	for _, n := range nodes {
 		st, err := n.StatusWithin(2 * time.Second)
 		if err != nil || st.Leader == "" {
@@ -130,13 +130,13 @@ func (l *lastTerm) look(nodes []*harness.Node) bool {
 	return false
 }
 
-// after waits until someone leads, and says whether the term is one that was first
+// electedAfter waits until someone leads, and says whether the term is one that was first
 // seen after a moment.
-func (l *lastTerm) after(ctx context.Context, nodes []*harness.Node, began time.Time) bool {
-	ctx, cancel := context.WithTimeout(ctx, termWait)
+func (l *termTracker) electedAfter(ctx context.Context, nodes []*harness.Node, began time.Time) bool {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	for !l.look(nodes) && ctx.Err() == nil {
-		harness.Pause(ctx, termLook)
+	for !l.poll(nodes) && ctx.Err() == nil {
+		harness.Pause(ctx, termPollInterval)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,7 +149,7 @@ func (x *traffic) write(ctx context.Context, w int) {
 	r := rand.New(rand.NewPCG(1, uint64(w)))
 	for i := 0; ctx.Err() == nil; i++ {
 		n := x.nodes[r.IntN(len(x.nodes))]
-		client := n.AWS(once)
+		client := n.AWS(noRetries)
 		key, seed := fmt.Sprintf("t%d/%d", w, i%40), r.Uint64()
 		body := bytesOf(seed)
 		if i%25 == 0 {
@@ -199,10 +199,10 @@ func (x *traffic) get(client *s3.Client, key string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// tell logs what was done.
-func (x *traffic) tell() {
+// logStats logs what was done.
+func (x *traffic) logStats() {
 	x.t.Logf("%d writes, %d failed requests, %d more while a leader was elected or the machine stood still",
-		x.ops.Load(), x.errs.Load(), x.again.Load())
+		x.ops.Load(), x.errs.Load(), x.retries.Load())
 }
 
 // verify reads everything that was acknowledged.
@@ -232,8 +232,8 @@ func changeNode(t *testing.T, n *harness.Node, name, node string) {
 	})
 }
 
-// refuses asks for what must be refused with a cause.
-func refuses(t *testing.T, n *harness.Node, name string, request any, cause string) {
+// requireOpRefused asks for what must be refused with a cause.
+func requireOpRefused(t *testing.T, n *harness.Node, name string, request any, cause string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, name, func() error {
 		var list ops.NodeListAnswer
@@ -268,7 +268,7 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	all := harness.VolumesByNode(t, n2)
 	require.Zero(t, all["v4"].Shards, "a new volume gets nothing before it is asked for")
 	require.Equal(t, 24, all["n1"].Shards)
-	refuses(t, n1, "node/remove", ops.NodeRequest{Node: "n1"}, "drain it first")
+	requireOpRefused(t, n1, "node/remove", ops.NodeRequest{Node: "n1"}, "drain it first")
 
 	harness.Rebalance(t, n1, "rebalance/start", ops.None{})
 	harness.AwaitVolumes(t, n1, "the shards are balanced", func(all map[string]ops.NodeVolume) bool {
@@ -281,7 +281,7 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	for _, name := range []string{"n1", "n2"} {
 		changeNode(t, n3, "node/drain", name)
 	}
-	refuses(t, n3, "node/drain", ops.NodeRequest{Node: "n3"}, "replicas")
+	requireOpRefused(t, n3, "node/drain", ops.NodeRequest{Node: "n3"}, "replicas")
 	harness.AwaitVolumes(t, n1, "two nodes are empty", func(all map[string]ops.NodeVolume) bool {
 		return all["n1"].Shards+all["n2"].Shards == 0 && all["n3"].Shards == 24 && all["v4"].Shards == 24 && all["v5"].Shards == 24
 	})
@@ -289,14 +289,14 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 		changeNode(t, n3, "node/remove", name)
 	}
 	x.end()
-	x.tell()
+	x.logStats()
 	require.Greater(t, x.ops.Load(), int64(100))
 	awaitRepaired(t, n1)
-	alone(t, x, n1, n3, v4, v5)
+	verifyEachVolumeAlone(t, x, n1, n3, v4, v5)
 }
 
-// alone reads everything from each of the volumes while the others are dead.
-func alone(t *testing.T, x *traffic, through *harness.Node, volumes ...*harness.Node) {
+// verifyEachVolumeAlone reads everything from each of the volumes while the others are dead.
+func verifyEachVolumeAlone(t *testing.T, x *traffic, through *harness.Node, volumes ...*harness.Node) {
 	t.Helper()
 	for _, only := range volumes {
 		for _, v := range volumes {
@@ -351,12 +351,12 @@ func TestClusterMovesUnderKills(t *testing.T) {
 		return all["n1"].Shards+all["n2"].Shards == 0 && all["n3"].Shards+all["v4"].Shards+all["v5"].Shards == 36
 	})
 	x.end()
-	x.tell()
+	x.logStats()
 	awaitRepaired(t, n1)
 	harness.AwaitVolumes(t, n1, "those that left forget their blobs", func(all map[string]ops.NodeVolume) bool {
 		return all["n1"].Blobs+all["n2"].Blobs == 0 && all["n1"].Kept+all["n2"].Kept == 0
 	})
-	alone(t, x, n1, n3, v4, v5)
+	verifyEachVolumeAlone(t, x, n1, n3, v4, v5)
 }
 
 func leaderOf(t *testing.T, f *harness.Fleet) (leader *harness.Node) {

@@ -45,10 +45,10 @@ func TestClusterReplicationChanges(t *testing.T) {
 	require.EqualValues(t, 3, a.Pools[0].Replication)
 	harness.AwaitPool(t, g, "three replicas", harness.SteadyAt(3))
 	x.end()
-	x.tell()
+	x.logStats()
 	awaitRepaired(t, g)
 	require.Contains(t, g.Ask(t, "pool", "list").Out, "steady")
-	alone(t, x, g, v1, v2, v3)
+	verifyEachVolumeAlone(t, x, g, v1, v2, v3)
 	held := uint64(0)
 	for _, v := range harness.VolumesByNode(t, g) {
 		held += v.Blobs
@@ -106,7 +106,7 @@ func TestClusterZones(t *testing.T) {
 		}
 		for i := range keys {
 			harness.Eventually(t, 2*time.Minute, "what is elsewhere", func() error { // those that have just come back are asked again soon
-				got, err := reads.get(g.AWS(once), fmt.Sprint("k", i))
+				got, err := reads.get(g.AWS(noRetries), fmt.Sprint("k", i))
 				if err == nil && string(got) != string(harness.ForVolumes(fmt.Sprint("v", i))) {
 					t.Fatalf("without %v: k%d is %q", zones, i, got)
 				}

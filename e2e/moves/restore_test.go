@@ -19,9 +19,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// forgetful are the settings with which volumes delete within seconds what has moved away or was
-// deleted. down-after is short, but no volume is ever out.
-var forgetful = []string{
+// fastCollectionArgs are the settings with which volumes delete within seconds what has moved away
+// or was deleted. down-after is short, but no volume is ever out.
+var fastCollectionArgs = []string{
 	"--shards", "16", "--epoch.interval", "1s", "--epoch.lag", "10", "--collect.interval", "1s", "--queue.delay", "1s",
 	"--soft-delete.period", "off", "--down-after", "10s", "--rebalance.auto=false", "--staging.mode", "off",
 }
@@ -62,7 +62,7 @@ func replaceDisk(t *testing.T, n *harness.Node, old string) (path string) {
 // awaitEvicted waits until nothing moves, and the volumes hold only what belongs on them.
 func awaitEvicted(t *testing.T, n *harness.Node) {
 	t.Helper()
-	harness.Eventually(t, movesMax, "the end of all moves", func() error {
+	harness.Eventually(t, movesTimeout, "the end of all moves", func() error {
 		r := harness.Rebalance(t, n, "rebalance/status", ops.None{})
 		if a, _, _ := harness.Verify(t, n); r.State != "idle" || !a.Sound || a.Held != a.Replicas {
 			harness.Pause(t.Context(), time.Second)
@@ -72,21 +72,21 @@ func awaitEvicted(t *testing.T, n *harness.Node) {
 	})
 }
 
-// requireFound checks that the restored store becomes healthy by itself, that all objects can be
-// read from then on, and that it takes writes and keeps everything once it is resumed.
-func requireFound(t *testing.T, n *harness.Node, load *diskLoad) {
+// requireRecovered checks that the restored store becomes healthy by itself, that all objects can
+// be read from then on, and that it takes writes and keeps everything once it is resumed.
+func requireRecovered(t *testing.T, n *harness.Node, load *diskLoad) {
 	t.Helper()
 	awaitHealthy(t, n)
-	patient := load.client
-	load.client = n.AWS(once)
+	retrying := load.client
+	load.client = n.AWS(noRetries)
 	load.checkAll()
-	load.client = patient
+	load.client = retrying
 	load.write(10)
 	mustRun(t, n, "repair")
 	mustRun(t, n, "resume")
 	awaitEvicted(t, n)
 	load.checkAll()
-	awaitSound(t, n, "--deep")
+	awaitIntact(t, n, "--deep")
 }
 
 // requireLost checks how many blobs the first verification after a restore reports as lost.
@@ -99,9 +99,9 @@ func requireLost(t *testing.T, n *harness.Node, blobs int64) (a ops.VerifyAnswer
 	return a
 }
 
-func startForgetful(t *testing.T, disks int, args ...string) (*harness.Node, *diskLoad, string) {
+func startWithBackup(t *testing.T, disks int, args ...string) (*harness.Node, *diskLoad, string) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Disks: disks, Args: slices.Concat(forgetful, []string{"--disks.shared", "--ballast.size", "1MiB"}, args)})
+	n := harness.Start(t, harness.Options{Disks: disks, Args: slices.Concat(fastCollectionArgs, []string{"--disks.shared", "--ballast.size", "1MiB"}, args)})
 	load := newDiskLoad(t, n)
 	load.write(40)
 	return n, load, takeBackup(t, n)
@@ -112,7 +112,7 @@ func startForgetful(t *testing.T, disks int, args ...string) (*harness.Node, *di
 //
 //ci:part restores
 func TestRestoreFindsReplacedDisks(t *testing.T) {
-	n, load, older := startForgetful(t, 4)
+	n, load, older := startWithBackup(t, 4)
 	require.NoError(t, harness.PutKey(t.Context(), load.client, load.bucket, "deleted", diskBody(3)))
 	newer := takeBackup(t, n)
 	_, err := load.client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &load.bucket, Key: new("deleted")})
@@ -137,7 +137,7 @@ func TestRestoreFindsReplacedDisks(t *testing.T) {
 	awaitDisks(t, n, "the new disks only", func(all []ops.Disk) bool {
 		return len(slices.DeleteFunc(all, func(d ops.Disk) bool { return d.Number == 0 })) == 4
 	})
-	requireFound(t, n, load)
+	requireRecovered(t, n, load)
 }
 
 // TestRestoreFindsRebalancedData: disks were added, one was drained, and the store has a new pool
@@ -145,7 +145,7 @@ func TestRestoreFindsReplacedDisks(t *testing.T) {
 //
 //ci:part restores
 func TestRestoreFindsRebalancedData(t *testing.T) {
-	n, load, backup := startForgetful(t, 4)
+	n, load, backup := startWithBackup(t, 4)
 	disks := slices.Clone(n.Disks)
 	for i := range 3 {
 		disks = append(disks, emptyDir(t, n.Data, fmt.Sprint("added-", i)))
@@ -160,14 +160,14 @@ func TestRestoreFindsRebalancedData(t *testing.T) {
 	restoreDisks(t, n, backup, disks)
 	requireLost(t, n, 0)
 	load.checkAll()
-	requireFound(t, n, load)
+	requireRecovered(t, n, load)
 }
 
 // TestRestoreFindsTheDataOfAGrownStore: the only disk of the backup is gone.
 //
 //ci:part restores
 func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
-	n, load, backup := startForgetful(t, 1)
+	n, load, backup := startWithBackup(t, 1)
 	second := emptyDir(t, n.Data, "second")
 	mustRun(t, n, "disk", "add", second)
 	n.Set("--data", second)
@@ -176,7 +176,7 @@ func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
 	restoreDisks(t, n, backup, []string{second, replaceDisk(t, n, n.Data)})
 	requireLost(t, n, 0)
 	harness.AwaitPool(t, n, "two replicas again", harness.SteadyAt(2))
-	requireFound(t, n, load)
+	requireRecovered(t, n, load)
 }
 
 // TestRestoreFindsReplacedNodes: all volumes of the backup were drained and removed. The new ones
@@ -185,7 +185,7 @@ func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
 //ci:part restores
 func TestRestoreFindsReplacedNodes(t *testing.T) {
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 1, Args: append([]string{"--code", "2+2"}, forgetful...)})
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 1, Args: append([]string{"--code", "2+2"}, fastCollectionArgs...)})
 	g, c := f.Nodes["g1"], f.Nodes["c1"]
 	load := newDiskLoad(t, g)
 	load.write(40)
@@ -223,7 +223,7 @@ func TestRestoreFindsReplacedNodes(t *testing.T) {
 		awaitAdvice(t, g, "remove it with minikv node remove "+n.Name)
 		mustRun(t, g, "node", "remove", n.Name)
 	}
-	requireFound(t, g, load)
+	requireRecovered(t, g, load)
 }
 
 // TestRestoreFindsDisksOfACluster: the store is recovered from a coordinator's directory that is
@@ -232,7 +232,7 @@ func TestRestoreFindsReplacedNodes(t *testing.T) {
 //ci:part restores
 func TestRestoreFindsDisksOfACluster(t *testing.T) {
 	t.Parallel()
-	c := harness.StartClusterWithDisks(t, 3, 2, append([]string{"--code", "3+2"}, forgetful...)...)
+	c := harness.StartClusterWithDisks(t, 3, 2, append([]string{"--code", "3+2"}, fastCollectionArgs...)...)
 	n := c.Nodes[0]
 	load := newDiskLoad(t, n)
 	load.write(40)
@@ -255,5 +255,5 @@ func TestRestoreFindsDisksOfACluster(t *testing.T) {
 	mustRun(t, n, "restore", "--from-coordinator", outdated, "--data", n.Data, "--yes")
 	runAll(t, c.Nodes...)
 	requireLost(t, n, 0)
-	requireFound(t, n, load)
+	requireRecovered(t, n, load)
 }

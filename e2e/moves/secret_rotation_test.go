@@ -18,9 +18,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// load has clients write and read at every node that is not away, and fails the test for each
-// refusal.
-type load struct {
+// rollingLoad has clients write and read at every node that is not away, and fails the test for
+// each refusal.
+type rollingLoad struct {
 	t       *testing.T
 	nodes   []*harness.Node
 	serving []sync.RWMutex // a request has it for reading, who restarts the node for writing
@@ -28,7 +28,7 @@ type load struct {
 	clients []*s3.Client
 }
 
-func (l *load) run(worker int, bucket string, stop <-chan struct{}) {
+func (l *rollingLoad) run(worker int, bucket string, stop <-chan struct{}) {
 	for i := 0; ; i++ {
 		select {
 		case <-stop:
@@ -54,7 +54,7 @@ func (l *load) run(worker int, bucket string, stop <-chan struct{}) {
 }
 
 // restart ends a node, changes it, starts it, and waits until all is well and requests go on.
-func (l *load) restart(at int, change func(n *harness.Node)) {
+func (l *rollingLoad) restart(at int, change func(n *harness.Node)) {
 	n := l.nodes[at]
 	l.serving[at].Lock()
 	require.NoError(l.t, n.Stop())
@@ -78,7 +78,7 @@ func (l *load) restart(at int, change func(n *harness.Node)) {
 func TestClusterSecretChanges(t *testing.T) {
 	t.Parallel()
 	c := harness.StartReleaseCluster(t, 3)
-	l := &load{t: t, nodes: c.Nodes, serving: make([]sync.RWMutex, 3)}
+	l := &rollingLoad{t: t, nodes: c.Nodes, serving: make([]sync.RWMutex, 3)}
 	for i, n := range c.Nodes {
 		n.Name = fmt.Sprint("n", i+1)
 		l.clients = append(l.clients, n.AWS())
@@ -113,15 +113,16 @@ func TestClusterSecretChanges(t *testing.T) {
 
 	// What a node has written shows no secret to who reads its files or its log.
 	for _, n := range c.Nodes {
-		noSecret(t, n.Data, []byte(n.Log()), secret, after, harness.ClusterSecret)
+		requireNoSecrets(t, n.Data, []byte(n.Log()), secret, after, harness.ClusterSecret)
 	}
 	backup := filepath.Join(t.TempDir(), "backup")
 	require.Zero(t, c.Nodes[0].Ask(t, "backup", backup).Code)
-	noSecret(t, filepath.Dir(backup), nil, secret, after, harness.ClusterSecret)
+	requireNoSecrets(t, filepath.Dir(backup), nil, secret, after, harness.ClusterSecret)
 }
 
-// noSecret looks for secrets in a text and in all files of a folder but those that are for secrets.
-func noSecret(t *testing.T, dir string, text []byte, secrets ...string) {
+// requireNoSecrets looks for secrets in a text and in all files of a folder but those that are for
+// secrets.
+func requireNoSecrets(t *testing.T, dir string, text []byte, secrets ...string) {
 	t.Helper()
 	look := func(name string, b []byte) {
 		for _, s := range secrets {

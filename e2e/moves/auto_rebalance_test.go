@@ -25,8 +25,8 @@ func shardCounts(all map[string]ops.NodeVolume) map[string]int {
 	return counts
 }
 
-// awaitRest waits until no shard moves and the numbers of shards are as wanted, and returns them.
-func awaitRest(t *testing.T, n *harness.Node, what string, ok func(shards map[string]int) bool) (shards map[string]int) {
+// awaitIdle waits until no shard moves and the numbers of shards are as wanted, and returns them.
+func awaitIdle(t *testing.T, n *harness.Node, what string, ok func(shards map[string]int) bool) (shards map[string]int) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, what, func() error {
 		moves := harness.Rebalance(t, n, "rebalance/status", ops.None{})
@@ -82,18 +82,18 @@ func TestClusterBalancesItself(t *testing.T) {
 	awaitOutput(t, n2, "rebalance plan", "SHARDS-AFTER", "volume 4 on v4 is new")
 	require.Positive(t, harness.Rebalance(t, n1, "rebalance/status", ops.None{}).ETASeconds)
 	harness.Rebalance(t, n1, "rebalance/limit", ops.RebalanceLimitRequest{})
-	awaitRest(t, n1, "v4 has a quarter", func(shards map[string]int) bool { return shards["v4"] >= 15 && shards["v4"] <= 21 })
+	awaitIdle(t, n1, "v4 has a quarter", func(shards map[string]int) bool { return shards["v4"] >= 15 && shards["v4"] <= 21 })
 
 	var disk syscall.Statfs_t // to the planner, a reserve is like other files on the disk
 	require.NoError(t, syscall.Statfs(v4.Data, &disk))
 	require.NoError(t, v4.Stop())
 	v4.Set("--volume.reserve", fmt.Sprint(disk.Bavail*uint64(disk.Bsize)/2))
 	v4.Run()
-	rest := awaitRest(t, n1, "v4 has a seventh", func(shards map[string]int) bool { return shards["v4"] >= 8 && shards["v4"] <= 13 })
+	rest := awaitIdle(t, n1, "v4 has a seventh", func(shards map[string]int) bool { return shards["v4"] >= 8 && shards["v4"] <= 13 })
 
 	awaitWrites(t, x, 100)
 	x.end()
-	x.tell()
+	x.logStats()
 	require.InDelta(t, rest["v4"], harness.VolumesByNode(t, n1)["v4"].Shards, 1)
 	x.verify(n2)
 }
@@ -103,7 +103,7 @@ func TestClusterBalancesItself(t *testing.T) {
 //ci:part rebalance
 func TestSlowVolumeIsAvoided(t *testing.T) {
 	t.Parallel()
-	slowVolume(t, false, func(f *harness.Fleet) { f.Net.Between("c1", "v4", harness.Fault{Delay: 150 * time.Millisecond}) })
+	testSlowVolume(t, false, func(f *harness.Fleet) { f.Net.Between("c1", "v4", harness.Fault{Delay: 150 * time.Millisecond}) })
 }
 
 // TestSlowDiskIsAvoided with a disk that has become slow.
@@ -111,14 +111,14 @@ func TestSlowVolumeIsAvoided(t *testing.T) {
 //ci:part disks
 func TestSlowDiskIsAvoided(t *testing.T) {
 	t.Parallel()
-	slowVolume(t, true, func(f *harness.Fleet) {
+	testSlowVolume(t, true, func(f *harness.Fleet) {
 		f.Nodes["v4"].SetDisk("volume", "changes", 200*time.Millisecond, 250*time.Millisecond)
 	})
 }
 
-// slowVolume: status names a slow volume and reads avoid it. It gives up shards only with
+// testSlowVolume: status names a slow volume and reads avoid it. It gives up shards only with
 // rebalance.load. No request fails.
-func slowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
+func testSlowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 1, Faults: faults, Args: []string{
 		"--shards", "96", "--rebalance.delay", "2s", "--rebalance.slow-window", "2s", "--rebalance.load-window", "2s",
 	}})
@@ -154,7 +154,7 @@ func slowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
 	awaitOutput(t, g1, "status", "of its share of the data, because it was overloaded")
 	harness.AwaitVolumes(t, g1, "v4 gives up shards", func(all map[string]ops.NodeVolume) bool { return all["v4"].Shards <= even["v4"]-3 })
 	x.end()
-	x.tell()
+	x.logStats()
 	x.verify(g1)
 }
 

@@ -41,7 +41,7 @@ func TestStatusOfAPausedRebuild(t *testing.T) {
 	require.Equal(t, "minikv rebalance resume", paused.Remedy)
 	requireNoWaiting(t, st)
 	require.Contains(t, mustRun(t, n, "disk", "list"), "moves are paused")
-	followStatus(t, n, nil)
+	applyRemedies(t, n, nil)
 }
 
 // TestStatusOfALostMajority (I14): out-after rebuilds what has its quorum, and no more. The other
@@ -67,11 +67,11 @@ func TestStatusOfALostMajority(t *testing.T) {
 
 	mustRun(t, n, "disk", "remove", "5", "--force")
 	mustRun(t, n, "disk", "remove", "6", "--force")
-	followStatus(t, n, nil)
+	applyRemedies(t, n, nil)
 	awaitDisks(t, n, "the lost disks are gone", func(all []ops.Disk) bool {
 		return !slices.ContainsFunc(all, func(d ops.Disk) bool { return d.Number > 4 })
 	})
-	objects.recovered(n)
+	objects.checkRecovered(n)
 }
 
 // TestStatusOfReplicasOnOneMachine: a server with three disks becomes a node of a cluster.
@@ -85,7 +85,7 @@ func TestStatusOfReplicasOnOneMachine(t *testing.T) {
 	harness.AwaitVolumes(t, n, "three nodes have volumes", func(all map[string]ops.NodeVolume) bool { return len(all) == 3 })
 	shared, _ := awaitProblem(t, n, ops.ProblemFailureDomainShared)
 	require.Equal(t, "minikv rebalance start", shared.Remedy)
-	followStatus(t, n, nil)
+	applyRemedies(t, n, nil)
 	require.Equal(t, 2, defaultPool(t, n).Present.Nodes)
 }
 
@@ -100,7 +100,7 @@ func TestStatusOfAWideCode(t *testing.T) {
 	require.Equal(t, 2.0, harness.Metric(t, n, `minikv_pool_tolerated_failures{code="3+3"}`))
 	require.Contains(t, mustRun(t, n, "pool", "list"), "minikv pool set-replication 4")
 	mustRun(t, n, "pool", "set-replication", "4")
-	followStatus(t, n, nil)
+	applyRemedies(t, n, nil)
 	require.NotContains(t, mustRun(t, n, "pool", "list"), "set-replication")
 }
 

@@ -39,7 +39,7 @@ func TestFullClusterGetsANewVolume(t *testing.T) {
 		},
 	})
 	n1 := f.Nodes["n1"]
-	bucket, client := n1.Bucket(t), n1.AWS(once)
+	bucket, client := n1.Bucket(t), n1.AWS(noRetries)
 	body := func(i int) []byte { return harness.Noise(uint64(i), 512<<10) }
 	stored := 0
 	put := func() error {
@@ -94,7 +94,7 @@ func TestAFullDiskIsReplaced(t *testing.T) {
 		args = append(args, "--data", paths[len(paths)-1])
 	}
 	n := harness.Start(t, harness.Options{Data: paths[0], Args: args})
-	bucket, client := n.Bucket(t), n.AWS(once)
+	bucket, client := n.Bucket(t), n.AWS(noRetries)
 	body := func(i int) []byte { return harness.Noise(uint64(i), 1<<20) }
 	stored := 0
 	put := func() {
