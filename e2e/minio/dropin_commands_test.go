@@ -16,15 +16,15 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestCommandsBesideMinIO: in the container of a server that was started as minio, the commands of
-// minikv find root's credentials, the REST bucket appears at its first use, and probes are not
-// logged.
-func TestCommandsBesideMinIO(t *testing.T) {
+// TestMinikvCommandsInMinIOContainer: in the container of a server that was started as minio, the
+// commands of minikv find root's credentials, the REST bucket appears at its first use, and probes
+// are not logged.
+func TestMinikvCommandsInMinIOContainer(t *testing.T) {
 	t.Parallel()
-	r, rest := newStand(t), harness.FreePort(t)
+	r, rest := newSandbox(t), harness.FreePort(t)
 	require.NoError(t, os.Symlink("minio", filepath.Join(r.dir, "bin", "minikv")))
 	env := "MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=admin-secret MINIKV_REST=" + rest + " MINIKV_ENDPOINT=http://" + rest
-	var log output
+	var log syncBuffer
 	server := r.container(t.Context(), env, "exec minio server /data")
 	server.Stdout, server.Stderr = &log, &log
 	require.NoError(t, server.Start())
@@ -59,11 +59,11 @@ func TestCommandsBesideMinIO(t *testing.T) {
 		minikv status --config client.yaml 2>&1 | grep 'credentials from access_key and secret_key in client.yaml'`)
 }
 
-// TestAliasesStayInAMountedFolder: mc keeps aliases in ~/.mc, unless only the image's spare folder
-// is there or can be created.
-func TestAliasesStayInAMountedFolder(t *testing.T) {
+// TestMCFindsAliasesInHomeOrFallbackDir: mc keeps aliases in ~/.mc, unless only the image's spare
+// folder is there or can be created.
+func TestMCFindsAliasesInHomeOrFallbackDir(t *testing.T) {
 	t.Parallel()
-	r := newStand(t)
+	r := newSandbox(t)
 	r.do("MC_SPARE_CONFIG_DIR=/tmp/.mc", `set -e
 		keep() { mkdir -p "$1"; echo '{"aliases": {"'$2'": {"url": "http://127.0.0.1:1"}}}' >"$1/"config.json; }
 		keep "$MC_SPARE_CONFIG_DIR" spare; mc alias list | grep spare

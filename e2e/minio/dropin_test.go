@@ -24,30 +24,30 @@ import (
 	"minikv/e2e/harness"
 )
 
-// shape is how a compose file, a chart or a workflow uses the images minio/minio, bitnami/minio and
-// minio/mc.
-type shape struct {
-	name    string
-	env     string            // of the server, separated by spaces
-	files   map[string]string // that are mounted
-	command string            // entry point and command of the server, as a line for a shell
-	health  string            // asked until it succeeds; empty: the port is
-	during  string            // done in the server's container once it runs
-	setup   string            // script of a second container
-	with    string            // environment of that one
-	bucket  string            // that the application uses
-	key     string            // of the application, with its secret; empty: minioadmin
-	secret  string
-	says    string                                       // the server's log
-	refused bool                                         // the server ends with that
-	check   func(t *testing.T, app *s3.Client, r *stand) // what else the application expects
+// deployment is how a compose file, a chart or a workflow uses the images minio/minio,
+// bitnami/minio and minio/mc.
+type deployment struct {
+	name       string
+	env        string            // of the server, separated by spaces
+	files      map[string]string // that are mounted
+	command    string            // entry point and command of the server, as a line for a shell
+	health     string            // asked until it succeeds; empty: the port is
+	execScript string            // done in the server's container once it runs
+	setup      string            // script of a second container
+	setupEnv   string            // environment of that one
+	bucket     string            // that the application uses
+	key        string            // of the application, with its secret; empty: minioadmin
+	secret     string
+	wantLog    string                                         // the server's log
+	refused    bool                                           // the server ends with that
+	check      func(t *testing.T, app *s3.Client, r *sandbox) // what else the application expects
 }
 
-// TestTakesMinIOsPlace: files that were written for MinIO work when the binary has the names of its
-// programs. Each stands for many public ones.
-func TestTakesMinIOsPlace(t *testing.T) {
+// TestDropInReplacementForMinIO: files that were written for MinIO work when the binary has the
+// names of its programs. Each stands for many public ones.
+func TestDropInReplacementForMinIO(t *testing.T) {
 	t.Parallel()
-	for _, s := range shapes {
+	for _, s := range deployments {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			s.run(t)
@@ -55,22 +55,22 @@ func TestTakesMinIOsPlace(t *testing.T) {
 	}
 }
 
-// stand is a folder that stands for the root of containers, with their ports on loopback.
-type stand struct {
-	t    *testing.T
-	dir  string
-	s3   string // host:port
-	page string // host:port of the console
-	here *strings.Replacer
+// sandbox is a folder that stands for the root of containers, with their ports on loopback.
+type sandbox struct {
+	t        *testing.T
+	dir      string
+	s3       string // host:port
+	console  string // host:port of the console
+	rewriter *strings.Replacer
 
 	bucket string // that the application uses
 }
 
-// mounted are folders of containers.
-var mounted = []string{"/data", "/export", "/storage", "/minio_data", "/config", "/policies", "/certs", "/secrets", "/seed", "/tmp"}
+// containerDirs are folders of containers.
+var containerDirs = []string{"/data", "/export", "/storage", "/minio_data", "/config", "/policies", "/certs", "/secrets", "/seed", "/tmp"}
 
-func newStand(t *testing.T) *stand {
-	r := &stand{t: t, dir: t.TempDir(), s3: harness.FreePort(t), page: harness.FreePort(t)}
+func newSandbox(t *testing.T) *sandbox {
+	r := &sandbox{t: t, dir: t.TempDir(), s3: harness.FreePort(t), console: harness.FreePort(t)}
 	binary, err := filepath.Abs(harness.Binary(t))
 	require.NoError(t, err)
 	for _, d := range []string{"bin", "home", "tmp"} {
@@ -79,21 +79,21 @@ func newStand(t *testing.T) *stand {
 	for _, name := range []string{"minio", "mc", "curl", "docker-entrypoint.sh"} {
 		require.NoError(t, os.Symlink(binary, filepath.Join(r.dir, "bin", name)))
 	}
-	names := []string{"minio:9000", r.s3, "localhost:9000", r.s3, ":9000", r.s3, "localhost:9001", r.page, ":9001", r.page, "/usr/bin/", r.dir + "/bin/"}
-	for _, m := range mounted {
+	names := []string{"minio:9000", r.s3, "localhost:9000", r.s3, ":9000", r.s3, "localhost:9001", r.console, ":9001", r.console, "/usr/bin/", r.dir + "/bin/"}
+	for _, m := range containerDirs {
 		names = append(names, m, r.dir+m)
 	}
-	r.here = strings.NewReplacer(names...)
+	r.rewriter = strings.NewReplacer(names...)
 	return r
 }
 
 // container is a shell with the environment of one.
-func (r *stand) container(ctx context.Context, env, line string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "sh", "-c", r.here.Replace(line))
+func (r *sandbox) container(ctx context.Context, env, line string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "sh", "-c", r.rewriter.Replace(line))
 	cmd.Dir = r.dir
 	cmd.Env = []string{"PATH=" + r.dir + "/bin:/usr/bin:/bin", "HOME=" + r.dir + "/home", "MINIO_ADDRESS=" + r.s3, // unless a flag says it
 		"MINIKV_REST=127.0.0.1:0", "MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=64MiB"}
-	for pair := range strings.FieldsSeq(r.here.Replace(env)) {
+	for pair := range strings.FieldsSeq(r.rewriter.Replace(env)) {
 		cmd.Env = append(cmd.Env, pair)
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -102,7 +102,7 @@ func (r *stand) container(ctx context.Context, env, line string) *exec.Cmd {
 	return cmd
 }
 
-func (r *stand) do(env, line string) {
+func (r *sandbox) do(env, line string) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 	defer cancel()
@@ -110,32 +110,32 @@ func (r *stand) do(env, line string) {
 	require.NoError(r.t, err, "%s\n%s", line, out)
 }
 
-type output struct {
+type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (o *output) Write(p []byte) (int, error) {
+func (o *syncBuffer) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.b.Write(p)
 }
 
-func (o *output) String() string {
+func (o *syncBuffer) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.b.String()
 }
 
-func (s *shape) run(t *testing.T) {
-	r := newStand(t)
+func (s *deployment) run(t *testing.T) {
+	r := newSandbox(t)
 	r.bucket = s.bucket
 	for name, text := range s.files {
-		name = r.here.Replace(name)
+		name = r.rewriter.Replace(name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
-		require.NoError(t, os.WriteFile(name, []byte(r.here.Replace(text)), 0o644))
+		require.NoError(t, os.WriteFile(name, []byte(r.rewriter.Replace(text)), 0o644))
 	}
-	var log output
+	var log syncBuffer
 	server := r.container(t.Context(), s.env, "exec "+s.command)
 	server.Stdout, server.Stderr = &log, &log
 	require.NoError(t, server.Start())
@@ -143,7 +143,7 @@ func (s *shape) run(t *testing.T) {
 	go func() { ended <- server.Wait() }()
 	if s.refused {
 		require.Error(t, <-ended, log.String())
-		require.Contains(t, log.String(), s.says)
+		require.Contains(t, log.String(), s.wantLog)
 		return
 	}
 	defer func() {
@@ -174,18 +174,18 @@ func (s *shape) run(t *testing.T) {
 		}
 		return nil
 	})
-	if s.during != "" {
-		r.do(s.env, s.during)
+	if s.execScript != "" {
+		r.do(s.env, s.execScript)
 	}
 	if s.setup != "" {
-		r.do(s.with, s.setup)
+		r.do(s.setupEnv, s.setup)
 	}
-	require.Contains(t, log.String(), s.says)
-	r.use(s)
+	require.Contains(t, log.String(), s.wantLog)
+	r.actAsApplication(s)
 }
 
-// use makes the first calls of an application.
-func (r *stand) use(s *shape) {
+// actAsApplication makes the first calls of an application.
+func (r *sandbox) actAsApplication(s *deployment) {
 	t, key, secret := r.t, s.key, s.secret
 	if key == "" {
 		key, secret = "minioadmin", "minioadmin"

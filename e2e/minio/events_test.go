@@ -121,7 +121,7 @@ func eventsOf(t *testing.T, start func(env map[string]string) *harness.Node) map
 			must(c.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{Bucket: bucket, Key: key, Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("a"), Value: aws.String("b")}}}}))
 		}},
 		{"delete", func() { must(c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: bucket, Key: key})) }},
-		{"put of a version", func() { versioning(t, c, *bucket, types.BucketVersioningStatusEnabled); put(c, *key, nil)() }},
+		{"put of a version", func() { setVersioning(t, c, *bucket, types.BucketVersioningStatusEnabled); put(c, *key, nil)() }},
 		{"delete marker", func() { must(c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: bucket, Key: key})) }},
 	} {
 		step.do()

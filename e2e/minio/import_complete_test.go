@@ -15,12 +15,12 @@ import (
 // TestImportWithoutFalseLosses has imports that can be complete, and so must exit with 0.
 func TestImportWithoutFalseLosses(t *testing.T) {
 	t.Parallel()
-	s := stores{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
-	run := func(name string, test func(t *testing.T, there, here side)) {
-		t.Run(name, func(t *testing.T) { test(t, side{t, s.from}, side{t, s.to}) })
+	s := storePair{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
+	run := func(name string, test func(t *testing.T, there, here rawClient)) {
+		t.Run(name, func(t *testing.T) { test(t, rawClient{t, s.from}, rawClient{t, s.to}) })
 	}
 
-	run("a quota is lost only if it was seen", func(t *testing.T, there, here side) {
+	run("a quota is lost only if it was seen", func(t *testing.T, there, here rawClient) {
 		there.put("quota", "")
 		there.put("quota/a", "a")
 		require.Zero(t, s.from.CLI(t, "quota", "set", "quota", "1GiB").Code)
@@ -35,7 +35,7 @@ func TestImportWithoutFalseLosses(t *testing.T) {
 		s.imports(t, "--bucket quota=limited --access-key mover --secret-key mover-secret", "quota")
 	})
 
-	run("versions reach a bucket whose versioning is suspended", func(t *testing.T, there, here side) {
+	run("versions reach a bucket whose versioning is suspended", func(t *testing.T, there, here rawClient) {
 		suspended := strings.Replace(versioningOn, "Enabled", "Suspended", 1)
 		write := func(bodies ...string) {
 			there.put("suspended?versioning", versioningOn)
@@ -69,7 +69,7 @@ func TestImportWithoutFalseLosses(t *testing.T) {
 		require.Empty(t, versionsOf(t, s.to, "own"), "import must not change a setting that it did not create")
 	})
 
-	run("new settings wait for the objects that are older", func(t *testing.T, there, here side) {
+	run("new settings wait for the objects that are older", func(t *testing.T, there, here rawClient) {
 		there.put("frozen", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 		f := s.follow(t, "--bucket", "frozen", "--versions")
 		f.await(t, "in step")
@@ -84,7 +84,7 @@ func TestImportWithoutFalseLosses(t *testing.T) {
 		require.Empty(t, here.header("frozen/a", retainHeader))
 	})
 
-	run("a changed ACL follows the new Deny that limits it", func(t *testing.T, there, here side) {
+	run("a changed ACL follows the new Deny that limits it", func(t *testing.T, there, here rawClient) {
 		there.put("limit", "")
 		there.put("limit/a", "a")
 		s.imports(t, "--bucket limit")
@@ -94,7 +94,7 @@ func TestImportWithoutFalseLosses(t *testing.T) {
 		require.Contains(t, here.get("limit/a?acl"), "AllUsers")
 	})
 
-	run("read-through copies with random ETags are equal", func(t *testing.T, there, here side) {
+	run("read-through copies with random ETags are equal", func(t *testing.T, there, here rawClient) {
 		there.put("random", "")
 		there.put("random/a", "a", encryptHeader, "aws:kms")
 		ran := s.run(t, "import", "--from", s.from.S3, "--bucket", "random", "--read-through")

@@ -27,7 +27,7 @@ type follower struct {
 	lines *bufio.Scanner
 }
 
-func (s stores) follow(t *testing.T, args ...string) follower {
+func (s storePair) follow(t *testing.T, args ...string) follower {
 	cmd := exec.CommandContext(t.Context(), harness.Binary(t), append([]string{"import", "--follow", "--from", s.from.S3}, args...)...)
 	for k, v := range s.env() {
 		cmd.Env = append(cmd.Env, k+"="+v)
@@ -61,7 +61,7 @@ func (f follower) exitCode() int {
 func TestImportFinalPass(t *testing.T) {
 	t.Parallel()
 	s := startStores(t)
-	there, here := side{t, s.from}, side{t, s.to}
+	there, here := rawClient{t, s.from}, rawClient{t, s.to}
 	for _, bucket := range []string{"first", "second"} {
 		there.put(bucket, "")
 		there.put(bucket+"/of-"+bucket, "x")
@@ -117,16 +117,16 @@ func addUser(t *testing.T, n *harness.Node, name, secret string) {
 
 func TestImportedUsersFollow(t *testing.T) {
 	t.Parallel()
-	importedUsersFollow(t, startStores(t))
+	testImportedUsersFollow(t, startStores(t))
 }
 
 func TestImportedUsersFollowFromMinIO(t *testing.T) {
 	t.Parallel()
-	importedUsersFollow(t, stores{startMinIO(t), harness.Start(t, harness.Options{})})
+	testImportedUsersFollow(t, storePair{startMinIO(t), harness.Start(t, harness.Options{})})
 }
 
-func importedUsersFollow(t *testing.T, s stores) {
-	there := side{t, s.from}
+func testImportedUsersFollow(t *testing.T, s storePair) {
+	there := rawClient{t, s.from}
 	there.put("plans", "")
 	there.put("plans/a", "a")
 	policy := func(key string) []byte {

@@ -20,7 +20,7 @@ import (
 //ci:part foreign
 func TestImportFromAnotherServer(t *testing.T) {
 	t.Parallel()
-	s := stores{startForeign(t), harness.Start(t, harness.Options{})}
+	s := storePair{startVersityGW(t), harness.Start(t, harness.Options{})}
 	there, here := s.from.AWS(harness.Retries), s.to.AWS(harness.Retries)
 	bucket := s.from.Bucket(t)
 	fillPlain(t, there, bucket, 60, types.ChecksumAlgorithmCrc32, types.StorageClassStandardIa)
@@ -28,11 +28,11 @@ func TestImportFromAnotherServer(t *testing.T) {
 	_, err := there.PutBucketPolicy(t.Context(), &s3.PutBucketPolicyInput{Bucket: &bucket, Policy: &policy})
 	require.NoError(t, err)
 
-	want := everywhere(t, there, bucket)
+	want := portableProperties(t, there, bucket)
 	m := s.report(t, 0, "import", "--from", s.from.S3)
 	require.EqualValues(t, len(want), m.Buckets[0].Copied)
 	require.Zero(t, m.Buckets[0].OtherETag)
-	require.Equal(t, want, everywhere(t, here, bucket))
+	require.Equal(t, want, portableProperties(t, here, bucket))
 	got, err := here.GetBucketPolicy(t.Context(), &s3.GetBucketPolicyInput{Bucket: &bucket})
 	require.NoError(t, err)
 	require.JSONEq(t, policy, *got.Policy)
@@ -43,12 +43,12 @@ func TestImportFromAnotherServer(t *testing.T) {
 	require.NoError(t, err)
 	m = s.report(t, 0, "import", "--from", s.from.S3, "--delete")
 	require.Equal(t, []int64{1, 1}, []int64{m.Buckets[0].Copied, m.Buckets[0].Deleted})
-	want = everywhere(t, there, bucket)
-	require.Equal(t, want, everywhere(t, here, bucket))
+	want = portableProperties(t, there, bucket)
+	require.Equal(t, want, portableProperties(t, here, bucket))
 
-	out := stores{s.to, s.from}
+	out := storePair{s.to, s.from}
 	out.report(t, 0, "export", "--to", s.from.S3, "--bucket", bucket+"=back")
-	require.Equal(t, want, everywhere(t, there, "back"))
+	require.Equal(t, want, portableProperties(t, there, "back"))
 }
 
 // Versions of another product's bucket come over in their order.
@@ -56,7 +56,7 @@ func TestImportFromAnotherServer(t *testing.T) {
 //ci:part foreign
 func TestImportOfForeignVersions(t *testing.T) {
 	t.Parallel()
-	s := stores{startForeign(t), harness.Start(t, harness.Options{})}
+	s := storePair{startVersityGW(t), harness.Start(t, harness.Options{})}
 	there := s.from.AWS(harness.Retries)
 	bucket := s.from.Bucket(t)
 	_, err := there.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{

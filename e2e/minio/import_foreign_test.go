@@ -19,8 +19,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// startForeign starts VersityGW, which e2e/versitygw builds.
-func startForeign(t *testing.T) *harness.Node {
+// startVersityGW starts VersityGW, which e2e/versitygw builds.
+func startVersityGW(t *testing.T) *harness.Node {
 	t.Helper()
 	bin := testenv.Need(t, "versitygw")
 	addr := harness.FreePort(t)
@@ -42,11 +42,11 @@ func startForeign(t *testing.T) *harness.Node {
 	return &harness.Node{S3: "http://" + addr}
 }
 
-// everywhere is what of an object any S3 server shows.
-func everywhere(t *testing.T, c *s3.Client, bucket string) map[string]string {
+// portableProperties is what of an object any S3 server shows.
+func portableProperties(t *testing.T, c *s3.Client, bucket string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for key, text := range shown(t, c, bucket) {
+	for key, text := range visibleProperties(t, c, bucket) {
 		var fields []any
 		require.NoError(t, json.Unmarshal([]byte(text), &fields))
 		// Neither the storage class, which is a name here, nor a checksum that the other

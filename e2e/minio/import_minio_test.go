@@ -53,8 +53,8 @@ func admin(n *harness.Node) *minioadmin.Client {
 	return &minioadmin.Client{URL: n.S3, AccessKey: harness.RootUser, SecretKey: harness.RootPassword, HTTP: http.DefaultClient}
 }
 
-// minioKeys are those of oddKeys that MinIO takes.
-func minioKeys(t *testing.T, c *s3.Client, bucket string) (taken int) {
+// putOddKeys are those of oddKeys that MinIO takes.
+func putOddKeys(t *testing.T, c *s3.Client, bucket string) (taken int) {
 	t.Helper()
 	for i, key := range oddKeys {
 		if slices.ContainsFunc(strings.Split(key, "/"), func(name string) bool { return len(name) > 255 }) {
@@ -67,8 +67,8 @@ func minioKeys(t *testing.T, c *s3.Client, bucket string) (taken int) {
 	return taken
 }
 
-// sums are the checksums that a server has of its objects.
-func sums(t *testing.T, c *s3.Client, bucket string) map[string]string {
+// checksumsOf are the checksums that a server has of its objects.
+func checksumsOf(t *testing.T, c *s3.Client, bucket string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for _, key := range harness.ListKeys(t, c, bucket) {
@@ -85,7 +85,7 @@ func sums(t *testing.T, c *s3.Client, bucket string) map[string]string {
 	return all
 }
 
-func versioning(t *testing.T, c *s3.Client, bucket string, to types.BucketVersioningStatus) {
+func setVersioning(t *testing.T, c *s3.Client, bucket string, to types.BucketVersioningStatus) {
 	t.Helper()
 	_, err := c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: &bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: to}})
 	require.NoError(t, err)
@@ -94,13 +94,13 @@ func versioning(t *testing.T, c *s3.Client, bucket string, to types.BucketVersio
 // What a MinIO server has comes over whole, and goes back.
 func TestImportFromMinIO(t *testing.T) {
 	t.Parallel()
-	s := stores{startMinIO(t), harness.Start(t, harness.Options{})}
+	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
 	there, here, ctx := s.from.AWS(harness.Retries), s.to.AWS(harness.Retries), t.Context()
 	for _, name := range []string{"plain", "history", "suspended"} {
 		_, err := there.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &name})
 		require.NoError(t, err)
 	}
-	require.Greater(t, minioKeys(t, there, "plain"), 15)
+	require.Greater(t, putOddKeys(t, there, "plain"), 15)
 	fillPlain(t, there, "plain", 20, "", types.StorageClassReducedRedundancy)
 	for _, a := range []types.ChecksumAlgorithm{"CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"} {
 		_, err := there.PutObject(ctx, &s3.PutObjectInput{Bucket: aws.String("plain"), Key: aws.String("sum/" + string(a)), Body: strings.NewReader("sum"), ChecksumAlgorithm: a})
@@ -138,20 +138,20 @@ func TestImportFromMinIO(t *testing.T) {
 	}
 	for _, bucket := range []string{"history", "suspended"} {
 		change(bucket, 10)
-		versioning(t, there, bucket, types.BucketVersioningStatusEnabled)
+		setVersioning(t, there, bucket, types.BucketVersioningStatusEnabled)
 		change(bucket, 40)
 	}
-	versioning(t, there, "suspended", types.BucketVersioningStatusSuspended)
+	setVersioning(t, there, "suspended", types.BucketVersioningStatusSuspended)
 	change("suspended", 10)
 	until := time.Now().Add(48 * time.Hour).Truncate(time.Second).UTC()
-	lockedThere(t, there, until)
+	createLockedBucket(t, there, until)
 
 	m := s.report(t, 0, "import", "--from", s.from.S3, "--versions")
 	require.True(t, m.Equal)
-	want := everywhere(t, there, "plain")
-	require.Equal(t, want, everywhere(t, here, "plain"))
-	got := sums(t, here, "plain")
-	for name, sum := range sums(t, there, "plain") {
+	want := portableProperties(t, there, "plain")
+	require.Equal(t, want, portableProperties(t, here, "plain"))
+	got := checksumsOf(t, here, "plain")
+	for name, sum := range checksumsOf(t, there, "plain") {
 		require.Equal(t, sum, got[name], name)
 	}
 	for _, bucket := range []string{"history", "suspended", "locked"} {
@@ -162,7 +162,7 @@ func TestImportFromMinIO(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, v.Status, bucket)
 	}
-	lockedHere(t, here, until)
+	requireLockedBucket(t, here, until)
 
 	p, err := here.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: aws.String("plain")})
 	require.NoError(t, err)
@@ -182,9 +182,9 @@ func TestImportFromMinIO(t *testing.T) {
 	for _, b := range m.Buckets {
 		require.Zero(t, b.Copied, "a second run has nothing to do")
 	}
-	back := stores{s.to, s.from}
+	back := storePair{s.to, s.from}
 	back.report(t, 0, "export", "--to", s.from.S3, "--bucket", "plain=back")
-	require.Equal(t, want, everywhere(t, there, "back"))
+	require.Equal(t, want, portableProperties(t, there, "back"))
 	for range 2 { // MinIO makes one delete marker of several, and none of nothing
 		_, err = here.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: aws.String("history"), Key: aws.String("k1")})
 		require.NoError(t, err)
@@ -197,8 +197,8 @@ func TestImportFromMinIO(t *testing.T) {
 	}
 }
 
-// lockedThere makes a bucket whose objects are locked in each way.
-func lockedThere(t *testing.T, c *s3.Client, until time.Time) {
+// createLockedBucket makes a bucket whose objects are locked in each way.
+func createLockedBucket(t *testing.T, c *s3.Client, until time.Time) {
 	t.Helper()
 	ctx, bucket := t.Context(), aws.String("locked")
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: bucket, ObjectLockEnabledForBucket: aws.Bool(true)})
@@ -219,7 +219,7 @@ func lockedThere(t *testing.T, c *s3.Client, until time.Time) {
 	require.NoError(t, err)
 }
 
-func lockedHere(t *testing.T, c *s3.Client, until time.Time) {
+func requireLockedBucket(t *testing.T, c *s3.Client, until time.Time) {
 	t.Helper()
 	for key, want := range map[string]string{
 		"free": "  0", "kept": fmt.Sprint("GOVERNANCE  ", until.Unix()), "held": " ON 0",
@@ -241,7 +241,7 @@ func lockedHere(t *testing.T, c *s3.Client, until time.Time) {
 // move before the data.
 func TestMovingFromMinIO(t *testing.T) {
 	t.Parallel()
-	s := stores{startMinIO(t), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
+	s := storePair{startMinIO(t), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
 	there, here, ctx := s.from.AWS(harness.Retries), s.to.AWS(harness.Retries), t.Context()
 	bucket, first := s.from.Bucket(t), "first"
 	fillPlain(t, there, bucket, 60, "", types.StorageClassReducedRedundancy)
@@ -255,20 +255,20 @@ func TestMovingFromMinIO(t *testing.T) {
 		require.NoError(t, cmd.Start())
 		return cmd, out
 	}
-	is := func(bucket, key string) func() error {
+	exists := func(bucket, key string) func() error {
 		return func() error {
 			_, err := here.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
 			return err
 		}
 	}
 	cmd, _ := begin("--bucket", bucket+"="+first, "--parallel", "1")
-	harness.Eventually(t, 3*time.Minute, "some objects", is(first, "random/010"))
+	harness.Eventually(t, 3*time.Minute, "some objects", exists(first, "random/010"))
 	require.NoError(t, cmd.Process.Kill())
 	_ = cmd.Wait()
 
 	cmd, out := begin("--bucket", bucket+"="+first, "--follow", "--json")
 	defer func() { _ = cmd.Process.Kill() }()
-	harness.Eventually(t, 3*time.Minute, "the last object", is(first, "random/059"))
+	harness.Eventually(t, 3*time.Minute, "the last object", exists(first, "random/059"))
 	require.NoError(t, harness.PutKey(ctx, there, bucket, "random/001", []byte("newer")))
 	_, err := there.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String("random/002")})
 	require.NoError(t, err)
@@ -283,18 +283,18 @@ func TestMovingFromMinIO(t *testing.T) {
 	require.NoError(t, harness.PutKey(ctx, here, first, "own", []byte("own")))
 	m := s.report(t, 0, "import", "--from", s.from.S3, "--bucket", bucket+"="+first, "--delete")
 	require.EqualValues(t, 1, m.Buckets[0].Deleted)
-	want := everywhere(t, there, bucket)
-	require.Equal(t, want, everywhere(t, here, first))
+	want := portableProperties(t, there, bucket)
+	require.Equal(t, want, portableProperties(t, here, first))
 
 	// All can be read here before it is copied.
 	cmd, _ = begin("--bucket", bucket, "--read-through")
-	harness.Eventually(t, 3*time.Minute, "the bucket", is(bucket, "random/059"))
+	harness.Eventually(t, 3*time.Minute, "the bucket", exists(bucket, "random/059"))
 	require.NoError(t, cmd.Process.Kill())
 	_ = cmd.Wait()
-	require.Equal(t, want, everywhere(t, here, bucket))
+	require.Equal(t, want, portableProperties(t, here, bucket))
 	for _, args := range [][]string{{"origin", "copy", bucket}, {"origin", "end", bucket}} {
 		r := s.to.CLI(t, args...)
 		require.Zero(t, r.Code, r.Out+r.Err)
 	}
-	require.Equal(t, want, everywhere(t, here, bucket))
+	require.Equal(t, want, portableProperties(t, here, bucket))
 }

@@ -19,7 +19,7 @@ import (
 // Users keep their keys, and may do here what they might there.
 func TestUsersFromMinIO(t *testing.T) {
 	t.Parallel()
-	s := stores{startMinIO(t), harness.Start(t, harness.Options{})}
+	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
 	ctx := t.Context()
 	secret := func(user string) string { return user + "-secret-1" }
 	allow := func(actions, resource, more string) json.RawMessage {
@@ -57,7 +57,7 @@ func TestUsersFromMinIO(t *testing.T) {
 	for _, bucket := range []string{"photos", "emil"} {
 		_, err := s.from.AWS().CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
 		require.NoError(t, err)
-		versioning(t, s.from.AWS(), bucket, types.BucketVersioningStatusEnabled)
+		setVersioning(t, s.from.AWS(), bucket, types.BucketVersioningStatusEnabled)
 		require.NoError(t, harness.PutKey(ctx, s.from.AWS(), bucket, "a", []byte("a")))
 	}
 
@@ -68,7 +68,7 @@ func TestUsersFromMinIO(t *testing.T) {
 	require.Contains(t, r.Out, "made: 8 users, 1 groups, 5 policies, 3 access keys")
 	require.NotContains(t, r.Out+r.Err, "-secret-1")
 
-	may := func(n *harness.Node, key string) (all []string) {
+	allowedActions := func(n *harness.Node, key string) (all []string) {
 		c := n.AWSAs(key, secret(key))
 		for _, bucket := range []string{"photos", "emil"} {
 			is, err := n.AWS().HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: aws.String("a")})
@@ -96,9 +96,9 @@ func TestUsersFromMinIO(t *testing.T) {
 		return all
 	}
 	for _, key := range []string{"ann", "bob", "carl", "dora", "emil", "fred", "gina", "gone", "carls-key", "carls-less", "roots-key"} {
-		require.Equal(t, may(s.from, key), may(s.to, key), key)
+		require.Equal(t, allowedActions(s.from, key), allowedActions(s.to, key), key)
 	}
-	require.Len(t, may(s.to, "roots-key"), 14)
+	require.Len(t, allowedActions(s.to, "roots-key"), 14)
 
 	// What is here already stays, and is told if it differs. Only root may do it.
 	carl := minioadmin.Call{

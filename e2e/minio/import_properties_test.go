@@ -23,13 +23,13 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// side sends plain requests to one store of a transfer, as root.
-type side struct {
+// rawClient sends plain requests to one store of a transfer, as root.
+type rawClient struct {
 	t *testing.T
 	n *harness.Node
 }
 
-func (s side) try(method, path, body string, header ...string) (*http.Response, string) {
+func (s rawClient) try(method, path, body string, header ...string) (*http.Response, string) {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), method, s.n.S3+"/"+path, strings.NewReader(body))
 	require.NoError(s.t, err)
@@ -45,20 +45,20 @@ func (s side) try(method, path, body string, header ...string) (*http.Response, 
 	return resp, string(text)
 }
 
-func (s side) do(method, path, body string, header ...string) http.Header {
+func (s rawClient) do(method, path, body string, header ...string) http.Header {
 	s.t.Helper()
 	resp, text := s.try(method, path, body, header...)
 	require.Less(s.t, resp.StatusCode, 300, "%s %s: %s", method, path, text)
 	return resp.Header
 }
 
-func (s side) put(path, body string, header ...string) {
+func (s rawClient) put(path, body string, header ...string) {
 	s.t.Helper()
 	s.do("PUT", path, body, header...)
 }
 
 // get returns a document, or the status of a refusal.
-func (s side) get(path string) string {
+func (s rawClient) get(path string) string {
 	s.t.Helper()
 	resp, text := s.try("GET", path, "")
 	if resp.StatusCode != http.StatusOK {
@@ -67,10 +67,13 @@ func (s side) get(path string) string {
 	return text
 }
 
-func (s side) header(path, name string) string { s.t.Helper(); return s.do("HEAD", path, "").Get(name) }
+func (s rawClient) header(path, name string) string {
+	s.t.Helper()
+	return s.do("HEAD", path, "").Get(name)
+}
 
 // imports runs a transfer and checks its exit code and the names of its losses.
-func (s stores) imports(t *testing.T, args string, lost ...string) moved {
+func (s storePair) imports(t *testing.T, args string, lost ...string) transferReport {
 	t.Helper()
 	code := 0
 	if len(lost) > 0 && !strings.Contains(args, "--accept-loss") {
@@ -129,13 +132,13 @@ func settingsOf(bucket string) [][2]string {
 
 func TestImportOfProperties(t *testing.T) {
 	t.Parallel()
-	s := stores{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
-	run := func(name string, test func(t *testing.T, there, here side)) {
-		t.Run(name, func(t *testing.T) { test(t, side{t, s.from}, side{t, s.to}) })
+	s := storePair{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
+	run := func(name string, test func(t *testing.T, there, here rawClient)) {
+		t.Run(name, func(t *testing.T) { test(t, rawClient{t, s.from}, rawClient{t, s.to}) })
 	}
 	day := time.Now().Add(24 * time.Hour).Truncate(time.Second).UTC()
 
-	run("objects follow the source until a client changes them", func(t *testing.T, there, here side) {
+	run("objects follow the source until a client changes them", func(t *testing.T, there, here rawClient) {
 		there.put("objects", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 		there.put("objects/a", "a", "X-Amz-Tagging", "k=1", "X-Amz-Acl", "public-read", "Expires", "0", encryptHeader, "AES256")
 		there.put("objects/b", "b", "X-Amz-Grant-Read-Acp", `uri="http://acs.amazonaws.com/groups/global/AllUsers"`)
@@ -163,7 +166,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.Contains(t, here.get("objects/a?tagging"), "OFF")
 	})
 
-	run("replaced metadata", func(t *testing.T, there, here side) {
+	run("replaced metadata", func(t *testing.T, there, here rawClient) {
 		there.put("metadata", "")
 		there.put("metadata/a", "a", "X-Amz-Meta-State", "draft")
 		s.imports(t, "--bucket metadata")
@@ -174,7 +177,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.Equal(t, "text/html", here.header("metadata/a", "Content-Type"))
 	})
 
-	run("settings follow the source until somebody changes them", func(t *testing.T, there, here side) {
+	run("settings follow the source until somebody changes them", func(t *testing.T, there, here rawClient) {
 		there.put("settings", "", "X-Amz-Acl", "log-delivery-write")
 		there.put("settings/a", "a", "X-Amz-Acl", "public-read")
 		for _, d := range settingsOf("settings") {
@@ -207,7 +210,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.Equal(t, 2, s.run(t, "import", "--from", s.from.S3, "--accept-loss", "nothing").Code)
 	})
 
-	run("buckets that are here", func(t *testing.T, there, here side) {
+	run("buckets that are here", func(t *testing.T, there, here rawClient) {
 		there.put("open", "")
 		there.put("open/a", "a")
 		there.put("open?policy", bucketPolicyOf("Allow", "GetObject", "open"))
@@ -227,7 +230,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.Contains(t, here.get("used?policy"), "404")
 	})
 
-	run("a policy that denies writes comes after the objects", func(t *testing.T, there, here side) {
+	run("a policy that denies writes comes after the objects", func(t *testing.T, there, here rawClient) {
 		there.put("archive", "")
 		there.put("archive/a", "a", "X-Amz-Acl", "public-read")
 		there.put("archive?policy", bucketPolicyOf("Deny", "PutObject", "archive"))
@@ -237,7 +240,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, resp.StatusCode)
 	})
 
-	run("versions", func(t *testing.T, there, here side) {
+	run("versions", func(t *testing.T, there, here rawClient) {
 		there.put("versions", "")
 		there.put("versions?versioning", versioningOn)
 		there.put("versions/a", "1", encryptHeader, "aws:kms")
@@ -264,7 +267,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.EqualValues(t, 1, s.report(t, 8, "import", "--from", s.from.S3, "--bucket", "versions", "--versions").Buckets[0].Changed)
 	})
 
-	run("KMS keys", func(t *testing.T, there, here side) {
+	run("KMS keys", func(t *testing.T, there, here rawClient) {
 		require.Zero(t, s.from.CLI(t, "kms", "add", "k1").Code)
 		there.put("keys", "")
 		there.put("keys/older", "than the default")
@@ -279,7 +282,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.Contains(t, here.get("keys?encryption"), "k1")
 	})
 
-	run("what the credentials cannot read", func(t *testing.T, there, here side) {
+	run("what the credentials cannot read", func(t *testing.T, there, here rawClient) {
 		there.put("unread", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 		there.put("unread/a", "a", "X-Amz-Tagging", "k=1", holdHeader, "ON")
 		policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Resource":["arn:aws:s3:::*"],"Action":["s3:GetObject","s3:List*","s3:GetBucket*","s3:Get*Configuration"]},` +
@@ -293,11 +296,11 @@ func TestImportOfProperties(t *testing.T) {
 		require.Equal(t, there.get("unread/a?tagging"), here.get("unread/a?tagging"))
 	})
 
-	run("folders", func(t *testing.T, there, here side) {
+	run("folders", func(t *testing.T, there, here rawClient) {
 		there.put("folder", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 		there.put("folder/a", "a", "X-Amz-Acl", "public-read", encryptHeader, "aws:kms")
 		there.put("folder?website", settingsOf("")[2][1])
-		dir, out := t.TempDir(), stores{s.to, s.from}
+		dir, out := t.TempDir(), storePair{s.to, s.from}
 		out.imports(t, "export --bucket folder --to "+dir, "encryption")
 		there.put("folder/a?retention", retentionDocument(day))
 		require.Zero(t, out.imports(t, "export --bucket folder --accept-loss encryption --to "+dir, "encryption").Buckets[0].Copied)
@@ -322,7 +325,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.Contains(t, here.get("damaged/a"), "404")
 	})
 
-	run("read-through", func(t *testing.T, there, here side) {
+	run("read-through", func(t *testing.T, there, here rawClient) {
 		there.put("through", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 		there.put("through/a", "old")
 		there.put("through/a", "a", "X-Amz-Acl", "public-read", holdHeader, "ON")
@@ -348,7 +351,7 @@ func TestImportOfProperties(t *testing.T) {
 		require.Zero(t, s.to.CLI(t, "origin", "end", "through").Code)
 	})
 
-	run("a tar file is not stored in place of its contents", func(t *testing.T, there, _ side) {
+	run("a tar file is not stored in place of its contents", func(t *testing.T, there, _ rawClient) {
 		there.put("snowball", "")
 		resp, _ := there.try("PUT", "snowball/a.tar", "tar", "X-Amz-Meta-Snowball-Auto-Extract", "true")
 		require.Equal(t, http.StatusNotImplemented, resp.StatusCode)
@@ -358,8 +361,8 @@ func TestImportOfProperties(t *testing.T) {
 // MinIO's own lifecycle rules, its meaning of bucket policies, and a target that cannot encrypt.
 func TestImportOfSettingsFromMinIO(t *testing.T) {
 	t.Parallel()
-	s := stores{startMinIO(t), harness.Start(t, harness.Options{})}
-	there, here := side{t, s.from}, side{t, s.to}
+	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
+	there, here := rawClient{t, s.from}, rawClient{t, s.to}
 	// A proxy hides which servers these are.
 	for _, n := range []**harness.Node{&s.from, &s.to} {
 		target, err := url.Parse((*n).S3)

@@ -26,10 +26,10 @@ import (
 	"minikv/e2e/harness"
 )
 
-// stores are the two sides of a transfer.
-type stores struct{ from, to *harness.Node }
+// storePair are the two sides of a transfer.
+type storePair struct{ from, to *harness.Node }
 
-func (s stores) env() map[string]string {
+func (s storePair) env() map[string]string {
 	return map[string]string{
 		"AWS_ACCESS_KEY_ID": harness.RootUser, "AWS_SECRET_ACCESS_KEY": harness.RootPassword,
 		"MINIKV_ACCESS_KEY": harness.RootUser, "MINIKV_SECRET_KEY": harness.RootPassword, "MINIKV_S3_ENDPOINT": s.to.S3,
@@ -37,13 +37,13 @@ func (s stores) env() map[string]string {
 	}
 }
 
-func (s stores) run(t *testing.T, args ...string) harness.Ran {
+func (s storePair) run(t *testing.T, args ...string) harness.Ran {
 	t.Helper()
 	return harness.Command(t, s.env(), args...)
 }
 
-// moved is the last line of --json.
-type moved struct {
+// transferReport is the last line of --json.
+type transferReport struct {
 	Equal  bool
 	Losses []struct {
 		Property, Reason string
@@ -57,7 +57,7 @@ type moved struct {
 	}
 }
 
-func (s stores) report(t *testing.T, code int, args ...string) (m moved) {
+func (s storePair) report(t *testing.T, code int, args ...string) (m transferReport) {
 	t.Helper()
 	r := s.run(t, append(args, "--json")...)
 	require.Equal(t, code, r.Code, "%s%s", r.Out, r.Err)
@@ -112,8 +112,8 @@ func fillPlain(t *testing.T, c *s3.Client, bucket string, random int, parts type
 	}
 }
 
-// shown is all that a client sees of an object, but for what a copy adds.
-func shown(t *testing.T, c *s3.Client, bucket string) map[string]string {
+// visibleProperties is all that a client sees of an object, but for what a copy adds.
+func visibleProperties(t *testing.T, c *s3.Client, bucket string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	pages := s3.NewListObjectsV2Paginator(c, &s3.ListObjectsV2Input{Bucket: &bucket, EncodingType: types.EncodingTypeUrl})
@@ -140,8 +140,8 @@ func shown(t *testing.T, c *s3.Client, bucket string) map[string]string {
 	return all
 }
 
-func startStores(t *testing.T) stores {
-	return stores{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{})}
+func startStores(t *testing.T) storePair {
+	return storePair{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{})}
 }
 
 func TestImport(t *testing.T) {
@@ -157,7 +157,7 @@ func TestImport(t *testing.T) {
 	rules := &types.CORSConfiguration{CORSRules: []types.CORSRule{{AllowedMethods: []string{"GET"}, AllowedOrigins: []string{"*"}}}}
 	_, err = there.PutBucketCors(t.Context(), &s3.PutBucketCorsInput{Bucket: &bucket, CORSConfiguration: rules})
 	require.NoError(t, err)
-	want := shown(t, there, bucket)
+	want := visibleProperties(t, there, bucket)
 	from := []string{"import", "--from", s.from.S3, "--bucket", bucket}
 
 	m := s.report(t, 0, append(from, "--dry-run")...)
@@ -168,7 +168,7 @@ func TestImport(t *testing.T) {
 	m = s.report(t, 0, from...)
 	require.True(t, m.Equal)
 	require.EqualValues(t, len(want), m.Buckets[0].Copied)
-	require.Equal(t, want, shown(t, here, bucket))
+	require.Equal(t, want, visibleProperties(t, here, bucket))
 	require.Zero(t, m.Buckets[0].OtherETag)
 	tags, err := here.GetBucketTagging(t.Context(), &s3.GetBucketTaggingInput{Bucket: &bucket})
 	require.NoError(t, err)
@@ -199,7 +199,7 @@ func TestImport(t *testing.T) {
 	require.Contains(t, r.Out, "changed here: "+bucket+"/a-b")
 	m = s.report(t, 0, append(from, "--overwrite", "--delete")...)
 	require.Equal(t, []int64{1, 1}, []int64{m.Buckets[0].Copied, m.Buckets[0].Deleted})
-	require.Equal(t, shown(t, there, bucket), shown(t, here, bucket))
+	require.Equal(t, visibleProperties(t, there, bucket), visibleProperties(t, here, bucket))
 }
 
 // A killed import goes on where it was.
@@ -229,11 +229,11 @@ func TestImportAfterAKill(t *testing.T) {
 	require.NoError(t, err)
 	copied = aws.ToInt32(out.KeyCount)
 
-	want := shown(t, there, bucket)
+	want := visibleProperties(t, there, bucket)
 	require.Less(t, int(copied), len(want))
 	m := s.report(t, 0, "import", "--from", s.from.S3, "--bucket", bucket)
 	require.LessOrEqual(t, m.Buckets[0].Copied, int64(len(want))-int64(copied))
-	require.Equal(t, want, shown(t, here, bucket))
+	require.Equal(t, want, visibleProperties(t, here, bucket))
 }
 
 // versionsOf is what a client sees of the versions of a bucket.
@@ -320,10 +320,10 @@ func TestExportToFiles(t *testing.T) {
 	bucket := s.from.Bucket(t)
 	there := s.from.AWS(harness.Retries)
 	fill(t, there, bucket, 20)
-	want := shown(t, there, bucket)
+	want := visibleProperties(t, there, bucket)
 
 	dir := t.TempDir()
-	out := stores{s.to, s.from} // of the store that has the bucket
+	out := storePair{s.to, s.from} // of the store that has the bucket
 	m := out.report(t, 0, "export", "--to", dir, "--bucket", bucket)
 	require.EqualValues(t, len(want), m.Buckets[0].Copied)
 	b, err := os.ReadFile(filepath.Join(dir, bucket, "random", "007"))
@@ -333,7 +333,7 @@ func TestExportToFiles(t *testing.T) {
 	require.Zero(t, m.Buckets[0].Copied)
 
 	s.report(t, 0, "import", "--from", dir)
-	require.Equal(t, want, shown(t, s.to.AWS(harness.Retries), bucket))
+	require.Equal(t, want, visibleProperties(t, s.to.AWS(harness.Retries), bucket))
 
 	// Any folder can be imported, into the bucket that is named.
 	plain := t.TempDir()

@@ -22,10 +22,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// outage puts a proxy in front of the remote, which refuses everything while the result is true.
-func (r *replicated) outage() *atomic.Bool {
+// addOutageProxy puts a proxy in front of the remote, which refuses everything while the result is
+// true.
+func (r *replicatedBucket) addOutageProxy() *atomic.Bool {
 	down := new(atomic.Bool)
-	r.through(func(*http.Request) int {
+	r.addProxy(func(*http.Request) int {
 		if down.Load() {
 			return http.StatusServiceUnavailable
 		}
@@ -34,7 +35,7 @@ func (r *replicated) outage() *atomic.Bool {
 	return down
 }
 
-func (r *replicated) untilKeys(c *s3.Client, want ...string) {
+func (r *replicatedBucket) awaitKeys(c *s3.Client, want ...string) {
 	r.t.Helper()
 	harness.Eventually(r.t, time.Minute, "the keys", func() error {
 		if keys := harness.ListKeys(r.t, c, r.bucket); !slices.Equal(keys, want) {
@@ -50,24 +51,24 @@ func (r *replicated) untilKeys(c *s3.Client, want ...string) {
 func TestReplicationHoldsUpLifecycle(t *testing.T) {
 	t.Parallel()
 	r := newReplicated(t, startSource(t, "--lifecycle.day", "1s"), harness.Start(t, harness.Options{}))
-	down := r.outage()
+	down := r.addOutageProxy()
 	r.put(r.here, "sent", "sent")
 	r.add()
 	r.wait()
 	down.Store(true)
 	r.put(r.here, "later/unsent", "unsent")
-	r.until("the failure", func(s ops.Replication) bool { return s.LagSeconds > 2 }) // by then it is due as well
+	r.awaitStatus("the failure", func(s ops.Replication) bool { return s.LagSeconds > 2 }) // by then it is due as well
 	_, err := r.here.PutBucketLifecycleConfiguration(t.Context(), &s3.PutBucketLifecycleConfigurationInput{
 		Bucket: &r.bucket, LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
 			Status: "Enabled", Filter: &types.LifecycleRuleFilter{Prefix: aws.String("")}, Expiration: &types.LifecycleExpiration{Days: aws.Int32(1)},
 		}}},
 	})
 	require.NoError(t, err)
-	r.untilKeys(r.here, "later/unsent")
+	r.awaitKeys(r.here, "later/unsent")
 	down.Store(false)
-	r.untilKeys(r.here)
+	r.awaitKeys(r.here)
 	r.wait()
-	r.untilKeys(r.there, "later/unsent", "sent")
+	r.awaitKeys(r.there, "later/unsent", "sent")
 }
 
 // Changes that the feed has dropped are counted, and a walk sends their objects.
@@ -76,7 +77,7 @@ func TestReplicationHoldsUpLifecycle(t *testing.T) {
 func TestReplicationAfterLostChanges(t *testing.T) {
 	t.Parallel()
 	r := newReplicated(t, startSource(t, "--changes.keep", "1s", "--changes.unsent", "1s"), harness.Start(t, harness.Options{}))
-	down := r.outage()
+	down := r.addOutageProxy()
 	r.put(r.here, "overwritten", "first")
 	r.put(r.here, "deleted", "deleted")
 	r.add()
@@ -85,7 +86,7 @@ func TestReplicationAfterLostChanges(t *testing.T) {
 	r.put(r.here, "overwritten", "again")
 	r.put(r.here, "new", "new")
 	r.remove(r.here, "deleted")
-	r.until("the loss", func(s ops.Replication) bool { return s.Lost == 3 })
+	r.awaitStatus("the loss", func(s ops.Replication) bool { return s.Lost == 3 })
 	down.Store(false)
 	require.Contains(t, r.replicate(8, "wait"), "changes lost: 3")
 	require.Equal(t, map[string]string{"deleted": "extra"}, r.differences("--deep"))

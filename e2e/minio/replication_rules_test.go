@@ -29,9 +29,9 @@ import (
 	"minikv/internal/testenv"
 )
 
-// through puts a proxy in front of the remote. refuse returns the status of a request that is not
+// addProxy puts a proxy in front of the remote. refuse returns the status of a request that is not
 // to pass, or 0. edits change the responses.
-func (r *replicated) through(refuse func(*http.Request) int, edits ...func(*http.Response)) {
+func (r *replicatedBucket) addProxy(refuse func(*http.Request) int, edits ...func(*http.Response)) {
 	to, err := url.Parse(r.to.S3)
 	require.NoError(r.t, err)
 	pass := httputil.NewSingleHostReverseProxy(to)
@@ -54,19 +54,19 @@ func (r *replicated) through(refuse func(*http.Request) int, edits ...func(*http
 	r.to = &harness.Node{S3: proxy.URL}
 }
 
-func (r *replicated) createThere() {
+func (r *replicatedBucket) createThere() {
 	_, err := r.there.CreateBucket(r.t.Context(), &s3.CreateBucketInput{Bucket: &r.bucket})
 	require.NoError(r.t, err)
 }
 
-func (r *replicated) putRules(rules ...types.ReplicationRule) error {
+func (r *replicatedBucket) putRules(rules ...types.ReplicationRule) error {
 	_, err := r.from.AWS().PutBucketReplication(r.t.Context(), &s3.PutBucketReplicationInput{
 		Bucket: &r.bucket, ReplicationConfiguration: &types.ReplicationConfiguration{Role: aws.String("arn:aws:iam::123456789012:role/any"), Rules: rules},
 	})
 	return err
 }
 
-func (r *replicated) rule(priority int32, filter types.ReplicationRuleFilter, deletes types.DeleteMarkerReplicationStatus) types.ReplicationRule {
+func (r *replicatedBucket) rule(priority int32, filter types.ReplicationRuleFilter, deletes types.DeleteMarkerReplicationStatus) types.ReplicationRule {
 	return types.ReplicationRule{
 		ID: aws.String(fmt.Sprint("r", priority)), Priority: &priority, Status: types.ReplicationRuleStatusEnabled, Filter: &filter,
 		DeleteMarkerReplication: &types.DeleteMarkerReplication{Status: deletes}, Destination: &types.Destination{Bucket: aws.String("arn:aws:s3:::" + r.bucket)},
@@ -74,9 +74,9 @@ func (r *replicated) rule(priority int32, filter types.ReplicationRuleFilter, de
 }
 
 // Keys that fail are parked, also across a restart of the worker, while all lanes go on.
-func testRefusedKeys(t *testing.T, r *replicated) {
+func testRefusedKeys(t *testing.T, r *replicatedBucket) {
 	var healed atomic.Bool
-	r.through(func(q *http.Request) int {
+	r.addProxy(func(q *http.Request) int {
 		switch {
 		case q.Method != http.MethodPut:
 		case strings.HasSuffix(q.URL.Path, "/denied") && !healed.Load():
@@ -94,7 +94,7 @@ func testRefusedKeys(t *testing.T, r *replicated) {
 	for i := range 200 {
 		r.put(r.here, fmt.Sprint("good/", i), "good")
 	}
-	r.until("the others", func(s ops.Replication) bool { return s.Pending == 0 && len(s.ParkedKeys) == 2 && s.Scan.EndedMs > 0 })
+	r.awaitStatus("the others", func(s ops.Replication) bool { return s.Pending == 0 && len(s.ParkedKeys) == 2 && s.Scan.EndedMs > 0 })
 	require.Len(t, harness.ListKeys(t, r.there, r.bucket), 200)
 	require.Contains(t, r.replicate(8, "status"), "parked: denied: not this one (403 Refused)")
 	require.Contains(t, r.run(8, "status"), "minikv replicate status "+r.bucket)
@@ -110,7 +110,7 @@ func testRefusedKeys(t *testing.T, r *replicated) {
 	require.Equal(t, types.ReplicationStatusFailed, r.head(r.here, "broken").ReplicationStatus)
 }
 
-func testRules(t *testing.T, r *replicated) {
+func testRules(t *testing.T, r *replicatedBucket) {
 	r.createThere()
 	r.put(r.here, "a/before", "before")
 	tag := types.Tag{Key: aws.String("copy"), Value: aws.String("yes")}
@@ -161,7 +161,7 @@ func testRules(t *testing.T, r *replicated) {
 }
 
 // A new rule neither overwrites nor deletes what others have written at the remote.
-func testForeignObjects(t *testing.T, r *replicated) {
+func testForeignObjects(t *testing.T, r *replicatedBucket) {
 	r.createThere()
 	for key, there := range map[string]string{"same": "ours", "other": "them", "extra": "them"} {
 		r.put(r.there, key, there)
@@ -179,12 +179,12 @@ func testForeignObjects(t *testing.T, r *replicated) {
 	require.Equal(t, map[string]string{"extra": "extra"}, r.differences())
 }
 
-func testBothDirections(t *testing.T, r *replicated) {
+func testBothDirections(t *testing.T, r *replicatedBucket) {
 	require.Contains(t, r.replicate(1, "add", append([]string{r.from.S3}, rootKeys...)...), "cannot be replicated to itself")
 	r.put(r.here, "key", "value")
 	r.add()
 	r.wait()
-	back := &replicated{t: t, from: r.to, to: r.from, here: r.there, there: r.here, bucket: r.bucket}
+	back := &replicatedBucket{t: t, from: r.to, to: r.from, here: r.there, there: r.here, bucket: r.bucket}
 	require.Contains(t, back.replicate(1, "add", append([]string{r.from.S3}, rootKeys...)...), "has replication rules of its own")
 
 	// Another program that copies a replica back starts no loop.
@@ -196,13 +196,13 @@ func testBothDirections(t *testing.T, r *replicated) {
 	// A remote that gets rules later refuses replicas, and nothing is lost meanwhile.
 	back.replicate(0, "add", append([]string{r.from.S3 + "/" + r.bucket + "-third"}, rootKeys...)...)
 	r.put(r.here, "later", "value")
-	r.until("the refusal", func(s ops.Replication) bool { return strings.Contains(s.Error, "rules of its own") })
+	r.awaitStatus("the refusal", func(s ops.Replication) bool { return strings.Contains(s.Error, "rules of its own") })
 	back.replicate(0, "rm", "--all")
 	r.wait()
 	r.requireEqual()
 }
 
-func testCustomerKeys(t *testing.T, r *replicated) {
+func testCustomerKeys(t *testing.T, r *replicatedBucket) {
 	r.add()
 	r.wait()
 	key := harness.Noise(1, 32)
@@ -218,7 +218,7 @@ func testCustomerKeys(t *testing.T, r *replicated) {
 	r.replicate(0, "status")
 }
 
-func testBandwidth(t *testing.T, r *replicated) {
+func testBandwidth(t *testing.T, r *replicatedBucket) {
 	r.add("--bandwidth", "256KiB")
 	began := time.Now()
 	for i := range 4 {
@@ -230,9 +230,9 @@ func testBandwidth(t *testing.T, r *replicated) {
 	r.requireEqual()
 }
 
-func testRequestsPerObject(t *testing.T, r *replicated) {
+func testRequestsPerObject(t *testing.T, r *replicatedBucket) {
 	var requests atomic.Int64
-	r.through(func(*http.Request) int { requests.Add(1); return 0 })
+	r.addProxy(func(*http.Request) int { requests.Add(1); return 0 })
 	r.add()
 	r.wait()
 	requests.Store(0)
@@ -243,13 +243,13 @@ func testRequestsPerObject(t *testing.T, r *replicated) {
 	require.EqualValues(t, 100+1, requests.Load(), "one for each object, and wait looks at the bucket")
 }
 
-func testBadRemotes(t *testing.T, r *replicated) {
+func testBadRemotes(t *testing.T, r *replicatedBucket) {
 	require.Contains(t, r.replicate(1, "add", r.to.S3, "--remote-access-key", harness.RootUser, "--remote-secret-key", "wrong"), "SignatureDoesNotMatch")
 	require.Contains(t, r.run(1, append([]string{"remote", "add", r.bucket, r.to.S3}, rootKeys...)...), "NoSuchBucket")
 	require.Contains(t, r.replicate(2, "add", r.to.S3), "MINIKV_REMOTE_ACCESS_KEY")
 	r.replicate(3, "verify")
 	r.createThere()
-	versioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
+	setVersioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
 	require.Contains(t, r.replicate(1, "add", append([]string{r.to.S3}, rootKeys...)...), "--allow-unversioned")
 	require.JSONEq(t, `{"remotes":[]}`, r.run(0, "remote", "ls", r.bucket, "--json"))
 
@@ -257,7 +257,7 @@ func testBadRemotes(t *testing.T, r *replicated) {
 	require.Contains(t, guarded.replicate(1, "add", append([]string{r.to.S3}, rootKeys...)...), "reach.allow")
 }
 
-func testRealMC(t *testing.T, r *replicated) {
+func testRealMC(t *testing.T, r *replicatedBucket) {
 	program, config := testenv.Need(t, "mc"), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(config, "config.json"), []byte(`{"version":"10","aliases":{}}`), 0o600))
 	keys := "://" + harness.RootUser + ":" + harness.RootPassword + "@"
@@ -272,8 +272,8 @@ func testRealMC(t *testing.T, r *replicated) {
 		return string(out)
 	}
 	r.createThere()
-	versioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
-	versioning(t, r.there, r.bucket, types.BucketVersioningStatusEnabled)
+	setVersioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
+	setVersioning(t, r.there, r.bucket, types.BucketVersioningStatusEnabled)
 	r.put(r.here, "existing", "existing")
 	source, remote := "here/"+r.bucket, strings.Replace(r.to.S3, "://", keys, 1)+"/"+r.bucket
 	require.Contains(t, mc(false, "add", source, "--remote-bucket", remote, "--sync"), "--sync")
@@ -309,7 +309,7 @@ func testRealMC(t *testing.T, r *replicated) {
 //ci:part replication
 func TestReplicationBehavior(t *testing.T) {
 	from, to := startSource(t, "--customer-keys-plaintext"), startSource(t)
-	for name, test := range map[string]func(*testing.T, *replicated){
+	for name, test := range map[string]func(*testing.T, *replicatedBucket){
 		"refused keys": testRefusedKeys, "rules": testRules, "foreign objects": testForeignObjects, "both directions": testBothDirections,
 		"customer keys": testCustomerKeys, "bandwidth": testBandwidth, "requests": testRequestsPerObject, "bad remotes": testBadRemotes, "mc": testRealMC,
 	} {

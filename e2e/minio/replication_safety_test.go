@@ -23,7 +23,7 @@ import (
 func TestReplicationSafety(t *testing.T) {
 	t.Parallel()
 	from, to := startSource(t), harness.Start(t, harness.Options{})
-	for name, test := range map[string]func(*testing.T, *replicated){
+	for name, test := range map[string]func(*testing.T, *replicatedBucket){
 		"no deletes": testNoDeletes, "late delete marker": testLateDeleteMarker, "ignored encryption": testIgnoredEncryption,
 		"redirect": testRedirect, "s3 actions": testS3ActionsAddNoRemote,
 	} {
@@ -35,7 +35,7 @@ func TestReplicationSafety(t *testing.T) {
 }
 
 // Neither a resync nor a later rule for the whole bucket deletes what --no-deletes protects.
-func testNoDeletes(t *testing.T, r *replicated) {
+func testNoDeletes(t *testing.T, r *replicatedBucket) {
 	r.run(0, append([]string{"replicate", "add", r.bucket + "/keep/", r.to.S3, "--name", "copy", "--no-deletes"}, rootKeys...)...)
 	require.Contains(t, r.replicate(1, "resync", "--delete"), "replicates deletions")
 	r.replicate(0, "add", "copy")
@@ -49,9 +49,9 @@ func testNoDeletes(t *testing.T, r *replicated) {
 }
 
 // A version that was changed after its key was deleted does not make the delete look outdated.
-func testLateDeleteMarker(t *testing.T, r *replicated) {
-	versioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
-	down := r.outage()
+func testLateDeleteMarker(t *testing.T, r *replicatedBucket) {
+	setVersioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
+	down := r.addOutageProxy()
 	r.add()
 	r.wait()
 	down.Store(true)
@@ -68,11 +68,11 @@ func testLateDeleteMarker(t *testing.T, r *replicated) {
 }
 
 // A server that ignores the request to encrypt gets no encrypted object.
-func testIgnoredEncryption(t *testing.T, r *replicated) {
-	r.through(func(*http.Request) int { return 0 }, func(resp *http.Response) { resp.Header.Del("X-Amz-Server-Side-Encryption") })
+func testIgnoredEncryption(t *testing.T, r *replicatedBucket) {
+	r.addProxy(func(*http.Request) int { return 0 }, func(resp *http.Response) { resp.Header.Del("X-Amz-Server-Side-Encryption") })
 	r.add()
 	r.put(r.here, "key", "secret", func(in *s3.PutObjectInput) { in.ServerSideEncryption = types.ServerSideEncryptionAes256 })
-	r.until("the refusal", func(s ops.Replication) bool { return s.State == ops.ReplicationDegraded })
+	r.awaitStatus("the refusal", func(s ops.Replication) bool { return s.State == ops.ReplicationDegraded })
 	require.Contains(t, r.replicate(8, "status"), "--allow-unencrypted")
 	require.Empty(t, harness.ListKeys(t, r.there, r.bucket))
 	r.run(0, "remote", "set", r.bucket, "copy", "--allow-unencrypted")
@@ -80,7 +80,7 @@ func testIgnoredEncryption(t *testing.T, r *replicated) {
 	r.requireEqual()
 }
 
-func testRedirect(t *testing.T, r *replicated) {
+func testRedirect(t *testing.T, r *replicatedBucket) {
 	var followed atomic.Bool
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { followed.Store(true) }))
 	defer other.Close()
@@ -91,7 +91,7 @@ func testRedirect(t *testing.T, r *replicated) {
 	require.False(t, followed.Load())
 }
 
-func testS3ActionsAddNoRemote(t *testing.T, r *replicated) {
+func testS3ActionsAddNoRemote(t *testing.T, r *replicatedBucket) {
 	var user struct{ AccessKeyId, SecretAccessKey string }
 	made := r.from.Ask(t, "user", "add", "ann", "--policy", "readwrite", "--json")
 	require.NoError(t, json.Unmarshal([]byte(made.Out), &user), made.Err)
@@ -115,14 +115,14 @@ func testKeysLikePaths(t *testing.T, from, to *harness.Node) {
 		r.put(r.here, key, "odd")
 	}
 	sent := func(s ops.Replication) bool { return s.Pending == 0 }
-	r.until("the objects", sent)
+	r.awaitStatus("the objects", sent)
 	require.Equal(t, "plain", string(harness.Get(t, r.there, r.bucket, "a/b")))
 	there, differences := "\n"+strings.Join(harness.ListKeys(t, r.there, r.bucket), "\n")+"\n", r.differences()
 	for _, key := range odd {
 		require.NotEqual(t, strings.Contains(there, "\n"+key+"\n"), differences[key] != "", "%q: %q %v", key, there, differences)
 		r.remove(r.here, key)
 	}
-	r.until("the deletes", sent)
+	r.awaitStatus("the deletes", sent)
 	require.Equal(t, "plain", string(harness.Get(t, r.there, r.bucket, "a/b")))
 	r.replicate(0, "rm", "--all")
 }

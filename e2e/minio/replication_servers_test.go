@@ -75,7 +75,7 @@ func startServer(t *testing.T, addr string, env []string, program string, args .
 }
 
 // churn writes, tags and deletes keys until it is stopped. after waits for so many more requests.
-func (r *replicated) churn(seed uint64) (after func(n int64), stop func()) {
+func (r *replicatedBucket) churn(seed uint64) (after func(n int64), stop func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var done atomic.Int64
 	var writers sync.WaitGroup

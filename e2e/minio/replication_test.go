@@ -19,8 +19,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// replicated is a bucket of a store, and the bucket of the same name on another server.
-type replicated struct {
+// replicatedBucket is a bucket of a store, and the bucket of the same name on another server.
+type replicatedBucket struct {
 	t           *testing.T
 	from, to    *harness.Node
 	here, there *s3.Client
@@ -34,36 +34,36 @@ func startSource(t *testing.T, args ...string) *harness.Node {
 	return harness.Start(t, harness.Options{Args: append(args, allowLoopback...)})
 }
 
-func newReplicated(t *testing.T, from, to *harness.Node) *replicated {
-	return &replicated{t: t, from: from, to: to, here: from.AWS(harness.Retries), there: to.AWS(harness.Retries), bucket: from.Bucket(t)}
+func newReplicated(t *testing.T, from, to *harness.Node) *replicatedBucket {
+	return &replicatedBucket{t: t, from: from, to: to, here: from.AWS(harness.Retries), there: to.AWS(harness.Retries), bucket: from.Bucket(t)}
 }
 
 // run runs a command that must exit with a code, and returns all that it printed.
-func (r *replicated) run(code int, args ...string) string {
+func (r *replicatedBucket) run(code int, args ...string) string {
 	r.t.Helper()
 	ran := r.from.Ask(r.t, args...)
 	require.Equal(r.t, code, ran.Code, "minikv %s\n%s%s", strings.Join(args, " "), ran.Out, ran.Err)
 	return ran.Out + ran.Err
 }
 
-func (r *replicated) replicate(code int, verb string, args ...string) string {
+func (r *replicatedBucket) replicate(code int, verb string, args ...string) string {
 	r.t.Helper()
 	return r.run(code, append([]string{"replicate", verb, r.bucket}, args...)...)
 }
 
 var rootKeys = []string{"--remote-access-key", harness.RootUser, "--remote-secret-key", harness.RootPassword}
 
-func (r *replicated) add(args ...string) {
+func (r *replicatedBucket) add(args ...string) {
 	r.t.Helper()
 	r.replicate(0, "add", append(append([]string{r.to.S3, "--name", "copy"}, rootKeys...), args...)...)
 }
 
-func (r *replicated) wait() {
+func (r *replicatedBucket) wait() {
 	r.t.Helper()
 	r.replicate(0, "wait", "--timeout", "100s")
 }
 
-func (r *replicated) status() ops.Replication {
+func (r *replicatedBucket) status() ops.Replication {
 	r.t.Helper()
 	var a ops.ReplicationAnswer
 	ran := r.from.Ask(r.t, "replicate", "status", r.bucket, "--json")
@@ -72,7 +72,7 @@ func (r *replicated) status() ops.Replication {
 	return a.Replications[0]
 }
 
-func (r *replicated) until(what string, ok func(ops.Replication) bool) {
+func (r *replicatedBucket) awaitStatus(what string, ok func(ops.Replication) bool) {
 	r.t.Helper()
 	harness.Eventually(r.t, time.Minute, what, func() error {
 		if s := r.status(); !ok(s) {
@@ -83,7 +83,7 @@ func (r *replicated) until(what string, ok func(ops.Replication) bool) {
 }
 
 // differences returns the kinds of difference that verify finds, by key.
-func (r *replicated) differences(args ...string) map[string]string {
+func (r *replicatedBucket) differences(args ...string) map[string]string {
 	r.t.Helper()
 	ran := r.from.Ask(r.t, append([]string{"replicate", "verify", r.bucket, "--json"}, args...)...)
 	found := map[string]string{}
@@ -98,7 +98,7 @@ func (r *replicated) differences(args ...string) map[string]string {
 	return found
 }
 
-func (r *replicated) put(c *s3.Client, key, body string, change ...func(*s3.PutObjectInput)) (version string) {
+func (r *replicatedBucket) put(c *s3.Client, key, body string, change ...func(*s3.PutObjectInput)) (version string) {
 	r.t.Helper()
 	in := &s3.PutObjectInput{Bucket: &r.bucket, Key: &key, Body: strings.NewReader(body)}
 	for _, f := range change {
@@ -110,7 +110,7 @@ func (r *replicated) put(c *s3.Client, key, body string, change ...func(*s3.PutO
 }
 
 // remove deletes a key, or one version of it.
-func (r *replicated) remove(c *s3.Client, key string, version ...string) (marker string) {
+func (r *replicatedBucket) remove(c *s3.Client, key string, version ...string) (marker string) {
 	r.t.Helper()
 	in := &s3.DeleteObjectInput{Bucket: &r.bucket, Key: &key}
 	if len(version) > 0 {
@@ -121,7 +121,7 @@ func (r *replicated) remove(c *s3.Client, key string, version ...string) (marker
 	return aws.ToString(out.VersionId)
 }
 
-func (r *replicated) tag(c *s3.Client, key, name, value string) {
+func (r *replicatedBucket) tag(c *s3.Client, key, name, value string) {
 	r.t.Helper()
 	_, err := c.PutObjectTagging(r.t.Context(), &s3.PutObjectTaggingInput{
 		Bucket: &r.bucket, Key: &key, Tagging: &types.Tagging{TagSet: []types.Tag{{Key: &name, Value: &value}}},
@@ -129,7 +129,7 @@ func (r *replicated) tag(c *s3.Client, key, name, value string) {
 	require.NoError(r.t, err, key)
 }
 
-func (r *replicated) head(c *s3.Client, key string) *s3.HeadObjectOutput {
+func (r *replicatedBucket) head(c *s3.Client, key string) *s3.HeadObjectOutput {
 	r.t.Helper()
 	out, err := c.HeadObject(r.t.Context(), &s3.HeadObjectInput{Bucket: &r.bucket, Key: &key, ChecksumMode: types.ChecksumModeEnabled})
 	require.NoError(r.t, err, key)
@@ -138,7 +138,7 @@ func (r *replicated) head(c *s3.Client, key string) *s3.HeadObjectOutput {
 
 // contents reads the ETag, the bytes' digest, the metadata and the tags of all objects. It is how
 // the tests compare two sides without relying on verify.
-func (r *replicated) contents(c *s3.Client) map[string]string {
+func (r *replicatedBucket) contents(c *s3.Client) map[string]string {
 	r.t.Helper()
 	all := map[string]string{}
 	for _, key := range harness.ListKeys(r.t, c, r.bucket) {
@@ -156,13 +156,13 @@ func (r *replicated) contents(c *s3.Client) map[string]string {
 	return all
 }
 
-func (r *replicated) requireEqual() {
+func (r *replicatedBucket) requireEqual() {
 	r.t.Helper()
 	require.Equal(r.t, r.contents(r.here), r.contents(r.there))
 	require.Empty(r.t, r.differences("--deep"))
 }
 
-func (r *replicated) putParts(key string, algorithm types.ChecksumAlgorithm) {
+func (r *replicatedBucket) putParts(key string, algorithm types.ChecksumAlgorithm) {
 	r.t.Helper()
 	u := harness.NewUpload(r.t, r.here, &r.bucket, key, func(in *s3.CreateMultipartUploadInput) { in.ChecksumAlgorithm = algorithm })
 	for number, size := range []int{5 << 20, 1000} {
@@ -173,7 +173,7 @@ func (r *replicated) putParts(key string, algorithm types.ChecksumAlgorithm) {
 	require.NoError(r.t, err)
 }
 
-func described(in *s3.PutObjectInput) {
+func withHeadersAndTags(in *s3.PutObjectInput) {
 	in.ContentType, in.CacheControl, in.Tagging = aws.String("text/plain"), aws.String("max-age=60"), aws.String("a=1&b=two%20words")
 	in.Metadata, in.ChecksumAlgorithm = map[string]string{"color": "red"}, types.ChecksumAlgorithmSha256
 }
@@ -182,7 +182,7 @@ func described(in *s3.PutObjectInput) {
 func TestReplicateToMinikv(t *testing.T) {
 	t.Parallel()
 	r := newReplicated(t, startSource(t), harness.Start(t, harness.Options{}))
-	r.put(r.here, "existing/ä +%&", "existing", described)
+	r.put(r.here, "existing/ä +%&", "existing", withHeadersAndTags)
 	r.put(r.here, "deleted", "deleted")
 	r.put(r.here, "renamed", "renamed")
 	r.add()
@@ -209,7 +209,7 @@ func TestReplicateToMinikv(t *testing.T) {
 
 // plantDifferences changes the remote behind the back of the replication, and checks that verify
 // names exactly those keys. The bucket must have the keys empty, large and overwritten.
-func (r *replicated) plantDifferences() {
+func (r *replicatedBucket) plantDifferences() {
 	r.t.Helper()
 	old := r.head(r.there, "large")
 	forged := bytes.Clone(harness.Get(r.t, r.there, r.bucket, "large"))

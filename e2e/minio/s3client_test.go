@@ -125,7 +125,7 @@ func (b clientBucket) put(key, text string) s3client.Entry {
 	return s3client.Entry{Key: key, ETag: done.ETag, Version: done.Version}
 }
 
-func (b clientBucket) all(l *s3client.Listing, text func(s3client.Entry) string) (all []string) {
+func (b clientBucket) collect(l *s3client.Listing, text func(s3client.Entry) string) (all []string) {
 	b.t.Helper()
 	for e, err := range l.All(b.t.Context()) {
 		require.NoError(b.t, err)
@@ -147,12 +147,12 @@ func testS3Client(t *testing.T, p product) {
 			b.put(key, key)
 		}
 		for _, size := range []int{0, 1, 3} {
-			require.Equal(t, keys, b.all(b.List(s3client.ListOptions{PageSize: size}), keyOf), size)
+			require.Equal(t, keys, b.collect(b.List(s3client.ListOptions{PageSize: size}), keyOf), size)
 		}
-		require.Equal(t, keys[3:5], b.all(b.List(s3client.ListOptions{Prefix: "dir/"}), keyOf))
-		require.Equal(t, keys[3:], b.all(b.List(s3client.ListOptions{After: "a+b"}), keyOf))
-		require.Empty(t, b.all(b.List(s3client.ListOptions{Prefix: "none"}), keyOf))
-		require.Contains(t, b.all(b.List(s3client.ListOptions{Delimiter: "/"}), func(e s3client.Entry) string { return fmt.Sprint(e.Key, e.Prefix) }), "dir/true")
+		require.Equal(t, keys[3:5], b.collect(b.List(s3client.ListOptions{Prefix: "dir/"}), keyOf))
+		require.Equal(t, keys[3:], b.collect(b.List(s3client.ListOptions{After: "a+b"}), keyOf))
+		require.Empty(t, b.collect(b.List(s3client.ListOptions{Prefix: "none"}), keyOf))
+		require.Contains(t, b.collect(b.List(s3client.ListOptions{Delimiter: "/"}), func(e s3client.Entry) string { return fmt.Sprint(e.Key, e.Prefix) }), "dir/true")
 		for e, err := range b.List(s3client.ListOptions{}).All(ctx) {
 			require.NoError(t, err)
 			o, err := b.Stat(ctx, e.Key, "", 0)
@@ -196,7 +196,7 @@ func testS3Client(t *testing.T, p product) {
 		empty := b.put("empty", "")
 		_, err = b.Delete(ctx, "parts", "", s3client.Condition{}, nil)
 		require.NoError(t, err)
-		require.Equal(t, []string{"empty"}, b.all(b.List(s3client.ListOptions{}), keyOf))
+		require.Equal(t, []string{"empty"}, b.collect(b.List(s3client.ListOptions{}), keyOf))
 
 		u = uploadOf("empty", []byte("new"))
 		for _, u.Condition = range []s3client.Condition{{Absent: true}, {ETag: strings.Repeat("0", 32)}} {
@@ -251,7 +251,7 @@ func testS3Client(t *testing.T, p product) {
 			}
 		}
 		for _, size := range []int{0, 1, 4} {
-			require.Equal(t, want, b.all(b.Versions(s3client.ListOptions{PageSize: size}), func(e s3client.Entry) string {
+			require.Equal(t, want, b.collect(b.Versions(s3client.ListOptions{PageSize: size}), func(e s3client.Entry) string {
 				return fmt.Sprintln(e.Key, e.Version, e.Marker, e.Latest)
 			}), size)
 		}
@@ -285,7 +285,7 @@ func testReplicationTo(t *testing.T, p product) {
 	}
 	settled := func() bool { return r.from.Ask(t, "replicate", "wait", r.bucket, "--timeout", "3s").Code == 0 }
 	for key, change := range map[string]func(*s3.PutObjectInput){
-		`a\b`: described, "dir/": described, "tagged": described,
+		`a\b`: withHeadersAndTags, "dir/": withHeadersAndTags, "tagged": withHeadersAndTags,
 		"class": func(in *s3.PutObjectInput) { in.StorageClass = types.StorageClassStandardIa },
 	} {
 		r.put(r.here, key, "content", change)
@@ -293,11 +293,11 @@ func testReplicationTo(t *testing.T, p product) {
 			require.Empty(t, r.differences("--deep")[key], "%s is said to be in sync", key)
 			continue
 		}
-		r.until("the report of "+key, func(s ops.Replication) bool { return s.Parked+s.Omitted > 0 })
+		r.awaitStatus("the report of "+key, func(s ops.Replication) bool { return s.Parked+s.Omitted > 0 })
 		require.NotEqual(t, "class", key)
 		r.replicate(0, "skip", "--all")
 	}
 	r.remove(r.here, `a\b`)
-	r.until("the delete", func(s ops.Replication) bool { return s.Pending == 0 })
+	r.awaitStatus("the delete", func(s ops.Replication) bool { return s.Pending == 0 })
 	require.Equal(t, "a/b", string(harness.Get(t, r.there, r.bucket, "a/b")))
 }

@@ -31,8 +31,8 @@ import (
 func TestInSyncMeansThatTheRemoteHasIt(t *testing.T) {
 	t.Parallel()
 	from, to := startSource(t), harness.Start(t, harness.Options{})
-	for name, test := range map[string]func(*testing.T, *replicated){
-		"page": testPageWithStatus200, "timeout": testPassing400, "ceph": testQuotedIfMatch, "class": testClassOfEncrypted,
+	for name, test := range map[string]func(*testing.T, *replicatedBucket){
+		"page": testPageWithStatus200, "timeout": testTransient400, "ceph": testQuotedIfMatch, "class": testClassOfEncrypted,
 		"markers": testMarkersAreRemoved, "tag rules": testDeletesFollowTags, "page 404": testPageWithStatus404, "not granted": testActionsThatAreNotGranted,
 		"permissions": testMissingPermissions,
 	} {
@@ -44,7 +44,7 @@ func TestInSyncMeansThatTheRemoteHasIt(t *testing.T) {
 }
 
 // intercept puts a proxy in front of the remote. It responds itself if respond returns a status.
-func (r *replicated) intercept(respond func(*http.Request) (status int, body string)) {
+func (r *replicatedBucket) intercept(respond func(*http.Request) (status int, body string)) {
 	to, err := url.Parse(r.to.S3)
 	require.NoError(r.t, err)
 	pass := httputil.NewSingleHostReverseProxy(to)
@@ -66,7 +66,7 @@ func refusal(status int, code string) (int, string) {
 	return status, "<Error><Code>" + code + "</Code></Error>"
 }
 
-func testPageWithStatus200(t *testing.T, r *replicated) {
+func testPageWithStatus200(t *testing.T, r *replicatedBucket) {
 	var down atomic.Bool
 	r.intercept(func(*http.Request) (int, string) {
 		if down.Load() {
@@ -82,14 +82,14 @@ func testPageWithStatus200(t *testing.T, r *replicated) {
 	r.put(r.here, "new", "x")
 	r.remove(r.here, "deleted")
 	r.tag(r.here, "tagged", "a", "b")
-	r.until("the outage", func(s ops.Replication) bool { return s.State == ops.ReplicationFailing })
+	r.awaitStatus("the outage", func(s ops.Replication) bool { return s.State == ops.ReplicationFailing })
 	require.Equal(t, types.ReplicationStatusPending, r.head(r.here, "new").ReplicationStatus)
 	down.Store(false)
 	r.wait()
 	r.requireEqual()
 }
 
-func testPageWithStatus404(t *testing.T, r *replicated) {
+func testPageWithStatus404(t *testing.T, r *replicatedBucket) {
 	var down atomic.Bool
 	r.intercept(func(*http.Request) (int, string) {
 		if down.Load() {
@@ -102,14 +102,14 @@ func testPageWithStatus404(t *testing.T, r *replicated) {
 	r.wait()
 	down.Store(true)
 	r.remove(r.here, "deleted")
-	r.until("the outage", func(s ops.Replication) bool { return s.State == ops.ReplicationFailing })
+	r.awaitStatus("the outage", func(s ops.Replication) bool { return s.State == ops.ReplicationFailing })
 	down.Store(false)
 	r.wait()
 	r.requireEqual()
 }
 
 // Unlike a Deny, a missing Allow does not show in the response to a read of a missing key.
-func testActionsThatAreNotGranted(t *testing.T, r *replicated) {
+func testActionsThatAreNotGranted(t *testing.T, r *replicatedBucket) {
 	_, err := r.there.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &r.bucket})
 	require.NoError(t, err)
 	r.put(r.there, "existing", "x")
@@ -129,7 +129,7 @@ func testActionsThatAreNotGranted(t *testing.T, r *replicated) {
 	require.Contains(t, set.Err, "lack s3:PutObject")
 }
 
-func testPassing400(t *testing.T, r *replicated) {
+func testTransient400(t *testing.T, r *replicatedBucket) {
 	var failed sync.Map
 	r.intercept(func(q *http.Request) (int, string) {
 		code := q.URL.Path[strings.LastIndexByte(q.URL.Path, '/')+1:]
@@ -152,7 +152,7 @@ func testPassing400(t *testing.T, r *replicated) {
 	}
 }
 
-func testQuotedIfMatch(t *testing.T, r *replicated) {
+func testQuotedIfMatch(t *testing.T, r *replicatedBucket) {
 	r.intercept(func(q *http.Request) (int, string) {
 		if q.Method != http.MethodGet && strings.HasPrefix(q.Header.Get("If-Match"), `"`) {
 			return refusal(http.StatusPreconditionFailed, "PreconditionFailed")
@@ -169,7 +169,7 @@ func testQuotedIfMatch(t *testing.T, r *replicated) {
 	r.requireEqual()
 }
 
-func testClassOfEncrypted(t *testing.T, r *replicated) {
+func testClassOfEncrypted(t *testing.T, r *replicatedBucket) {
 	r.intercept(func(q *http.Request) (int, string) {
 		if q.Header.Get("X-Amz-Storage-Class") != "" {
 			return refusal(http.StatusBadRequest, "InvalidStorageClass")
@@ -185,15 +185,15 @@ func testClassOfEncrypted(t *testing.T, r *replicated) {
 }
 
 // versionsThere counts the versions and delete markers that the remote has of a key.
-func (r *replicated) versionsThere(key string) [2]int {
+func (r *replicatedBucket) versionsThere(key string) [2]int {
 	r.t.Helper()
 	out, err := r.there.ListObjectVersions(r.t.Context(), &s3.ListObjectVersionsInput{Bucket: &r.bucket, Prefix: &key})
 	require.NoError(r.t, err)
 	return [2]int{len(out.Versions), len(out.DeleteMarkers)}
 }
 
-func testMarkersAreRemoved(t *testing.T, r *replicated) {
-	versioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
+func testMarkersAreRemoved(t *testing.T, r *replicatedBucket) {
+	setVersioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
 	r.add()
 	for _, key := range []string{"marker-first", "version-first", "undeleted"} {
 		version := r.put(r.here, key, "x")
@@ -213,8 +213,8 @@ func testMarkersAreRemoved(t *testing.T, r *replicated) {
 }
 
 // The rule that has sent an object also decides about its deletion.
-func testDeletesFollowTags(t *testing.T, r *replicated) {
-	versioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
+func testDeletesFollowTags(t *testing.T, r *replicatedBucket) {
+	setVersioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
 	r.add()
 	rule := func(priority int, filter, deletes string) string {
 		return fmt.Sprintf("<Rule><Status>Enabled</Status><Priority>%d</Priority><Filter>%s</Filter><DeleteMarkerReplication><Status>Disabled</Status>"+
@@ -245,7 +245,7 @@ func testDeletesFollowTags(t *testing.T, r *replicated) {
 }
 
 // Each action that the manual lists for the remote is named if it is denied.
-func testMissingPermissions(t *testing.T, r *replicated) {
+func testMissingPermissions(t *testing.T, r *replicatedBucket) {
 	r.bucket += "-l"
 	for _, c := range []*s3.Client{r.here, r.there} {
 		_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &r.bucket, ObjectLockEnabledForBucket: aws.Bool(true)})

@@ -16,9 +16,9 @@ import (
 
 // A bucket whose policy is open to all, and that only its public access block keeps closed, is
 // closed after it was copied.
-func TestImportLeavesBucketsClosed(t *testing.T) {
+func TestImportKeepsPublicAccessBlock(t *testing.T) {
 	t.Parallel()
-	s := stores{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{})}
+	s := storePair{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{})}
 	there := s.from.AWS(harness.Retries)
 	bucket := s.from.Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), there, bucket, "k", []byte("v")))
