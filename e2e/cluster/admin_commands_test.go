@@ -61,7 +61,7 @@ func TestOperateCluster(t *testing.T) {
 	if leader == c.Nodes[0] {
 		next = "n2"
 	}
-	transfer(t, followers[0], next)
+	transferLeadership(t, followers[0], next)
 
 	// A fourth coordinator votes once it has caught up; by itself and when it is told to, too.
 	fourth, rpc := c.Join("n4", "coordinator", "--join", members(t, c.Nodes[0])["n1"].Address+",no-such-host.invalid:5001")
@@ -96,15 +96,15 @@ func TestOperateCluster(t *testing.T) {
 		}
 		return nil
 	})
-	metricsShow(t, c.Nodes[2],
+	awaitMetrics(t, c.Nodes[2],
 		"minikv_raft_term ", "minikv_raft_leader_known 1", `minikv_raft_members{kind="voter"} 4`, "minikv_raft_apply_lag ", "minikv_raft_proposals_total ",
 		"minikv_raft_read_rounds_total ", "minikv_meta_under_replicated 0", "minikv_meta_objects 1", "minikv_meta_sessions ",
 		`minikv_volume_info{node="n1",number="1"`, `minikv_rpc_seconds_count{method="Coordinator/`,
 	)
 
 	// The leader itself is removed, added again, and a name that nobody has is refused.
-	transfer(t, c.Nodes[0], "n4")
-	removed(t, c.Nodes[0], "n4")
+	transferLeadership(t, c.Nodes[0], "n4")
+	removeCoordinator(t, c.Nodes[0], "n4")
 	harness.Eventually(t, 2*time.Minute, "n4 says so", func() error {
 		if !strings.Contains(fourth.Log(), "removed from the Raft group") {
 			return fmt.Errorf("it does not")
@@ -118,7 +118,7 @@ func TestOperateCluster(t *testing.T) {
 		}
 		return nil
 	})
-	removed(t, c.Nodes[0], "n4")
+	removeCoordinator(t, c.Nodes[0], "n4")
 	r = c.Nodes[0].Ask(t, "raft", "remove", "n9")
 	require.Equal(t, 3, r.Code)
 	require.Contains(t, r.Err, "members are n1, n2, n3")
@@ -145,7 +145,7 @@ func TestOperateCluster(t *testing.T) {
 		require.Equal(t, 1, r.Code, name)
 		require.Contains(t, r.Err, "would lose its quorum", name)
 	}
-	if r = removed(t, leader, gone); r.Code == 0 {
+	if r = removeCoordinator(t, leader, gone); r.Code == 0 {
 		require.Contains(t, r.Err, "2 coordinators are voters now")
 	}
 	require.Len(t, members(t, leader), 2)
@@ -183,8 +183,9 @@ func TestOperateCluster(t *testing.T) {
 	require.Contains(t, strings.Join(st.Reasons, "\n"), "the cluster has no leader")
 }
 
-// transfer has a coordinator lead. It may have lost the lead again, and then gets it again.
-func transfer(t *testing.T, asked *harness.Node, to string) {
+// transferLeadership has a coordinator lead. It may have lost the lead again, and then gets it
+// again.
+func transferLeadership(t *testing.T, asked *harness.Node, to string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "transfer to "+to, func() error {
 		r := asked.CLI(t, "raft", "transfer", to)
@@ -199,8 +200,9 @@ func transfer(t *testing.T, asked *harness.Node, to string) {
 	})
 }
 
-// removed takes a coordinator out of the group; the answer to the first attempt may be lost.
-func removed(t *testing.T, asked *harness.Node, name string) (r harness.Ran) {
+// removeCoordinator takes a coordinator out of the group; the answer to the first attempt may be
+// lost.
+func removeCoordinator(t *testing.T, asked *harness.Node, name string) (r harness.Ran) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "remove "+name, func() error {
 		if r = asked.CLI(t, "raft", "remove", name); r.Code == 0 || members(t, asked)[name].Node == "" {
@@ -224,9 +226,9 @@ func metricsOf(t *testing.T, n *harness.Node) string {
 	return string(b)
 }
 
-// metricsShow waits until a node's metrics hold all of some texts: what they count
+// awaitMetrics waits until a node's metrics hold all of some texts: what they count
 // changes beside the test.
-func metricsShow(t *testing.T, n *harness.Node, texts ...string) {
+func awaitMetrics(t *testing.T, n *harness.Node, texts ...string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "metrics", func() error {
 		metrics := metricsOf(t, n)
@@ -239,8 +241,8 @@ func metricsShow(t *testing.T, n *harness.Node, texts ...string) {
 	})
 }
 
-// TestNodeListAlone: a process alone tells of its volume what status tells.
-func TestNodeListAlone(t *testing.T) {
+// TestNodeListOfSingleProcess: a process alone tells of its volume what status tells.
+func TestNodeListOfSingleProcess(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	bucket := n.Bucket(t)

@@ -20,8 +20,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// awaitWhole waits until no replica is missing and all volumes have as many blobs.
-func awaitWhole(t *testing.T, n *harness.Node) {
+// awaitFullyReplicated waits until no replica is missing and all volumes have as many blobs.
+func awaitFullyReplicated(t *testing.T, n *harness.Node) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "every replica is there", func() error {
 		st, err := n.Status()
@@ -54,7 +54,7 @@ func TestClusterForms(t *testing.T) {
 		require.True(t, bytes.Equal(big, harness.Get(t, n.AWS(harness.Retries), bucket, "big")))
 	}
 	harness.AwaitStatus(t, c.Nodes[2], "three of each", func(st harness.ClusterStatus) bool { return len(st.Coordinators) == 3 && len(st.Volumes) == 3 })
-	awaitWhole(t, c.Nodes[2])
+	awaitFullyReplicated(t, c.Nodes[2])
 
 	for round, killLeader := range []bool{true, false} {
 		leader, followers := c.Roles()
@@ -74,7 +74,7 @@ func TestClusterForms(t *testing.T) {
 		harness.AwaitStatus(t, survivor, "a replica is missing", func(st harness.ClusterStatus) bool { return st.UnderReplicated > 0 })
 		victim.Run()
 		require.Equal(t, harness.ForVolumes(key), harness.Get(t, victim.AWS(harness.Retries), bucket, key))
-		awaitWhole(t, survivor)
+		awaitFullyReplicated(t, survivor)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestClusterRepairedReplicasAreGood(t *testing.T) {
 		require.NoError(t, harness.PutKey(t.Context(), followers[1].AWS(harness.Retries), bucket, fmt.Sprint(i), harness.Noise(uint64(i), 10_000*i)))
 	}
 	followers[0].Run()
-	awaitWhole(t, followers[0])
+	awaitFullyReplicated(t, followers[0])
 	for _, gone := range c.Nodes {
 		gone.Kill()
 		for i, n := range c.Nodes {
@@ -179,7 +179,7 @@ func TestClusterRollingRestart(t *testing.T) {
 		})
 		n.Run()
 	}
-	awaitWhole(t, c.Nodes[0])
+	awaitFullyReplicated(t, c.Nodes[0])
 }
 
 // TestClusterWipedCoordinator comes back empty under its old name and address: it is a new member,
@@ -210,8 +210,9 @@ func TestClusterWipedCoordinator(t *testing.T) {
 	require.Equal(t, "v", string(harness.Get(t, wiped.AWS(harness.Retries), bucket, "k")))
 }
 
-// TestClusterSecret: a process with another secret is no member, whatever else it knows.
-func TestClusterSecret(t *testing.T) {
+// TestClusterNodeNeedsSecretAndTransportSetting: a process with another secret is no member,
+// whatever else it knows.
+func TestClusterNodeNeedsSecretAndTransportSetting(t *testing.T) {
 	t.Parallel()
 	rpc := harness.FreePort(t)
 	out := harness.ServeFails(t, []string{"MINIKV_ROOT_USER=rootkey", "MINIKV_ROOT_PASSWORD=root-secret-key"}, "--data", t.TempDir()+"/d",

@@ -15,10 +15,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestACoordinatorThatDiffersIsTold: the metadata of one coordinator are others than those of the
-// rest, as faults of disks and of earlier versions may leave them. Status names it and what to do;
-// done, all are the same.
-func TestACoordinatorThatDiffersIsTold(t *testing.T) {
+// TestStatusReportsDivergedCoordinator: the metadata of one coordinator are others than those of
+// the rest, as faults of disks and of earlier versions may leave them. Status names it and what to
+// do; done, all are the same.
+func TestStatusReportsDivergedCoordinator(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--epoch.interval", "2s"}})
 	n1, n3 := f.Nodes["n1"], f.Nodes["n3"]
@@ -36,8 +36,8 @@ func TestACoordinatorThatDiffersIsTold(t *testing.T) {
 	harness.StatusShows(t, n1, "all are the same", compared("same", "same", "same"))
 
 	require.NoError(t, n3.Stop())
-	folder := filepath.Join(n3.Data, "coordinator")
-	stores, err := filepath.Glob(filepath.Join(folder, "state", "0*"))
+	dir := filepath.Join(n3.Data, "coordinator")
+	stores, err := filepath.Glob(filepath.Join(dir, "state", "0*"))
 	require.NoError(t, err)
 	require.Len(t, stores, 1)
 	db, err := kv.Open(vfs.OS(), stores[0], kv.Options{})
@@ -52,14 +52,14 @@ func TestACoordinatorThatDiffersIsTold(t *testing.T) {
 	require.Equal(t, ops.Degraded, st.Health)
 	require.Contains(t, st.Reasons, "the metadata of coordinator n3 differs from that of n1, n2: "+st.Coordinators[2].Remedy)
 	leader := f.Leader()
-	logShows(t, leader, "the metadata of a coordinator differs from that of the others")
-	metricsShow(t, leader, `minikv_coordinator_metadata_differs{coordinator="n1"} 0`, `minikv_coordinator_metadata_differs{coordinator="n3"} 1`)
+	awaitLog(t, leader, "the metadata of a coordinator differs from that of the others")
+	awaitMetrics(t, leader, `minikv_coordinator_metadata_differs{coordinator="n1"} 0`, `minikv_coordinator_metadata_differs{coordinator="n3"} 1`)
 
 	if st.Coordinators[2].State == "leader" {
 		require.Zero(t, n1.Ask(t, "raft", "transfer", "n1").Code)
 	}
 	require.NoError(t, n3.Stop())
-	require.NoError(t, os.Rename(folder, folder+".old"))
+	require.NoError(t, os.Rename(dir, dir+".old"))
 	n3.Run()
 	harness.StatusShows(t, n1, "all are the same again", compared("same", "same", "same"))
 }

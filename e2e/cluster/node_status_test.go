@@ -30,7 +30,7 @@ func nodeOf(t *testing.T, st ops.StatusAnswer, name string) ops.StatusNode {
 	return ops.StatusNode{}
 }
 
-func logShows(t *testing.T, n *harness.Node, texts ...string) {
+func awaitLog(t *testing.T, n *harness.Node, texts ...string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "the log", func() error {
 		for _, text := range texts {
@@ -42,9 +42,9 @@ func logShows(t *testing.T, n *harness.Node, texts ...string) {
 	})
 }
 
-// TestNodesOfACluster: every node is seen from every node, and what is wrong among them is
+// TestStatusReportsAllNodes: every node is seen from every node, and what is wrong among them is
 // told by all who can.
-func TestNodesOfACluster(t *testing.T) {
+func TestStatusReportsAllNodes(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{
 		Coordinators: 1, Volumes: 3, Gateways: 2, Args: []string{"--collect.interval", "200ms"},
@@ -69,7 +69,7 @@ func TestNodesOfACluster(t *testing.T) {
 		require.Equal(t, f.Nodes["g2"].S3, "http://"+g2.S3)
 		require.Equal(t, f.Nodes["g2"].REST, "http://"+g2.REST)
 	}
-	metricsShow(t, f.Nodes["c1"], `minikv_cluster_nodes{role="gateway",state="up"} 2`)
+	awaitMetrics(t, f.Nodes["c1"], `minikv_cluster_nodes{role="gateway",state="up"} 2`)
 
 	// A gateway with other settings serves, and everybody is told in which.
 	g3 := f.Join("g3", "gateway")
@@ -79,10 +79,10 @@ func TestNodesOfACluster(t *testing.T) {
 		{Setting: "region", Groups: [][]string{{"g1", "g2"}, {"g3"}}}, {Setting: "root-password", Groups: [][]string{{"g1", "g2"}, {"g3"}}},
 	}, st.Differences)
 	require.Contains(t, g1.CLI(t, "status").Out, "nodes have different values of root-password: g1, g2 | g3")
-	metricsShow(t, f.Nodes["c1"], `minikv_cluster_setting_differs{setting="root-password"} 1`)
-	logShows(t, g3, "settings that must be the same differ", "root-password (g1, g2 | g3)")
-	logShows(t, g1, "root-password (g1, g2 | g3)")
-	logShows(t, f.Nodes["c1"], "a setting that must be the same differs")
+	awaitMetrics(t, f.Nodes["c1"], `minikv_cluster_setting_differs{setting="root-password"} 1`)
+	awaitLog(t, g3, "settings that must be the same differ", "root-password (g1, g2 | g3)")
+	awaitLog(t, g1, "root-password (g1, g2 | g3)")
+	awaitLog(t, f.Nodes["c1"], "a setting that must be the same differs")
 	for _, n := range f.Nodes {
 		require.NotContains(t, n.Log(), harness.RootPassword)
 		require.NotContains(t, n.Log(), "another-secret-key")
@@ -96,13 +96,13 @@ func TestNodesOfACluster(t *testing.T) {
 	})
 	require.False(t, nodeOf(t, st, "g2").Up)
 
-	inDoubt(t, f)
-	volumeInTheNameOfAnother(t, f)
-	firstAnswerInAMinority(t, f, g1)
+	checkInDoubtBlobs(t, f)
+	checkDuplicateNodeName(t, f)
+	checkIsolatedGateway(t, f, g1)
 }
 
-// inDoubt: a volume counts blobs that nobody published.
-func inDoubt(t *testing.T, f *harness.Fleet) {
+// checkInDoubtBlobs: a volume counts blobs that nobody published.
+func checkInDoubtBlobs(t *testing.T, f *harness.Fleet) {
 	g1 := f.Nodes["g1"]
 	r, w := io.Pipe()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, g1.REST+"/kv/half", r)
@@ -124,13 +124,13 @@ func inDoubt(t *testing.T, f *harness.Fleet) {
 	require.NotContains(t, metricsOf(t, f.Nodes["v1"]), "minikv_volume_in_doubt_blobs{volume=\"1\"} 0")
 	_ = w.CloseWithError(io.ErrUnexpectedEOF)
 	<-ended
-	metricsShow(t, f.Nodes["c1"], "minikv_raft_proposals_queued 0", "minikv_raft_proposals_in_flight 0", "minikv_raft_proposals_unknown_total 0")
-	metricsShow(t, g1, "minikv_gateway_commands_unresolved 0")
+	awaitMetrics(t, f.Nodes["c1"], "minikv_raft_proposals_queued 0", "minikv_raft_proposals_in_flight 0", "minikv_raft_proposals_unknown_total 0")
+	awaitMetrics(t, g1, "minikv_gateway_commands_unresolved 0")
 }
 
-// volumeInTheNameOfAnother: a second node of a name is refused while the first lives, and replaces
+// checkDuplicateNodeName: a second node of a name is refused while the first lives, and replaces
 // it noticeably when it is dead.
-func volumeInTheNameOfAnother(t *testing.T, f *harness.Fleet) {
+func checkDuplicateNodeName(t *testing.T, f *harness.Fleet) {
 	g1 := f.Nodes["g1"]
 	first := f.Nodes["v3"]
 	second := f.Another("v3", "volume")
@@ -142,13 +142,13 @@ func volumeInTheNameOfAnother(t *testing.T, f *harness.Fleet) {
 		return strings.Contains(strings.Join(nodeOf(t, st, "v3").Notes, "; "), "another node, at ")
 	})
 	require.Len(t, st.Volumes, 3)
-	logShows(t, f.Nodes["c1"], "a node was refused: its name is taken")
+	awaitLog(t, f.Nodes["c1"], "a node was refused: its name is taken")
 
 	first.Kill()
 	second.Run()
 	t.Cleanup(second.Kill)
-	logShows(t, second, "was used with a different data directory")
-	logShows(t, f.Nodes["c1"], "a node has restarted with a different data directory")
+	awaitLog(t, second, "was used with a different data directory")
+	awaitLog(t, f.Nodes["c1"], "a node has restarted with a different data directory")
 	st = harness.StatusShows(t, g1, "the volume is replaced", func(st ops.StatusAnswer) bool { return len(st.Volumes) == 4 && !st.Volumes[2].Up && st.Volumes[3].Up })
 	require.Contains(t, strings.Join(st.Reasons, "\n"), "volume 3 is gone: v3 restarted with a different data directory, which has volume 4")
 	r := g1.CLI(t, "node", "list")
@@ -156,9 +156,9 @@ func volumeInTheNameOfAnother(t *testing.T, f *harness.Fleet) {
 	require.Contains(t, r.Out, "v3: restarted ")
 }
 
-// firstAnswerInAMinority: a gateway that reaches nobody says so within the time of a failover,
+// checkIsolatedGateway: a gateway that reaches nobody says so within the time of a failover,
 // whatever is asked first.
-func firstAnswerInAMinority(t *testing.T, f *harness.Fleet, g *harness.Node) {
+func checkIsolatedGateway(t *testing.T, f *harness.Fleet, g *harness.Node) {
 	ask := func(method, key string, size int) (int, time.Duration) {
 		began := time.Now()
 		req, err := http.NewRequestWithContext(t.Context(), method, g.REST+"/kv/"+key, strings.NewReader(strings.Repeat("v", size)))
@@ -189,11 +189,11 @@ func firstAnswerInAMinority(t *testing.T, f *harness.Fleet, g *harness.Node) {
 	asked.Wait()
 }
 
-// TestWhatAStartWaitsFor is told by who waits: at /health/ready, in status and in the
-// log, with the cause.
-func TestWhatAStartWaitsFor(t *testing.T) {
+// TestStartingNodeReportsWhatItWaitsFor is told by who waits: at /health/ready, in status and in
+// the log, with the cause.
+func TestStartingNodeReportsWhatItWaitsFor(t *testing.T) {
 	t.Parallel()
-	socket, hears := harness.ServiceManager(t)
+	socket, awaitMessage := harness.ServiceManager(t)
 	f := harness.StartFleet(t, harness.Plan{
 		Coordinators: 3, Volumes: 1, Held: []string{"c3"},
 		Change: func(name string, o *harness.Options) {
@@ -205,7 +205,7 @@ func TestWhatAStartWaitsFor(t *testing.T) {
 			}
 		},
 	})
-	require.Contains(t, hears("READY=1"), "STATUS=waiting for the cluster: c", "machines are started one after the other, which no start may keep waiting")
+	require.Contains(t, awaitMessage("READY=1"), "STATUS=waiting for the cluster: c", "machines are started one after the other, which no start may keep waiting")
 	wanted := []string{"c2 at ", "a different cluster secret", "c3 at "}
 	for _, name := range []string{"c1", "v1"} {
 		n := f.Nodes[name]
@@ -231,7 +231,7 @@ func TestWhatAStartWaitsFor(t *testing.T) {
 			return st.Health == ops.Unavailable && !slices.ContainsFunc(wanted, func(text string) bool { return !strings.Contains(reasons, text) })
 		})
 		require.Equal(t, 5, n.CLI(t, "status", "--json").Code)
-		logShows(t, n, append(wanted, "waiting for the cluster")...)
+		awaitLog(t, n, append(wanted, "waiting for the cluster")...)
 		require.Contains(t, metricsOf(t, n), "minikv_build_info")
 	}
 }
@@ -243,7 +243,7 @@ func TestStatusAfterAChangeOfLeader(t *testing.T) {
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 2})
 	asked := f.Nodes["g1"]
 	old := harness.StatusShows(t, asked, "all nodes", func(st ops.StatusAnswer) bool { return st.Leader != "" && len(st.Nodes) == 8 })
-	told := func(st ops.StatusAnswer) (all int) {
+	countReported := func(st ops.StatusAnswer) (all int) {
 		for _, n := range st.Nodes {
 			if n.Node != old.Leader && n.Up && n.Version != "" && len(n.Roles) > 0 {
 				all++
@@ -255,9 +255,9 @@ func TestStatusAfterAChangeOfLeader(t *testing.T) {
 	f.Nodes[old.Leader].Kill()
 	another := func(st ops.StatusAnswer) bool { return st.Leader != "" && st.Leader != old.Leader }
 	st := harness.StatusShows(t, asked, "another leader", another)
-	if told(st) < 7 && stalls.Since(killed) > 0 { // while the machine stands still nobody tells of itself
-		st = harness.StatusShows(t, asked, "all nodes", func(st ops.StatusAnswer) bool { return another(st) && told(st) >= 7 })
+	if countReported(st) < 7 && stalls.Since(killed) > 0 { // while the machine stands still nobody tells of itself
+		st = harness.StatusShows(t, asked, "all nodes", func(st ops.StatusAnswer) bool { return another(st) && countReported(st) >= 7 })
 	}
-	require.Equal(t, 7, told(st), "%+v", st.Nodes)
+	require.Equal(t, 7, countReported(st), "%+v", st.Nodes)
 	require.True(t, nodeOf(t, st, st.Leader).Up)
 }

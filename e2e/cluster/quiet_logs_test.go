@@ -12,8 +12,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// alarms are the lines of a log at level error, and above.
-func alarms(log string) (out []string) {
+// errorLines are the lines of a log at level error, and above.
+func errorLines(log string) (out []string) {
 	for line := range strings.Lines(log) {
 		if field := strings.SplitN(line, "\t", 3); len(field) == 3 && !slices.Contains([]string{"DEBUG", "INFO", "WARN"}, field[1]) {
 			out = append(out, line)
@@ -22,8 +22,8 @@ func alarms(log string) (out []string) {
 	return out
 }
 
-// TestACleanRunIsQuiet: starting, working and stopping is no error.
-func TestACleanRunIsQuiet(t *testing.T) {
+// TestCleanRunLogsNoErrors: starting, working and stopping is no error.
+func TestCleanRunLogsNoErrors(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
 		t.Skip("about one process")
@@ -36,12 +36,12 @@ func TestACleanRunIsQuiet(t *testing.T) {
 		n.Run()
 	}
 	require.NoError(t, n.Stop())
-	require.Empty(t, alarms(n.Log()))
+	require.Empty(t, errorLines(n.Log()))
 	require.Contains(t, n.Log(), "shutting down")
 }
 
-// TestAClusterStopsQuietly, node by node: to be left alone is no error.
-func TestAClusterStopsQuietly(t *testing.T) {
+// TestClusterShutdownLogsNoErrors, node by node: to be left alone is no error.
+func TestClusterShutdownLogsNoErrors(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
 	bucket := c.Nodes[0].Bucket(t)
@@ -56,6 +56,6 @@ func TestAClusterStopsQuietly(t *testing.T) {
 		require.NoError(t, n.Stop())
 	}
 	for _, n := range all {
-		require.Empty(t, alarms(n.Log()[before[n]:]))
+		require.Empty(t, errorLines(n.Log()[before[n]:]))
 	}
 }

@@ -22,9 +22,9 @@ import (
 	"minikv/volume/segment"
 )
 
-// spoil flips a byte in the middle of what the node's volume holds of each body, sealed or not. It
-// finds them by their lengths.
-func spoil(t *testing.T, n *harness.Node, bodies ...[]byte) {
+// corruptBlobs flips a byte in the middle of what the node's volume holds of each body, sealed or
+// not. It finds them by their lengths.
+func corruptBlobs(t *testing.T, n *harness.Node, bodies ...[]byte) {
 	t.Helper()
 	wanted, found := map[int]int{}, map[int]bool{}
 	for i, body := range bodies {
@@ -59,8 +59,8 @@ func spoil(t *testing.T, n *harness.Node, bodies ...[]byte) {
 	require.Len(t, found, len(bodies), "bodies in the segments")
 }
 
-// awaitNothingBad waits until no volume knows of a bad blob and no replica is missing.
-func awaitNothingBad(t *testing.T, c *harness.Cluster) {
+// awaitNoBadBlobs waits until no volume knows of a bad blob and no replica is missing.
+func awaitNoBadBlobs(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	for i, n := range c.Nodes {
 		harness.Eventually(t, 2*time.Minute, fmt.Sprintf("nothing bad on n%d", i+1), func() error {
@@ -70,12 +70,13 @@ func awaitNothingBad(t *testing.T, c *harness.Cluster) {
 			return nil
 		})
 	}
-	awaitWhole(t, c.Nodes[0])
+	awaitFullyReplicated(t, c.Nodes[0])
 }
 
-// awaitGood has every replica read, and repaired, until a whole verification finds none that is
-// bad: what no read met is found, and what a busy volume did not answer in time is asked again.
-func awaitGood(t *testing.T, n *harness.Node) {
+// repairUntilIntact has every replica read, and repaired, until a whole verification finds none
+// that is bad: what no read met is found, and what a busy volume did not answer in time is asked
+// again.
+func repairUntilIntact(t *testing.T, n *harness.Node) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "all replicas are good", func() error {
 		if a, problems, code := harness.Verify(t, n, "--deep", "--repair"); code != 0 || !a.Sound {
@@ -99,23 +100,23 @@ func TestClusterBitRot(t *testing.T) {
 		all = append(all, body(i))
 		require.NoError(t, harness.PutMixed(t.Context(), c.Nodes[i%3].AWS(harness.Retries), bucket, fmt.Sprint(i), i, body(i)))
 	}
-	awaitWhole(t, c.Nodes[0])
-	met := 0.0
+	awaitFullyReplicated(t, c.Nodes[0])
+	badReads := 0.0
 	for round, n := range c.Nodes {
 		readErrors := func() float64 {
 			return harness.Metric(t, n, fmt.Sprintf(`minikv_volume_read_errors_total{volume="%d"}`, round+1))
 		}
-		spoil(t, n, all...)
+		corruptBlobs(t, n, all...)
 		before := readErrors()
 		for i := range objects {
 			for _, by := range c.Nodes { // each asks the volumes in an order of its own
 				require.True(t, bytes.Equal(body(i), harness.Get(t, by.AWS(harness.Retries), bucket, fmt.Sprint(i))), "round %d, object %d", round, i)
 			}
 		}
-		met += readErrors() - before
-		awaitGood(t, n)
+		badReads += readErrors() - before
+		repairUntilIntact(t, n)
 	}
-	require.Positive(t, met, "some replicas were read while they were bad")
+	require.Positive(t, badReads, "some replicas were read while they were bad")
 	copied := 0.0 // by each that led
 	for _, n := range c.Nodes {
 		copied += harness.Metric(t, n, "minikv_repair_copied_total")
@@ -138,7 +139,7 @@ func TestClusterVerify(t *testing.T) {
 	for i := range objects {
 		require.NoError(t, harness.PutMixed(t.Context(), c.Nodes[i%3].AWS(harness.Retries), bucket, fmt.Sprint(i), i, body(i)))
 	}
-	awaitWhole(t, c.Nodes[0])
+	awaitFullyReplicated(t, c.Nodes[0])
 	a, problems, code := harness.Verify(t, c.Nodes[1], "--deep")
 	require.Equal(t, 0, code)
 	require.Empty(t, problems)
@@ -149,7 +150,7 @@ func TestClusterVerify(t *testing.T) {
 	require.EqualValues(t, a.Replicas, a.Held)
 	require.Zero(t, a.Orphans)
 
-	spoil(t, c.Nodes[2], body(1), body(6))
+	corruptBlobs(t, c.Nodes[2], body(1), body(6))
 	_, problems, code = harness.Verify(t, c.Nodes[0])
 	require.Equal(t, 0, code)
 	require.Empty(t, problems, "nobody has read them")
@@ -159,7 +160,7 @@ func TestClusterVerify(t *testing.T) {
 	require.Positive(t, problems["damaged"])
 	require.LessOrEqual(t, problems["damaged"], 2)
 	require.GreaterOrEqual(t, harness.Metric(t, c.Nodes[2], `minikv_volume_read_errors_total{volume="3"}`), 2.0, "each was met")
-	awaitGood(t, c.Nodes[0])
+	repairUntilIntact(t, c.Nodes[0])
 
 	// A volume loses a segment while it is stopped.
 	_, followers := c.Roles()
@@ -175,7 +176,7 @@ func TestClusterVerify(t *testing.T) {
 	a, _, code = harness.Verify(t, c.Nodes[0], "--repair")
 	require.Contains(t, []int{0, 8}, code, "unless what is missing at the start was found and repaired already")
 	require.Zero(t, a.Lost)
-	awaitNothingBad(t, c)
+	awaitNoBadBlobs(t, c)
 	require.Equal(t, 0, victim.Ask(t, "repair", "--json").Code)
 	a, problems, code = harness.Verify(t, victim, "--deep")
 	require.Equal(t, 0, code)
@@ -196,7 +197,7 @@ func TestClusterLostSegments(t *testing.T) {
 	for i := range objects {
 		require.NoError(t, harness.PutMixed(t.Context(), c.Nodes[i%3].AWS(harness.Retries), bucket, fmt.Sprint(i), i, body(i)))
 	}
-	awaitWhole(t, c.Nodes[0])
+	awaitFullyReplicated(t, c.Nodes[0])
 	_, followers := c.Roles()
 	victim, other := followers[0], followers[1]
 	require.NoError(t, victim.Stop())
@@ -207,7 +208,7 @@ func TestClusterLostSegments(t *testing.T) {
 		require.NoError(t, os.Remove(s))
 	}
 	victim.Run()
-	awaitWhole(t, c.Nodes[0])
+	awaitFullyReplicated(t, c.Nodes[0])
 	a, problems, code := harness.Verify(t, victim)
 	require.Equal(t, 0, code, "%+v %v", a, problems)
 
