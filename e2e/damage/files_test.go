@@ -82,18 +82,18 @@ var numbers = regexp.MustCompile(`DISK-\w+|[0-9][0-9a-f-]*`)
 // kindOf is the name of a file without its numbers.
 func kindOf(name string) string { return numbers.ReplaceAllString(name, "N") }
 
-// harm is one bad sector.
-type harm struct {
+// badSector is one bad sector.
+type badSector struct {
 	kind, place string
 	zeros       bool // else random bytes
 	seed        uint64
 }
 
-func (h harm) String() string { return strings.ReplaceAll(h.kind, "/", ",") + "@" + h.place }
+func (h badSector) String() string { return strings.ReplaceAll(h.kind, "/", ",") + "@" + h.place }
 
-// harms returns a bad sector at the start, in the middle and at the end of each kind of file. A
-// file of one sector has only a start, and an empty one has none.
-func (im *image) harms(rng *rand.Rand) (all []harm) {
+// badSectors returns a bad sector at the start, in the middle and at the end of each kind of file.
+// A file of one sector has only a start, and an empty one has none.
+func (im *image) badSectors(rng *rand.Rand) (all []badSector) {
 	var kinds []string
 	for _, f := range im.files {
 		if kind := kindOf(f.name); !f.mode.IsDir() && f.size > 0 && !slices.Contains(kinds, kind) {
@@ -106,7 +106,7 @@ func (im *image) harms(rng *rand.Rand) (all []harm) {
 			places = places[:1]
 		}
 		for _, place := range places {
-			all = append(all, harm{kind, place, rng.IntN(2) == 0, rng.Uint64()})
+			all = append(all, badSector{kind, place, rng.IntN(2) == 0, rng.Uint64()})
 		}
 	}
 	return all
@@ -124,7 +124,7 @@ func (im *image) largest(kind string) (best file) {
 }
 
 // apply damages the directory, which has the files of the image, and returns the path of the file.
-func (h harm) apply(t *testing.T, im *image) string {
+func (h badSector) apply(t *testing.T, im *image) string {
 	t.Helper()
 	f := im.largest(h.kind)
 	require.NotEmpty(t, f.name, "the store has no such file")
@@ -152,6 +152,6 @@ func overwrite(t *testing.T, path string, offset int64, b []byte) {
 }
 
 // logSector is a bad sector in the Raft log.
-func logSector(place string) harm {
-	return harm{kind: "coordinator/log/N.wal", place: place, zeros: true}
+func logSector(place string) badSector {
+	return badSector{kind: "coordinator/log/N.wal", place: place, zeros: true}
 }

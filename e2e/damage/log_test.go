@@ -98,8 +98,9 @@ func TestADamagedCoordinatorDoesNotVote(t *testing.T) {
 	}
 }
 
-// TestATornTailDoesNotBarAVote (I29): what a power failure leaves needs no third coordinator.
-func TestATornTailDoesNotBarAVote(t *testing.T) {
+// TestCoordinatorWithTornLogTailStillVotes (I29): what a power failure leaves needs no third
+// coordinator.
+func TestCoordinatorWithTornLogTailStillVotes(t *testing.T) {
 	t.Parallel()
 	s := startCluster(t, 1)
 	s.write(t, s.nodes[0], 20)

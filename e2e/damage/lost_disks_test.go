@@ -77,9 +77,9 @@ func TestALostDiskReturnsWithNewerWrites(t *testing.T) {
 	}
 }
 
-// TestTheMetadataSurvivesWhatThePoolsSurvive (I33), here the loss of the first four of eight disks.
+// TestMetadataSurvivesAsManyLostDisksAsPools (I33), here the loss of the first four of eight disks.
 // That holds from the first write of a new store on.
-func TestTheMetadataSurvivesWhatThePoolsSurvive(t *testing.T) {
+func TestMetadataSurvivesAsManyLostDisksAsPools(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, harness.Start(t, harness.Options{Disks: 8, Args: []string{"--code", "4+4", "--replication", "5"}}))
 	n := s.nodes[0]
@@ -109,13 +109,13 @@ func TestPoolListCountsTheCoordinators(t *testing.T) {
 // TestALeaderReplacesItsDamagedDatabase (I31) by that of its successor, while it keeps running.
 func TestALeaderReplacesItsDamagedDatabase(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, quickly...)
+	c := harness.StartCluster(t, 3, nil, fastArgs...)
 	s := newStore(t, c.Nodes...)
 	s.write(t, c.Nodes[0], 40)
 	s.takeSnapshots(t)
 	s.awaitRepaired(t) // which reads all rows into the caches
 	leader, followers := c.Roles()
-	harm{kind: "coordinator/state/N/N.sst", place: "start"}.apply(t, readImage(t, leader.Data))
+	badSector{kind: "coordinator/state/N/N.sst", place: "start"}.apply(t, readImage(t, leader.Data))
 	ran := followers[0].CLI(t, "verify", "--deep", "--repair")
 	require.Contains(t, ran.Out, "metadata repaired", ran.Err)
 	require.Contains(t, ran.Out, "40 objects", ran.Err)

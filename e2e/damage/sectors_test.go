@@ -71,12 +71,12 @@ func tryBadSectors(t *testing.T, s *store, stop string, rng *rand.Rand) {
 	for _, dir := range s.dirs() {
 		images = append(images, readImage(t, dir))
 	}
-	harms := images[0].harms(rng)
-	rng.Shuffle(len(harms), func(i, j int) { harms[i], harms[j] = harms[j], harms[i] })
+	sectors := images[0].badSectors(rng)
+	rng.Shuffle(len(sectors), func(i, j int) { sectors[i], sectors[j] = sectors[j], sectors[i] })
 	if *sample > 0 {
-		harms = harms[:*sample]
+		sectors = sectors[:*sample]
 	}
-	for _, h := range harms {
+	for _, h := range sectors {
 		holders := slices.DeleteFunc(slices.Clone(images), func(im *image) bool { return im.largest(h.kind).name == "" })
 		victim := holders[rng.IntN(len(holders))]
 		t.Run(h.String(), func(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// spoilSegment overwrites a sector of the first large segment on a disk.
-func spoilSegment(t *testing.T, dir string, offset int64) {
+// corruptSegment overwrites a sector of the first large segment on a disk.
+func corruptSegment(t *testing.T, dir string, offset int64) {
 	names, err := filepath.Glob(filepath.Join(dir, "volume-1", "*.large.seg"))
 	require.NoError(t, err)
 	overwrite(t, names[0], offset, harness.Noise(7, 512))
@@ -43,7 +43,7 @@ func TestStatusShowsLostData(t *testing.T) {
 				s.objects[key] = harness.Noise(1, 1<<20)
 				require.NoError(t, harness.PutKey(t.Context(), n.AWS(harness.Retries), s.bucket, key, s.objects[key]))
 				for _, dir := range s.dirs()[:max(1, disks-1)] {
-					spoilSegment(t, dir, 100_000)
+					corruptSegment(t, dir, 100_000)
 				}
 				if finder == "read" {
 					require.NotEmpty(t, s.read(t, n))
@@ -68,7 +68,7 @@ func TestStatusShowsLostData(t *testing.T) {
 }
 
 // The remedies of a status make a store with a damaged segment healthy, and it stays so.
-func TestRemediesEndTheDamageOfASegment(t *testing.T) {
+func TestRemediesRepairDamagedSegment(t *testing.T) {
 	for name, offset := range map[string]int64{"header": 0, "first record": 4096} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -76,7 +76,7 @@ func TestRemediesEndTheDamageOfASegment(t *testing.T) {
 			n := s.nodes[0]
 			s.write(t, n, 20)
 			s.stop(t)
-			spoilSegment(t, n.Disks[1], offset)
+			corruptSegment(t, n.Disks[1], offset)
 			require.NoError(t, os.Remove(filepath.Join(n.Disks[1], "volume-1", "INDEX")))
 			s.run(t)
 			harness.StatusShows(t, n, "the damage", hasProblem(ops.ProblemVolumeDamaged))
@@ -123,7 +123,7 @@ func TestRemedyWorksOnceLostObjectsAreDeleted(t *testing.T) {
 }
 
 // The volume looks for deleted files only every few seconds. A verification and a stop do not wait.
-func TestDeletedSegmentIsSavedAtOnce(t *testing.T) {
+func TestVerifyAndStopRescueDeletedSegment(t *testing.T) {
 	for _, saver := range []string{"verify", "stop"} {
 		t.Run(saver, func(t *testing.T) {
 			t.Parallel()

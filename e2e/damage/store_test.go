@@ -32,14 +32,14 @@ type store struct {
 	objects map[string][]byte
 }
 
-var quickly = []string{"--ballast.size", "1MiB", "--compare.interval", "2s"}
+var fastArgs = []string{"--ballast.size", "1MiB", "--compare.interval", "2s"}
 
 func startServer(t *testing.T, disks int) *store {
-	return newStore(t, harness.Start(t, harness.Options{Disks: disks, Args: quickly}))
+	return newStore(t, harness.Start(t, harness.Options{Disks: disks, Args: fastArgs}))
 }
 
 func startCluster(t *testing.T, disks int) *store {
-	return newStore(t, harness.StartClusterWithDisks(t, 3, disks, quickly...).Nodes...)
+	return newStore(t, harness.StartClusterWithDisks(t, 3, disks, fastArgs...).Nodes...)
 }
 
 func newStore(t *testing.T, nodes ...*harness.Node) *store {
