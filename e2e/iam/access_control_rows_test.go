@@ -49,6 +49,7 @@ const (
 	viaQuery // IAM and STS
 	viaREST
 	viaMinIO
+	// the AWS query protocol of IAM and STS
 	viaConsole
 )
 
@@ -240,6 +241,7 @@ func (v *victim) restProbes() (all []probe) {
 				continue
 			}
 			for _, variant := range append(restVariants[name], "")[:max(1, len(restVariants[name]))] {
+				// adminProbes covers the one route that lists no methods.
 				p := probe{name: "rest " + name + " " + variant, via: viaREST, method: method, checkAllowed: row.owner != inproc.Denied}
 				p.target = strings.NewReplacer("{key}", "k", "{profile}", "heap").Replace(route.Path)
 				if strings.HasPrefix(variant, "?") {

@@ -55,8 +55,8 @@ func TestAccessControl(t *testing.T) {
 		require.Equal(t, before, state, "one of these has changed something: %q", names)
 	}
 
-	// Repeat the requests as an administrator, to show that they succeed with enough rights. Reads go
-	// first and deletions last, so that each request still finds its data.
+	// Repeat the requests as an administrator, to show that they are not refused with enough rights.
+	// Reads go first and deletions last, so that each request still finds its data.
 	slices.SortStableFunc(probes, func(a, b probe) int { return destructiveness(a) - destructiveness(b) })
 	for _, p := range probes {
 		if p.checkAllowed && p.refusal != inproc.Unsupported {

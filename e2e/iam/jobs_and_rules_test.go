@@ -111,6 +111,8 @@ func TestRulesAreAuthorizedWhenTheyWiden(t *testing.T) {
 
 	// A rule that root has added keeps running, but the restricted user cannot start a resync or a
 	// verification, or add a remote.
+	// The restricted user may keep a rule that root has added, but cannot make it send more objects
+	// with a resync, or start a verification.
 	putRule(v.root, "200", "", "Disabled")
 	putRule(notHR, "200", "", "Disabled")
 	v.expectAdmin(notHR, inproc.Denied, "replicate/resync", victimBucket)

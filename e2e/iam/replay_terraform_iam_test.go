@@ -54,6 +54,7 @@ func TestReplayTerraformIdentity(t *testing.T) {
 		{"GetUser", "UserName=u", "<Value>c</Value>"},
 		{"AttachRolePolicy", "RoleName=r&" + managed, ""}, // aws_iam_policy_attachment
 		{"AttachUserPolicy", "UserName=u&" + managed, ""},
+		// The following requests are those of aws_iam_policy_attachment.
 		{"ListEntitiesForPolicy", managed, "<PolicyUsers><member><UserName>u</UserName>"},
 		{"ListEntitiesForPolicy", managed, "<PolicyRoles><member><RoleName>r</RoleName>"},
 		{"ListEntitiesForPolicy", managed + "&EntityFilter=Role", "<PolicyUsers></PolicyUsers>"},
