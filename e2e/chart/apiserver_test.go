@@ -69,7 +69,7 @@ contexts: [{name: c, context: {cluster: c, user: u, namespace: %s}}]}`, a.URL, a
 		"--authorization-mode=RBAC", "--service-account-issuer="+a.URL,
 		"--feature-gates=PodTopologyLabelsAdmission=true", // the default since 1.35
 		"--service-account-key-file="+a.dir+"/key", "--service-account-signing-key-file="+a.dir+"/key")
-	a.until("the API answers", func() error {
+	a.eventually("the API answers", func() error {
 		config, err := clientcmd.BuildConfigFromFlags("", a.config)
 		if err != nil {
 			return err
@@ -88,8 +88,8 @@ contexts: [{name: c, context: {cluster: c, user: u, namespace: %s}}]}`, a.URL, a
 
 	a.kubectl("create", "namespace", namespace)
 	a.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted", "pod-security.kubernetes.io/warn=restricted")
-	a.until("the namespace has its service account", func() error {
-		_, err := a.try("get", "serviceaccount", "default")
+	a.eventually("the namespace has its service account", func() error {
+		_, err := a.tryKubectl("get", "serviceaccount", "default")
 		return err
 	})
 	flags := genericclioptions.NewConfigFlags(false).WithWrapConfigFn(func(c *rest.Config) *rest.Config {
@@ -115,7 +115,7 @@ func (a *apiserver) write(name, text string) {
 
 // start runs a program until the test ends.
 func (a *apiserver) start(program string, args ...string) {
-	var log output
+	var log syncBuffer
 	cmd := exec.Command(program, args...)
 	cmd.Stdout, cmd.Stderr = &log, &log
 	require.NoError(a.t, cmd.Start())
@@ -133,7 +133,7 @@ func (a *apiserver) environ() []string {
 	return append(os.Environ(), "KUBECONFIG="+a.config, "KUBECACHEDIR="+a.dir+"/cache")
 }
 
-func (a *apiserver) try(args ...string) (string, error) {
+func (a *apiserver) tryKubectl(args ...string) (string, error) {
 	cmd := exec.Command("kubectl", args...)
 	cmd.Env = a.environ()
 	out, err := cmd.CombinedOutput()
@@ -146,7 +146,7 @@ func (a *apiserver) try(args ...string) (string, error) {
 // kubectl runs a command, about which the API must have no warning.
 func (a *apiserver) kubectl(args ...string) string {
 	a.t.Helper()
-	out, err := a.try(args...)
+	out, err := a.tryKubectl(args...)
 	require.NoError(a.t, err)
 	require.NotContains(a.t, out, "Warning:")
 	return out
@@ -180,9 +180,9 @@ func (a *apiserver) upgrade(values string) error {
 	return err
 }
 
-func (a *apiserver) until(what string, ok func() error) { until(a.t, what, ok) }
+func (a *apiserver) eventually(what string, ok func() error) { eventually(a.t, what, ok) }
 
-func until(t *testing.T, what string, ok func() error) {
+func eventually(t *testing.T, what string, ok func() error) {
 	t.Helper()
 	var err error
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {

@@ -15,7 +15,7 @@ import (
 
 var update = flag.Bool("update", false, "write deploy/kubernetes.yaml anew")
 
-const everything = `
+const allValues = `
 replicas: 5
 coordinators: 5
 image: {repository: registry.example.com/minikv, tag: "1", pullSecrets: [pull]}
@@ -43,17 +43,18 @@ extraVolumes: [{name: more, emptyDir: {}}]
 extraVolumeMounts: [{name: more, mountPath: /more}]
 `
 
-// TestValues: what the chart makes of several sets of values has only fields that Kubernetes knows.
-func TestValues(t *testing.T) {
+// TestValuesRenderValidObjects: what the chart makes of several sets of values has only fields that
+// Kubernetes knows.
+func TestValuesRenderValidObjects(t *testing.T) {
 	for name, values := range map[string]string{
 		"defaults":        "",
 		"one node":        "{replicas: 1}",
-		"everything":      everything,
+		"everything":      allValues,
 		"existing Secret": "{auth: {existingSecret: mine}, tls: {secretName: web}}",
 		"own affinity":    "{affinity: {nodeAffinity: {}}, topologySpreadConstraints: [{topologyKey: rack, maxSkew: 1, whenUnsatisfiable: DoNotSchedule}]}",
 	} {
 		t.Run(name, func(t *testing.T) {
-			set := one[*appsv1.StatefulSet](t, install(t, values, nil), "")
+			set := findOne[*appsv1.StatefulSet](t, install(t, values, nil), "")
 			seen := map[string]bool{}
 			for _, e := range set.Spec.Template.Spec.Containers[0].Env {
 				require.False(t, seen[e.Name], "%s is set twice", e.Name)
@@ -61,21 +62,21 @@ func TestValues(t *testing.T) {
 			}
 		})
 	}
-	all := install(t, everything, nil)
-	template := one[*appsv1.StatefulSet](t, all, "").Spec.Template
-	env := environment(t, template.ObjectMeta, template.Spec, func(name string) *corev1.Secret { return one[*corev1.Secret](t, all, name) })
+	all := install(t, allValues, nil)
+	template := findOne[*appsv1.StatefulSet](t, all, "").Spec.Template
+	env := environment(t, template.ObjectMeta, template.Spec, func(name string) *corev1.Secret { return findOne[*corev1.Secret](t, all, name) })
 	require.Equal(t, "1073741824", env["MINIKV_BODY_BUDGET"])
 	require.Equal(t, "s3.example.com,s3.example.org", env["MINIKV_DOMAIN"])
 	require.Equal(t, "/data/minikv,/data2/minikv,/data3/minikv", env["MINIKV_DISKS_PATHS"])
 	require.Equal(t, "4+2", env["MINIKV_CODE"])
-	require.Len(t, one[*appsv1.StatefulSet](t, all, "").Spec.VolumeClaimTemplates, 3)
+	require.Len(t, findOne[*appsv1.StatefulSet](t, all, "").Spec.VolumeClaimTemplates, 3)
 	require.Contains(t, env["MINIKV_SETUP"], "photos")
 	require.Equal(t, "https://console.example.com/", env["MINIKV_CONSOLE_URL"])
 	require.Equal(t, "https://s3.example.com", env["MINIKV_S3_URL"])
 }
 
-// TestRefusals: a slip in the values is told before anything changes.
-func TestRefusals(t *testing.T) {
+// TestInvalidValuesAreRefused: a slip in the values is told before anything changes.
+func TestInvalidValuesAreRefused(t *testing.T) {
 	for values, says := range map[string]string{
 		"{replica: 3}":                           "replica",
 		"{replicas: 0}":                          "replicas",
@@ -98,33 +99,34 @@ func TestRefusals(t *testing.T) {
 // TestSecretsAreKept by upgrades, and at a second install: the claims are still there.
 func TestSecretsAreKept(t *testing.T) {
 	first := install(t, "", nil)
-	made := one[*corev1.Secret](t, first, "").Data
+	made := findOne[*corev1.Secret](t, first, "").Data
 	require.Len(t, made["MINIKV_ROOT_PASSWORD"], 40)
 	require.Len(t, made["MINIKV_CLUSTER_SECRET"], 40, "it opens the key ring")
 	require.NotEqual(t, made["MINIKV_ROOT_PASSWORD"], made["MINIKV_CLUSTER_SECRET"])
 	second := install(t, "", first)
-	require.Equal(t, made, one[*corev1.Secret](t, second, "").Data)
-	require.Equal(t, one[*appsv1.StatefulSet](t, first, ""), one[*appsv1.StatefulSet](t, second, ""))
+	require.Equal(t, made, findOne[*corev1.Secret](t, second, "").Data)
+	require.Equal(t, findOne[*appsv1.StatefulSet](t, first, ""), findOne[*appsv1.StatefulSet](t, second, ""))
 
 	changed := install(t, "{auth: {rootPassword: another-password}}", first)
-	require.Equal(t, "another-password", string(one[*corev1.Secret](t, changed, "").Data["MINIKV_ROOT_PASSWORD"]))
-	require.Equal(t, made["MINIKV_CLUSTER_SECRET"], one[*corev1.Secret](t, changed, "").Data["MINIKV_CLUSTER_SECRET"])
-	require.NotEqual(t, one[*appsv1.StatefulSet](t, first, "").Spec.Template, one[*appsv1.StatefulSet](t, changed, "").Spec.Template, "pods start again")
+	require.Equal(t, "another-password", string(findOne[*corev1.Secret](t, changed, "").Data["MINIKV_ROOT_PASSWORD"]))
+	require.Equal(t, made["MINIKV_CLUSTER_SECRET"], findOne[*corev1.Secret](t, changed, "").Data["MINIKV_CLUSTER_SECRET"])
+	require.NotEqual(t, findOne[*appsv1.StatefulSet](t, first, "").Spec.Template, findOne[*appsv1.StatefulSet](t, changed, "").Spec.Template, "pods start again")
 }
 
-// TestMoreNodesLeaveTheOthersAlone: their pods stay as they are. Fewer nodes need a word
+// TestScaleOutKeepsThePodTemplate: their pods stay as they are. Fewer nodes need a word
 // that they are empty.
-func TestMoreNodesLeaveTheOthersAlone(t *testing.T) {
+func TestScaleOutKeepsThePodTemplate(t *testing.T) {
 	three := install(t, "{replicas: 3}", nil)
 	five := install(t, "{replicas: 5}", three)
-	require.Equal(t, one[*appsv1.StatefulSet](t, three, "").Spec.Template, one[*appsv1.StatefulSet](t, five, "").Spec.Template)
+	require.Equal(t, findOne[*appsv1.StatefulSet](t, three, "").Spec.Template, findOne[*appsv1.StatefulSet](t, five, "").Spec.Template)
 	_, err := render("{replicas: 4}", five)
 	require.ErrorContains(t, err, "node drain minikv-4")
 	install(t, "{replicas: 4, scaleInTo: 4}", five)
 }
 
-// TestChangingTheDisksNamesTheSteps: Kubernetes would refuse the change with a generic message.
-func TestChangingTheDisksNamesTheSteps(t *testing.T) {
+// TestStorageChangeIsRefusedWithInstructions: Kubernetes would refuse the change with a generic
+// message.
+func TestStorageChangeIsRefusedWithInstructions(t *testing.T) {
 	two := install(t, "{storage: {disks: 2}}", nil)
 	for values, says := range map[string]string{
 		"{storage: {disks: 3}}":            "minikv disk add",

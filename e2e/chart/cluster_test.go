@@ -24,38 +24,38 @@ import (
 	"helm.sh/helm/v3/pkg/action"
 )
 
-// small lets pods fit on the machine of a test, and an update end soon.
-const small = `
+// baseValues lets pods fit on the machine of a test, and an update end soon.
+const baseValues = `
 minReadySeconds: 3
 settings: {ballast.size: 0, volume.reserve: 64MiB, shards: 24}
 `
 
-const bucket = "\nsetup: {buckets: [load]}"
+const bucketValues = "\nsetup: {buckets: [load]}"
 
-// TestRelease: an install without any command before it forms a cluster, which is updated, leaves
-// machines, and gets more nodes and fewer while clients write. No acknowledged object is lost, and
-// hardly a request fails.
-func TestRelease(t *testing.T) {
+// TestReleaseOperationsUnderLoad: an install without any command before it forms a cluster, which
+// is updated, leaves machines, and gets more nodes and fewer while clients write. No acknowledged
+// object is lost, and hardly a request fails.
+func TestReleaseOperationsUnderLoad(t *testing.T) {
 	l := newLab(t)
 	if l == nil {
 		return
 	}
 	k := newKubelet(l)
-	k.release("replicas: 3" + bucket)
-	k.healthy()
+	k.release("replicas: 3" + bucketValues)
+	k.awaitHealthy()
 
-	k.balances(3)
+	k.awaitEndpoints(3)
 	load := startLoad(t, k)
 	k.api.kubectl("rollout", "restart", "statefulset/minikv")
-	k.rolledOut()
+	k.awaitRollout()
 	k.drain("machine-0", "machine-1")
-	require.NoError(t, k.api.upgrade(small+"replicas: 3\nimage: {tag: missing}"+bucket))
-	k.balances(2) // the others stay
+	require.NoError(t, k.api.upgrade(baseValues+"replicas: 3\nimage: {tag: missing}"+bucketValues))
+	k.awaitEndpoints(2) // the others stay
 	require.NoError(t, action.NewRollback(k.api.helm).Run("minikv"))
-	k.rolledOut()
+	k.awaitRollout()
 	require.Equal(t, "zone-1", k.pod("minikv-1").env["MINIKV_ZONE"])
-	k.release("replicas: 5" + bucket)
-	until(t, "the new nodes have their share", func() error {
+	k.release("replicas: 5" + bucketValues)
+	eventually(t, "the new nodes have their share", func() error {
 		held, err := k.shards()
 		if err != nil || held["minikv-3"] == 0 || held["minikv-4"] == 0 {
 			return fmt.Errorf("%v, %w", held, err)
@@ -63,14 +63,14 @@ func TestRelease(t *testing.T) {
 		return nil
 	})
 	for _, verb := range []string{"drain", "remove"} { // as docs/guides/kubernetes.md says
-		until(t, verb, func() error { // it refuses to remove one that has shards
+		eventually(t, verb, func() error { // it refuses to remove one that has shards
 			_, err := k.exec("node", verb, "minikv-4")
 			return err
 		})
 	}
-	k.release("replicas: 4\nscaleInTo: 4" + bucket)
-	load.end()
-	k.healthy()
+	k.release("replicas: 4\nscaleInTo: 4" + bucketValues)
+	load.finish()
+	k.awaitHealthy()
 	load.verify()
 }
 
@@ -79,41 +79,41 @@ func (k *kubelet) drain(machines ...string) {
 	var all sync.WaitGroup
 	for _, machine := range machines {
 		all.Go(func() {
-			_, err := k.api.try("drain", machine, "--timeout=3m")
+			_, err := k.api.tryKubectl("drain", machine, "--timeout=3m")
 			assert.NoError(k.t, err)
 		})
 	}
 	all.Wait()
-	k.rolledOut()
+	k.awaitRollout()
 }
 
-// TestOneNodeGrows: a release of one node becomes a cluster, though its pod is replaced only when
-// the new ones are ready.
-func TestOneNodeGrows(t *testing.T) {
+// TestOneNodeGrowsIntoACluster: a release of one node becomes a cluster, though its pod is replaced
+// only when the new ones are ready.
+func TestOneNodeGrowsIntoACluster(t *testing.T) {
 	l := newLab(t)
 	if l == nil {
 		return
 	}
 	k := newKubelet(l)
-	k.release("replicas: 1" + bucket)
-	k.healthy()
-	k.balances(1)
+	k.release("replicas: 1" + bucketValues)
+	k.awaitHealthy()
+	k.awaitEndpoints(1)
 	load := startLoad(t, k)
-	load.end()
-	k.release("replicas: 3" + bucket)
-	k.healthy()
-	until(t, "three replicas", func() error { // until the others have found the first at its new address, the answer is to ask again
+	load.finish()
+	k.release("replicas: 3" + bucketValues)
+	k.awaitHealthy()
+	eventually(t, "three replicas", func() error { // until the others have found the first at its new address, the answer is to ask again
 		_, err := k.exec("pool", "set-replication", "3")
 		return err
 	})
-	k.healthy()
+	k.awaitHealthy()
 	load.verify()
 
 	k.mu.Lock()
 	k.pods["minikv-0"].killed = true
 	k.pods["minikv-0"].kill()
 	k.mu.Unlock()
-	k.balances(2)
+	k.awaitEndpoints(2)
 	load.verify()
 }
 
@@ -125,30 +125,30 @@ func TestDisksAndErasureCoding(t *testing.T) {
 		return
 	}
 	k := newKubelet(l)
-	k.release("replicas: 3\nstorage: {disks: 2, code: 4+2}" + bucket)
-	k.healthy()
+	k.release("replicas: 3\nstorage: {disks: 2, code: 4+2}" + bucketValues)
+	k.awaitHealthy()
 	pools, err := k.exec("pool", "list")
 	require.NoError(t, err)
 	require.Contains(t, string(pools), "4+2 (default)")
 	disks, err := k.exec("disk", "list")
 	require.NoError(t, err)
 	require.Equal(t, 3, bytes.Count([]byte(disks), []byte("/data2/minikv")), "%s", disks)
-	k.balances(3)
+	k.awaitEndpoints(3)
 	load := startLoad(t, k)
-	load.end()
+	load.finish()
 
 	k.mu.Lock()
 	k.pods["minikv-1"].killed = true
 	k.pods["minikv-1"].kill()
 	k.mu.Unlock()
-	k.balances(2)
+	k.awaitEndpoints(2)
 	load.verify()
 }
 
-// healthy waits until `minikv status` finds nothing wrong.
-func (k *kubelet) healthy() {
+// awaitHealthy waits until `minikv status` finds nothing wrong.
+func (k *kubelet) awaitHealthy() {
 	k.t.Helper()
-	until(k.t, "the cluster is healthy", func() error {
+	eventually(k.t, "the cluster is healthy", func() error {
 		_, err := k.exec("status")
 		return err
 	})
@@ -210,7 +210,7 @@ func startLoad(t *testing.T, k *kubelet) *load {
 			}
 		})
 	}
-	until(t, "objects are written", func() error {
+	eventually(t, "objects are written", func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if len(l.stored) < 100 {
@@ -236,8 +236,8 @@ func (l *load) put(key string) {
 	l.stored[key] = sha256.Sum256(body)
 }
 
-// end stops the writers; at most one request in a hundred may have failed.
-func (l *load) end() {
+// finish stops the writers; at most one request in a hundred may have failed.
+func (l *load) finish() {
 	l.t.Helper()
 	l.stop()
 	l.wg.Wait()

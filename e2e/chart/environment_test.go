@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-var reference = regexp.MustCompile(`\$\(([A-Z0-9_]+)\)`)
+var envReference = regexp.MustCompile(`\$\(([A-Z0-9_]+)\)`)
 
 // environment is that of the first container of a pod.
 func environment(t *testing.T, of metav1.ObjectMeta, spec corev1.PodSpec, secret func(name string) *corev1.Secret) map[string]string {
@@ -23,7 +23,7 @@ func environment(t *testing.T, of metav1.ObjectMeta, spec corev1.PodSpec, secret
 		}
 	}
 	for _, e := range spec.Containers[0].Env {
-		value := reference.ReplaceAllStringFunc(e.Value, func(r string) string { return env[r[2:len(r)-1]] })
+		value := envReference.ReplaceAllStringFunc(e.Value, func(r string) string { return env[r[2:len(r)-1]] })
 		if e.ValueFrom != nil {
 			switch path := e.ValueFrom.FieldRef.FieldPath; path {
 			case "metadata.name":

@@ -12,15 +12,16 @@ import (
 	"helm.sh/helm/v3/pkg/action"
 )
 
-// TestHelm installs the chart in Kubernetes, and changes what users change.
-func TestHelm(t *testing.T) {
+// TestHelmInstallUpgradeAndRollback installs the chart in Kubernetes, and changes what users
+// change.
+func TestHelmInstallUpgradeAndRollback(t *testing.T) {
 	a := newAPIServer(t)
 	credentials := func() string { return a.kubectl("get", "secret", "minikv", "-o", "jsonpath={.data}") }
 	specs := func() string {
 		return a.kubectl("get", "statefulset,service,ingress,poddisruptionbudget", "-o", "jsonpath={.items[*].spec}")
 	}
 	pods := func(n int) (ids string) {
-		a.until("pods are admitted", func() error {
+		a.eventually("pods are admitted", func() error {
 			ids = a.kubectl("get", "pod", "-o", "jsonpath={.items[*].metadata.uid}")
 			if len(strings.Fields(ids)) != n {
 				return fmt.Errorf("%s\n%s", ids, a.kubectl("get", "events"))
@@ -66,8 +67,8 @@ func TestHelm(t *testing.T) {
 	require.Equal(t, made, credentials(), "the claims are still there")
 }
 
-// TestLargerClaims: the chart tells the commands, and these work.
-func TestLargerClaims(t *testing.T) {
+// TestPrintedCommandsExpandClaims: the chart tells the commands, and these work.
+func TestPrintedCommandsExpandClaims(t *testing.T) {
 	a := newAPIServer(t)
 	a.write("volumes", `
 apiVersion: storage.k8s.io/v1
@@ -112,7 +113,7 @@ spec:
 
 	require.NoError(t, a.upgrade(larger))
 	require.Equal(t, "2Ti 2Ti 2Ti", a.kubectl("get", "pvc", "-o", "jsonpath={.items[*].spec.resources.requests.storage}"))
-	a.until("the new StatefulSet takes the pods", func() error {
+	a.eventually("the new StatefulSet takes the pods", func() error {
 		if n := a.kubectl("get", "statefulset", "minikv", "-o", "jsonpath={.status.replicas} {.status.updatedReplicas}"); n != "3 3" {
 			return fmt.Errorf("%s", n)
 		}
@@ -123,8 +124,8 @@ spec:
 	require.ErrorContains(t, a.upgrade("{replicas: 4, storage: {size: 2Ti}}"), "delete statefulset minikv")
 }
 
-// TestApply: what those apply who do without Helm.
-func TestApply(t *testing.T) {
+// TestPlainManifestApplies: what those apply who do without Helm.
+func TestPlainManifestApplies(t *testing.T) {
 	a := newAPIServer(t)
 	a.kubectl("apply", "--validate=strict", "--dry-run=server", "-f", "../../deploy/kubernetes.yaml")
 	a.kubectl("apply", "--validate=strict", "--server-side", "-f", "../../deploy/kubernetes.yaml")

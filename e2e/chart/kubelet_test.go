@@ -24,28 +24,28 @@ import (
 type kubelet struct {
 	*lab
 	api  *apiserver
-	logs map[string]*output
+	logs map[string]*syncBuffer
 
-	mu       sync.Mutex // guards what follows
-	pods     map[string]*served
-	balanced []string // addresses that get requests
+	mu             sync.Mutex // guards what follows
+	pods           map[string]*managedPod
+	readyAddresses []string // addresses that get requests
 }
 
-// served is a pod, and what its probe said.
-type served struct {
+// managedPod is a pod, and what its probe said.
+type managedPod struct {
 	*pod
-	ready, leaving, killed bool
-	failed                 int32
-	probed                 time.Time
+	ready, terminating, killed bool
+	probeFailures              int32
+	lastProbe                  time.Time
 }
 
 const (
-	machines      = 3 // each in a zone of its own
-	balancersHear = 2 * time.Second
+	machines          = 3 // each in a zone of its own
+	endpointsInterval = 2 * time.Second
 )
 
 func newKubelet(l *lab) *kubelet {
-	k := &kubelet{lab: l, api: newAPIServer(l.t), pods: map[string]*served{}, logs: map[string]*output{}}
+	k := &kubelet{lab: l, api: newAPIServer(l.t), pods: map[string]*managedPod{}, logs: map[string]*syncBuffer{}}
 	for i := range machines {
 		_, err := k.api.CoreV1().Nodes().Create(l.t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{
 			Name: fmt.Sprint("machine-", i), Labels: map[string]string{corev1.LabelTopologyZone: fmt.Sprint("zone-", i)},
@@ -54,8 +54,8 @@ func newKubelet(l *lab) *kubelet {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	var loops sync.WaitGroup
-	loops.Go(func() { k.watch(ctx) })
-	loops.Go(func() { k.balance(ctx) })
+	loops.Go(func() { k.watchPods(ctx) })
+	loops.Go(func() { k.watchEndpoints(ctx) })
 	l.t.Cleanup(func() {
 		stop()
 		loops.Wait()
@@ -72,20 +72,20 @@ func newKubelet(l *lab) *kubelet {
 	return k
 }
 
-func (k *kubelet) watch(ctx context.Context) {
+func (k *kubelet) watchPods(ctx context.Context) {
 	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 		list, err := k.api.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			continue
 		}
 		for i := range list.Items {
-			k.step(ctx, &list.Items[i])
+			k.syncPod(ctx, &list.Items[i])
 		}
 	}
 }
 
-// step does what is next for a pod. What fails is done at the next round.
-func (k *kubelet) step(ctx context.Context, o *corev1.Pod) {
+// syncPod does what is next for a pod. What fails is done at the next round.
+func (k *kubelet) syncPod(ctx context.Context, o *corev1.Pod) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	pods, p := k.api.CoreV1().Pods(namespace), k.pods[o.Name]
@@ -104,20 +104,20 @@ func (k *kubelet) step(ctx context.Context, o *corev1.Pod) {
 		}
 		return
 	case p == nil:
-		k.begin(o)
+		k.startPod(o)
 		return
-	case o.DeletionTimestamp != nil && !p.leaving:
-		p.leaving = true
+	case o.DeletionTimestamp != nil && !p.terminating:
+		p.terminating = true
 		assert.NoError(k.t, p.cmd.Process.Signal(syscall.SIGTERM))
-	case p.leaving && p.over():
+	case p.terminating && p.exited():
 		k.disconnect(o.Name)
 		delete(k.pods, o.Name)
 		assert.NoError(k.t, pods.Delete(ctx, o.Name, *metav1.NewDeleteOptions(0)))
 		return
-	case p.leaving && time.Now().After(o.DeletionTimestamp.Time):
+	case p.terminating && time.Now().After(o.DeletionTimestamp.Time):
 		k.t.Errorf("%s did not end within its grace period", o.Name)
 		p.kill()
-	case p.over() && !p.killed:
+	case p.exited() && !p.killed:
 		k.t.Errorf("%s has ended", o.Name) // there is no reason why it should
 		p.killed = true
 	}
@@ -135,8 +135,8 @@ func (k *kubelet) step(ctx context.Context, o *corev1.Pod) {
 	_, _ = pods.UpdateStatus(ctx, o, metav1.UpdateOptions{})
 }
 
-func (k *kubelet) begin(o *corev1.Pod) {
-	p := &served{pod: &pod{name: o.Name, address: k.connect(o.Name), ended: make(chan struct{})}}
+func (k *kubelet) startPod(o *corev1.Pod) {
+	p := &managedPod{pod: &pod{name: o.Name, address: k.connect(o.Name), ended: make(chan struct{})}}
 	p.env = environment(k.t, o.ObjectMeta, o.Spec, func(name string) *corev1.Secret {
 		s, err := k.api.CoreV1().Secrets(namespace).Get(context.Background(), name, metav1.GetOptions{})
 		require.NoError(k.t, err)
@@ -152,9 +152,9 @@ func (k *kubelet) begin(o *corev1.Pod) {
 	for _, x := range k.pods {
 		names[x.name+"."+o.Spec.Subdomain] = x.address
 	}
-	k.resolve(names)
+	k.writeHosts(names)
 	if k.logs[o.Name] == nil {
-		k.logs[o.Name] = &output{}
+		k.logs[o.Name] = &syncBuffer{}
 	}
 	p.cmd = k.command(p.pod, o.Spec.Containers[0].Args...)
 	p.cmd.Stdout, p.cmd.Stderr = k.logs[o.Name], k.logs[o.Name]
@@ -168,26 +168,26 @@ func (k *kubelet) begin(o *corev1.Pod) {
 var prober = &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // probe asks whether the pod is ready, if it is time.
-func (k *kubelet) probe(o *corev1.Pod, p *served) {
+func (k *kubelet) probe(o *corev1.Pod, p *managedPod) {
 	probe := o.Spec.Containers[0].ReadinessProbe
-	if time.Since(p.probed) < time.Duration(probe.PeriodSeconds)*time.Second {
+	if time.Since(p.lastProbe) < time.Duration(probe.PeriodSeconds)*time.Second {
 		return
 	}
-	p.probed = time.Now()
+	p.lastProbe = time.Now()
 	r, err := prober.Get("http://" + p.address + ":5000" + probe.HTTPGet.Path)
 	if err == nil {
 		r.Body.Close()
 	}
 	if err == nil && r.StatusCode == http.StatusOK {
-		p.ready, p.failed = true, 0
-	} else if p.failed++; p.failed >= probe.FailureThreshold {
+		p.ready, p.probeFailures = true, 0
+	} else if p.probeFailures++; p.probeFailures >= probe.FailureThreshold {
 		p.ready = false
 	}
 }
 
-// balance learns now and then where the Service sends requests.
-func (k *kubelet) balance(ctx context.Context) {
-	for ; ctx.Err() == nil; time.Sleep(balancersHear) {
+// watchEndpoints learns now and then where the Service sends requests.
+func (k *kubelet) watchEndpoints(ctx context.Context) {
+	for ; ctx.Err() == nil; time.Sleep(endpointsInterval) {
 		list, err := k.api.DiscoveryV1().EndpointSlices(namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=minikv"})
 		if err != nil {
 			continue
@@ -201,7 +201,7 @@ func (k *kubelet) balance(ctx context.Context) {
 			}
 		}
 		k.mu.Lock()
-		k.balanced = all
+		k.readyAddresses = all
 		k.mu.Unlock()
 	}
 }
@@ -209,13 +209,13 @@ func (k *kubelet) balance(ctx context.Context) {
 func (k *kubelet) endpoints() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.balanced
+	return k.readyAddresses
 }
 
-// balances waits until so many pods get requests.
-func (k *kubelet) balances(pods int) {
+// awaitEndpoints waits until so many pods get requests.
+func (k *kubelet) awaitEndpoints(pods int) {
 	k.t.Helper()
-	until(k.t, "balancers know the pods", func() error {
+	eventually(k.t, "balancers know the pods", func() error {
 		if n := len(k.endpoints()); n != pods {
 			return fmt.Errorf("%d, not %d", n, pods)
 		}
@@ -223,7 +223,7 @@ func (k *kubelet) balances(pods int) {
 	})
 }
 
-func (k *kubelet) pod(name string) *served {
+func (k *kubelet) pod(name string) *managedPod {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.pods[name]
@@ -235,7 +235,7 @@ func (k *kubelet) exec(args ...string) (string, error) {
 	if p == nil {
 		return "", fmt.Errorf("minikv-0 is not there")
 	}
-	var out output
+	var out syncBuffer
 	cmd := k.command(p.pod, args...)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	err := k.start(p.name, cmd)
@@ -251,11 +251,11 @@ func (k *kubelet) exec(args ...string) (string, error) {
 // release upgrades or installs, and waits until all pods are as they shall be.
 func (k *kubelet) release(values string) {
 	k.t.Helper()
-	require.NoError(k.t, k.api.upgrade(small+values))
-	k.rolledOut()
+	require.NoError(k.t, k.api.upgrade(baseValues+values))
+	k.awaitRollout()
 }
 
-func (k *kubelet) rolledOut() {
+func (k *kubelet) awaitRollout() {
 	k.t.Helper()
 	k.api.kubectl("rollout", "status", "statefulset/minikv", "--timeout=5m")
 	k.t.Log(time.Now().UTC().Format(time.TimeOnly), "all pods are as they shall be")

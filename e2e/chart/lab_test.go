@@ -19,11 +19,11 @@ import (
 // lab is a network of its own, in which each pod is a machine with an address and a root folder
 // that has nothing but the binary, as in an image FROM scratch.
 type lab struct {
-	t      *testing.T
-	dir    string
-	hosts  *os.File // all pods' /etc/hosts
-	leased int
-	claims []string // their mount points
+	t        *testing.T
+	dir      string
+	hosts    *os.File // all pods' /etc/hosts
+	lastHost int
+	claims   []string // their mount points
 }
 
 const inLab = "MINIKV_TEST_LAB"
@@ -44,7 +44,7 @@ func newLab(t *testing.T) *lab {
 		require.NoError(t, cmd.Run())
 		return nil
 	}
-	l := &lab{t: t, dir: t.TempDir(), leased: 1}
+	l := &lab{t: t, dir: t.TempDir(), lastHost: 1}
 	t.Cleanup(func() { // after the pods have ended: one that loses its disks exits
 		for _, dir := range l.claims {
 			l.run("umount -l " + dir)
@@ -79,15 +79,15 @@ func (l *lab) run(command string) {
 	require.NoError(l.t, err, "%s: %s", command, out)
 }
 
-// machine makes the root folder of a pod, which keeps its claim.
-func (l *lab) machine(name string) (root string) {
+// rootDir makes the root folder of a pod, which keeps its claim.
+func (l *lab) rootDir(name string) (root string) {
 	root = filepath.Join(l.dir, name)
 	if _, err := os.Stat(root); err == nil {
 		return root
 	}
 	require.NoError(l.t, os.MkdirAll(root+"/etc", 0o755))
 	require.NoError(l.t, os.Mkdir(root+"/data", 0o700))
-	require.NoError(l.t, os.Chown(root+"/data", 0, user)) // as fsGroup does
+	require.NoError(l.t, os.Chown(root+"/data", 0, podUser)) // as fsGroup does
 	require.NoError(l.t, os.Chmod(root+"/data", 0o770|os.ModeSetgid))
 	require.NoError(l.t, os.Link(l.dir+"/minikv", root+"/minikv"))
 	require.NoError(l.t, os.Link(l.dir+"/hosts", root+"/etc/hosts"))
@@ -96,22 +96,22 @@ func (l *lab) machine(name string) (root string) {
 
 // mountClaim gives a pod a file system of its own at a path, which outlives the pod.
 func (l *lab) mountClaim(pod, path string) {
-	dir := l.machine(pod) + path
+	dir := l.rootDir(pod) + path
 	if _, err := os.Stat(dir); err == nil {
 		return
 	}
 	require.NoError(l.t, os.MkdirAll(dir, 0o755))
-	l.run(fmt.Sprintf("mount -t tmpfs -o size=2g,mode=2770,gid=%d claim %s", user, dir)) // as fsGroup does
+	l.run(fmt.Sprintf("mount -t tmpfs -o size=2g,mode=2770,gid=%d claim %s", podUser, dir)) // as fsGroup does
 	l.claims = append(l.claims, dir)
 }
 
 // connect gives a pod a network card with an address that nobody had before.
 func (l *lab) connect(name string) (address string) {
-	l.leased++
-	address = fmt.Sprintf("10.98.0.%d", l.leased)
+	l.lastHost++
+	address = fmt.Sprintf("10.98.0.%d", l.lastHost)
 	l.run("ip netns add " + name)
-	l.run(fmt.Sprintf("ip link add veth%d type veth peer name eth0 netns %s", l.leased, name))
-	l.run(fmt.Sprintf("ip link set veth%d master br0 up", l.leased))
+	l.run(fmt.Sprintf("ip link add veth%d type veth peer name eth0 netns %s", l.lastHost, name))
+	l.run(fmt.Sprintf("ip link set veth%d master br0 up", l.lastHost))
 	l.run("ip -n " + name + " addr add " + address + "/16 dev eth0")
 	l.run("ip -n " + name + " link set eth0 up")
 	l.run("ip -n " + name + " link set lo up")
@@ -120,8 +120,8 @@ func (l *lab) connect(name string) (address string) {
 
 func (l *lab) disconnect(name string) { l.run("ip netns del " + name) }
 
-// resolve makes the names of pods known, in place, as a DNS answer that changes.
-func (l *lab) resolve(names map[string]string) {
+// writeHosts makes the names of pods known, in place, as a DNS answer that changes.
+func (l *lab) writeHosts(names map[string]string) {
 	text := "127.0.0.1 localhost\n"
 	for name, address := range names {
 		text += address + " " + name + "\n"

@@ -16,16 +16,16 @@ import (
 // TestAlertsAndDashboard: the chart offers the files of deploy/, with the rules limited to the
 // release's own job.
 func TestAlertsAndDashboard(t *testing.T) {
-	all := install(t, everything, nil)
+	all := install(t, allValues, nil)
 	dashboard, err := os.ReadFile("../../deploy/grafana/minikv.json")
 	require.NoError(t, err)
-	configMap := one[*corev1.ConfigMap](t, all, "minikv-dashboard")
+	configMap := findOne[*corev1.ConfigMap](t, all, "minikv-dashboard")
 	require.JSONEq(t, string(dashboard), configMap.Data["minikv.json"])
 	require.Equal(t, "1", configMap.Labels["grafana_dashboard"])
 
 	source, err := os.ReadFile("../../deploy/prometheus/rules.yaml")
 	require.NoError(t, err)
-	rules := one[*monitoring.PrometheusRule](t, all, "").Spec.Groups[0].Rules
+	rules := findOne[*monitoring.PrometheusRule](t, all, "").Spec.Groups[0].Rules
 	require.Len(t, rules, strings.Count(string(source), "- alert: "))
 	for _, r := range rules {
 		require.Contains(t, r.Expr.String(), `job="minikv",namespace="default"`, r.Alert)

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-const user = 65532
+const podUser = 65532
 
 // pod is a process with what Kubernetes gives to that of a pod.
 type pod struct {
@@ -19,18 +19,18 @@ type pod struct {
 	ended         chan struct{}
 }
 
-type output struct {
+type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (o *output) Write(p []byte) (int, error) {
+func (o *syncBuffer) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.b.Write(p)
 }
 
-func (o *output) String() string {
+func (o *syncBuffer) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.b.String()
@@ -39,7 +39,7 @@ func (o *output) String() string {
 // command is one within the pod.
 func (l *lab) command(p *pod, args ...string) *exec.Cmd {
 	cmd := exec.Command("/minikv", args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: l.machine(p.name), Credential: &syscall.Credential{Uid: user, Gid: user}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: l.rootDir(p.name), Credential: &syscall.Credential{Uid: podUser, Gid: podUser}}
 	cmd.Dir = "/"
 	cmd.Env = []string{"HOSTNAME=" + p.name}
 	for k, v := range p.env {
@@ -48,8 +48,8 @@ func (l *lab) command(p *pod, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// over says whether the process has ended.
-func (p *pod) over() bool {
+// exited says whether the process has ended.
+func (p *pod) exited() bool {
 	select {
 	case <-p.ended:
 		return true

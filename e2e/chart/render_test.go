@@ -28,11 +28,11 @@ import (
 
 const chartDir = "../../deploy/helm/minikv"
 
-// kube is what `lookup` finds: the objects of an earlier install. None is what tools see that only
-// render.
-type kube []runtime.Object
+// objectList is what `lookup` finds: the objects of an earlier install. None is what tools see that
+// only render.
+type objectList []runtime.Object
 
-func (k kube) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
+func (k objectList) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
 	gv, err := schema.ParseGroupVersion(apiVersion)
 	if err != nil {
 		return nil, false, err
@@ -42,7 +42,7 @@ func (k kube) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableResour
 }
 
 // render gives the files of the chart by their names, for a release called minikv.
-func render(values string, before kube) (map[string]string, error) {
+func render(values string, before objectList) (map[string]string, error) {
 	c, err := loader.LoadDir(chartDir)
 	if err != nil {
 		return nil, err
@@ -88,16 +88,16 @@ func init() {
 	utilruntime.Must(monitoring.AddToScheme(scheme.Scheme))
 }
 
-// strict refuses fields that Kubernetes does not know, and those that stand twice.
-var strict = serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
+// strictDecoder refuses fields that Kubernetes does not know, and those that stand twice.
+var strictDecoder = serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
 
 // install renders the chart and reads the result.
-func install(t *testing.T, values string, before kube) (objects kube) {
+func install(t *testing.T, values string, before objectList) (objects objectList) {
 	t.Helper()
 	files, err := render(values, before)
 	require.NoError(t, err)
 	for _, doc := range manifest(files) {
-		o, _, err := strict.Decode([]byte(doc), nil, nil)
+		o, _, err := strictDecoder.Decode([]byte(doc), nil, nil)
 		require.NoError(t, err, doc)
 		m, err := meta.Accessor(o)
 		require.NoError(t, err)
@@ -107,8 +107,8 @@ func install(t *testing.T, values string, before kube) (objects kube) {
 	return objects
 }
 
-// one is the only object of its type, with a name if there are several.
-func one[T runtime.Object](t *testing.T, objects kube, name string) (found T) {
+// findOne is the only object of its type, with a name if there are several.
+func findOne[T runtime.Object](t *testing.T, objects objectList, name string) (found T) {
 	t.Helper()
 	n := 0
 	for _, o := range objects {

@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestAScaleInIsConfirmedOnce: Helm reuses values, and an old confirmation must not remove nodes
-// that were added since.
-func TestAScaleInIsConfirmedOnce(t *testing.T) {
+// TestScaleInConfirmationAppliesOnce: Helm reuses values, and an old confirmation must not remove
+// nodes that were added since.
+func TestScaleInConfirmationAppliesOnce(t *testing.T) {
 	five := install(t, "{replicas: 5}", nil)
 	_, err := render("{replicas: 4, scaleInFrom: 6, scaleInTo: 4}", five)
 	require.ErrorContains(t, err, "scaleInFrom=5,scaleInTo=4")

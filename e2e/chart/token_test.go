@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestPodsWithoutKeys: a token of a service account stands in for an access key, after the commands
-// of the manuals.
-func TestPodsWithoutKeys(t *testing.T) {
+// TestServiceAccountTokenReplacesAccessKey: a token of a service account stands in for an access
+// key, after the commands of the manuals.
+func TestServiceAccountTokenReplacesAccessKey(t *testing.T) {
 	binary := os.Getenv("MINIKV_BIN")
 	require.NotEmpty(t, binary, "MINIKV_BIN must name the binary")
 	_, err := exec.LookPath("aws")
@@ -40,15 +40,15 @@ func TestPodsWithoutKeys(t *testing.T) {
 		return string(out), err
 	}
 	root := []string{"AWS_ACCESS_KEY_ID=admin", "AWS_SECRET_ACCESS_KEY=change-me-please", "AWS_DEFAULT_REGION=us-east-1"}
-	a.until("the store answers", func() error {
+	a.eventually("the store answers", func() error {
 		_, err := run("aws s3 mb s3://photos", root...)
 		return err
 	})
 
-	out, err := run(commands(t, "guides/kubernetes.md", "## Authenticate pods with service account tokens"))
+	out, err := run(documentedCommands(t, "guides/kubernetes.md", "## Authenticate pods with service account tokens"))
 	require.NoError(t, err)
 	require.Contains(t, out, `"issuer":"`+a.URL+`"`)
-	script := commands(t, "guides/temporary-credentials.md", "## OpenID Connect (OIDC)")
+	script := documentedCommands(t, "guides/temporary-credentials.md", "## OpenID Connect (OIDC)")
 	for old, text := range map[string]string{
 		"token.actions.githubusercontent.com": strings.TrimPrefix(a.URL, "https://"),
 		"repo:example/shop:*":                 "system:serviceaccount:" + namespace + ":web",
@@ -80,8 +80,8 @@ func TestPodsWithoutKeys(t *testing.T) {
 	require.Contains(t, out, "InvalidIdentityToken")
 }
 
-// commands are the first ones below a heading of a manual.
-func commands(t *testing.T, file, heading string) string {
+// documentedCommands are the first ones below a heading of a manual.
+func documentedCommands(t *testing.T, file, heading string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/" + file)
 	require.NoError(t, err)
