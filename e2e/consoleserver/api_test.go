@@ -35,23 +35,23 @@ func (b *browser) ticket(bucket, key, mode string) ticket {
 	return decode[ticket](b.send("POST", "ticket", ticketFor(bucket, key, mode)))
 }
 
-func TestUserHasOwnRights(t *testing.T) {
+func TestSessionHasOnlyItsUsersPermissions(t *testing.T) {
 	s := start(t)
 	root := s.signedIn(inproc.Root)
 	root.send("PUT", "s3/team", "").expect("200")
-	root.send("PUT", object("team", "bob/k"), "secret").expect("200")
+	root.send("PUT", objectPath("team", "bob/k"), "secret").expect("200")
 	ann := s.signedIn(s.CreateUser(inproc.Root, "ann", `{"Version":"2012-10-17","Statement":[
 		{"Effect":"Allow","Action":"s3:*","Resource":"arn:aws:s3:::team/${aws:username}/*","Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/8"}}},
 		{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::team","Condition":{"StringLike":{"s3:prefix":"ann/*"}}},
 		{"Effect":"Allow","Action":"iam:CreateAccessKey","Resource":"arn:aws:iam::*:user/${aws:username}"}]}`))
 	user := ann.session().User
 	require.True(t, user.Name == "ann" && user.Kind == "user" && !user.Root, "%+v", user)
-	ann.send("PUT", object("team", "ann/k"), "mine").expect("200")
+	ann.send("PUT", objectPath("team", "ann/k"), "mine").expect("200")
 	ann.send("GET", "s3/team?list-type=2&prefix=ann%2F", "").expect("200")
 	ann.send("GET", "s3/team?list-type=2", "").expect("403 AccessDenied")
-	ann.send("GET", object("team", "bob/k"), "").expect("403 AccessDenied")
-	ann.send("GET", object("team", "ann/../bob/k"), "").expect("404 NoSuchKey")
-	ann.send("PUT", object("team", "ann/copy"), "", "x-amz-copy-source", "team/bob/k").expect("403 AccessDenied")
+	ann.send("GET", objectPath("team", "bob/k"), "").expect("403 AccessDenied")
+	ann.send("GET", objectPath("team", "ann/../bob/k"), "").expect("404 NoSuchKey")
+	ann.send("PUT", objectPath("team", "ann/copy"), "", "x-amz-copy-source", "team/bob/k").expect("403 AccessDenied")
 	ann.send("POST", "ticket", ticketFor("team", "bob/k", "save")).expect("403 AccessDenied")
 	ann.send("POST", "api/iam/CreateUser", `{"UserName":"eve"}`).expect("403 AccessDenied")
 	ann.send("POST", "api/iam/CreateAccessKey", "{}").expect("200")
@@ -71,24 +71,24 @@ func TestUserHasOwnRights(t *testing.T) {
 		root.send("POST", "api/iam/CreateAccessKey", jsonOf(map[string]string{"PolicyDocument": inproc.Allows("s3:GetObject", "*")})))
 	limited := s.signedIn(inproc.Caller{Key: made.AccessKey.AccessKeyId, Secret: made.AccessKey.SecretAccessKey})
 	require.False(t, limited.session().User.Root)
-	limited.send("GET", object("team", "bob/k"), "").expect("200")
-	limited.send("DELETE", object("team", "bob/k"), "").expect("403 AccessDenied")
+	limited.send("GET", objectPath("team", "bob/k"), "").expect("200")
+	limited.send("DELETE", objectPath("team", "bob/k"), "").expect("403 AccessDenied")
 	limited.send("POST", "api/iam/CreateAccessKey", "{}").expect("403 AccessDenied")
 }
 
-func TestKeysStayOutOfPaths(t *testing.T) {
+func TestObjectKeysAreSentInTheQuery(t *testing.T) {
 	s := start(t, func(o *gateway.Options) { o.Domains, o.Websites = []string{"localhost"}, []string{"site.localhost"} })
 	b := s.signedIn(inproc.Root)
 	b.send("PUT", "s3/keys", "").expect("200")
 	client := s.Client(inproc.RootKey, inproc.RootSecret)
 	for _, key := range []string{"a/../b", "..", ".", "//", "/a", "%2F", "+", "a b", "<b>", "a?b#c&x-key=d", "\"\r\nü\u202e;"} {
-		b.send("PUT", object("keys", key), key).expect("200")
-		require.Equal(t, key, b.send("GET", object("keys", key), "").expect("200").body)
+		b.send("PUT", objectPath("keys", key), key).expect("200")
+		require.Equal(t, key, b.send("GET", objectPath("keys", key), "").expect("200").body)
 		saved := b.navigate("GET", b.ticket("keys", key, "save").URL, "").expect("200")
 		require.Equal(t, key, saved.body)
 		require.True(t, strings.HasPrefix(saved.Header.Get("Content-Disposition"), "attachment; filename"), "%q", key)
 		require.Equal(t, []string{key}, harness.ListKeys(t, client, "keys"))
-		b.send("DELETE", object("keys", key), "").expect("204")
+		b.send("DELETE", objectPath("keys", key), "").expect("204")
 	}
 	for _, target := range []string{"s3/keys?x-key=", "s3/keys?x-key", "s3/keys?x-key=a&x-key=b", "s3/?x-key=keys", "s3/keys/k", "s3/keys%2Fk"} {
 		b.send("DELETE", target, "").expect("400 InvalidArgument")
@@ -127,8 +127,8 @@ func TestStoredHeadersHaveNoEffect(t *testing.T) {
 		"x.pdf":  {"pdf", "application/pdf", "inline", "frame-ancestors 'self'"},
 		"x.html": {},
 	} {
-		b.send("PUT", object("rest", key), page, stored...).expect("200")
-		r := b.send("GET", object("rest", key)+"&response-content-type=text%2Fhtml&%72esponse-expires=0", "", "Origin", s.rest).expect("200")
+		b.send("PUT", objectPath("rest", key), page, stored...).expect("200")
+		r := b.send("GET", objectPath("rest", key)+"&response-content-type=text%2Fhtml&%72esponse-expires=0", "", "Origin", s.rest).expect("200")
 		check(r, "application/octet-stream", "attachment", sandbox)
 		for i := 0; i < len(stored); i += 2 {
 			require.Equal(t, stored[i+1], r.Header.Get("X-Minikv-Stored-"+stored[i]))
@@ -143,7 +143,7 @@ func TestStoredHeadersHaveNoEffect(t *testing.T) {
 		part := b.navigate("GET", shown.URL+"&response-content-type=text%2Fhtml", "", "Range", "bytes=1-6").expect("206")
 		require.Equal(t, "script", part.body)
 		check(part, want[1], want[2], want[3])
-		b.send("DELETE", object("rest", key), "").expect("204")
+		b.send("DELETE", objectPath("rest", key), "").expect("204")
 		require.Equal(t, sandbox, b.navigate("GET", shown.URL, "").expect("404 NoSuchKey").Header.Get("Content-Security-Policy"))
 	}
 	// The REST API serves objects in the console's origin.
@@ -155,8 +155,8 @@ func TestTicketBelongsToItsSession(t *testing.T) {
 	s := start(t)
 	b, other := s.signedIn(inproc.Root), s.signedIn(inproc.Root)
 	b.send("PUT", "s3/rest?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>").expect("200")
-	version := b.send("PUT", object("rest", "k"), "old").expect("200").Header.Get("x-amz-version-id")
-	b.send("PUT", object("rest", "k"), "new").expect("200")
+	version := b.send("PUT", objectPath("rest", "k"), "old").expect("200").Header.Get("x-amz-version-id")
+	b.send("PUT", objectPath("rest", "k"), "new").expect("200")
 	old := decode[ticket](b.send("POST", "ticket", `{"bucket":"rest","key":"k","mode":"save","version_id":"`+version+`"}`))
 	require.Equal(t, "old", b.navigate("GET", old.URL, "").body)
 
@@ -185,7 +185,7 @@ func TestZipTickets(t *testing.T) {
 		for len(key) < 900 {
 			key += rand.Text()
 		}
-		b.send("PUT", object("rest", key), "text").expect("200")
+		b.send("PUT", objectPath("rest", key), "text").expect("200")
 		keys = append(keys, key)
 	}
 	issue := func(selection map[string]any) ticket {
@@ -214,7 +214,7 @@ func TestRateLimitsApply(t *testing.T) {
 }
 
 // The REST port's connections have no timeouts of their own, on which the S3 handlers rely.
-func TestStalledUploadEnds(t *testing.T) {
+func TestStalledUploadTimesOut(t *testing.T) {
 	s := start(t, func(o *gateway.Options) { o.IdleTimeout = time.Second })
 	b := s.signedIn(inproc.Root)
 	conn, err := net.Dial("tcp", strings.TrimPrefix(s.rest, "http://"))
@@ -222,7 +222,7 @@ func TestStalledUploadEnds(t *testing.T) {
 	defer conn.Close()
 	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	_, err = fmt.Fprintf(conn, "PUT /console/%s HTTP/1.1\r\nHost: localhost\r\nX-Minikv-Proof: %s\r\nCookie: %s\r\nContent-Length: 10\r\n\r\nhalf",
-		object("rest", "k"), b.proof, b.cookies("session")[0])
+		objectPath("rest", "k"), b.proof, b.cookies("session")[0])
 	require.NoError(t, err)
 	r, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	require.NoError(t, err)

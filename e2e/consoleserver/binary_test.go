@@ -29,18 +29,18 @@ func TestOwnPortWithTLSOnAFullDisk(t *testing.T) {
 	b.client.Transport = n.HTTPClient().Transport
 	require.True(t, b.signIn(root).expect("200").Cookies()[0].Secure)
 	require.Equal(t, n.S3, b.session().S3URL)
-	b.send("PUT", object("minikv", "k"), "text").expect("200")
+	b.send("PUT", objectPath("minikv", "k"), "text").expect("200")
 	require.NoError(t, n.Stop())
 
 	n.Set("--volume.reserve", "1000TiB")
 	n.Restart()
 	require.Contains(t, n.Log(), "Console "+b.page+"\n")
-	b.send("PUT", object("minikv", "more"), "text").expect("507 InsufficientStorage") // the session has survived
+	b.send("PUT", objectPath("minikv", "more"), "text").expect("507 InsufficientStorage") // the session has survived
 	b.signIn(root).expect("200")
 	backup := b.navigate("GET", decode[ticket](b.send("POST", "ticket", `{"backup":{"name":"meta.backup"}}`)).URL, "").expect("200")
 	require.Equal(t, "attachment; filename=meta.backup", backup.Header.Get("Content-Disposition"))
 	require.NotEmpty(t, backup.body)
-	b.send("DELETE", object("minikv", "k"), "").expect("204")
+	b.send("DELETE", objectPath("minikv", "k"), "").expect("204")
 }
 
 func TestClusterBehindABalancer(t *testing.T) {
@@ -63,7 +63,7 @@ func TestClusterBehindABalancer(t *testing.T) {
 	}](b.send("POST", "api/iam/CreateAccessKey", `{"UserName":"ann"}`)).AccessKey
 	ann := newBrowser(t, b.page)
 	ann.signIn(inproc.Caller{Key: key.AccessKeyId, Secret: key.SecretAccessKey}).expect("200")
-	ann.send("PUT", object("minikv", "a/../b"), "text", origin...).expect("200")
+	ann.send("PUT", objectPath("minikv", "a/../b"), "text", origin...).expect("200")
 	download := ann.ticket("minikv", "a/../b", "save").URL
 	for range c.Nodes {
 		require.Equal(t, "text", ann.navigate("GET", download, "").body)

@@ -193,6 +193,6 @@ func (b *browser) cookies(path string) []*http.Cookie {
 	return b.client.Jar.Cookies(u)
 }
 
-func object(bucket, key string) string {
+func objectPath(bucket, key string) string {
 	return "s3/" + bucket + "?x-key=" + strings.ReplaceAll(url.QueryEscape(key), "+", "%20")
 }

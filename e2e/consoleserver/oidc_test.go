@@ -175,7 +175,7 @@ func TestOIDCChoosesRoleByGroup(t *testing.T) {
 	})
 }
 
-func TestOIDCFailureNamesItsCheck(t *testing.T) {
+func TestOIDCFailureReportsItsReason(t *testing.T) {
 	p := newProvider(t)
 	s := start(t, p.option())
 	p.register(s)
@@ -231,7 +231,7 @@ func TestShareLinkOutlastsSingleSignOn(t *testing.T) {
 	p.addRole(s, "staff", "groups", "staff", "s3:*")
 	b := newBrowser(t, s.page)
 	require.Equal(t, "#/", b.follow(p.authorize(b, "#/", claims{"groups": "staff"})))
-	b.send("PUT", object("rest", "k"), "text").expect("200")
+	b.send("PUT", objectPath("rest", "k"), "text").expect("200")
 	type link struct{ URL, LimitedBy string }
 	presign := func(method string) link {
 		return decode[link](b.send("POST", "api/sts/Presign", jsonOf(claims{"Bucket": "rest", "Key": "k", "Method": method, "Endpoint": s.s3, "DurationSeconds": 604800})))
@@ -250,7 +250,7 @@ func TestShareLinkOutlastsSingleSignOn(t *testing.T) {
 func TestOnlySingleSignOnExtendsShareLinks(t *testing.T) {
 	s := start(t)
 	root := s.signedIn(inproc.Root)
-	root.send("PUT", object("rest", "k"), "text").expect("200")
+	root.send("PUT", objectPath("rest", "k"), "text").expect("200")
 	trust := `{"Statement":{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"111111111111"}}}`
 	root.send("POST", "api/iam/CreateRole", jsonOf(claims{"RoleName": "job", "AssumeRolePolicyDocument": trust})).expect("200")
 	root.send("POST", "api/iam/AttachRolePolicy", `{"RoleName":"job","PolicyArn":"readonly"}`).expect("200")
@@ -270,7 +270,7 @@ func TestOnlySingleSignOnExtendsShareLinks(t *testing.T) {
 	require.WithinDuration(t, time.Now().Add(15*time.Minute), link.Expiration, 5*time.Minute)
 }
 
-func TestOIDCTellsPeopleApart(t *testing.T) {
+func TestOIDCDistinguishesUsers(t *testing.T) {
 	p := newProvider(t)
 	s := start(t, p.option())
 	p.register(s)

@@ -82,7 +82,7 @@ func TestPublicURL(t *testing.T) {
 	}
 }
 
-func TestS3InTheConsolesOrigin(t *testing.T) {
+func TestS3InTheConsolesOriginIsSandboxed(t *testing.T) {
 	s := start(t, func(o *gateway.Options) { o.Console.S3URL = "https://store.test" })
 	b := newBrowser(t, s.page)
 	require.Contains(t, b.signIn(inproc.Root, "Referer", "https://store.test/ui/").expect("403 AccessDenied").body, "console.url")
@@ -96,7 +96,7 @@ func TestS3InTheConsolesOrigin(t *testing.T) {
 	b.signIn(inproc.Root).expect("200") // for a cookie that works without TLS
 	b.send("PUT", "s3/site", "").expect("200")
 	b.send("PUT", "s3/site?policy", `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::site/*"}}`).expect("204")
-	b.send("PUT", object("site", "page"), "<script></script>", "Content-Type", "text/html").expect("200")
+	b.send("PUT", objectPath("site", "page"), "<script></script>", "Content-Type", "text/html").expect("200")
 	for host, policy := range map[string]string{"store.test": "sandbox", "Store.test:443": "sandbox", "store.test:9000": "", "s3.test": ""} {
 		require.Equal(t, policy, b.navigate("GET", s.s3+"/site/page", "", "Host", host).expect("200").Header.Get("Content-Security-Policy"), host)
 	}

@@ -145,7 +145,7 @@ func TestDevModeNeedsNoKey(t *testing.T) {
 	s := start(t, func(o *gateway.Options) { o.RESTAnonymousRoot = true })
 	b := newBrowser(t, s.page)
 	require.Equal(t, "dev", b.session().User.Kind)
-	b.send("PUT", object("rest", "k"), "text").expect("200")
+	b.send("PUT", objectPath("rest", "k"), "text").expect("200")
 	require.Equal(t, "text", b.navigate("GET", b.ticket("rest", "k", "save").URL, "").body)
 	b.navigate("GET", "s3/", "").expect(notSignedIn)
 	b.send("GET", "s3/", "", "Host", "rebound.test").expect("403 AccessDenied")
