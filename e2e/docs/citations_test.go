@@ -85,8 +85,9 @@ func testNames(t *testing.T) map[string]bool {
 	return names
 }
 
-// TestFormatsNameTheLevel: a new level of commands is in docs/format.md, with its commit.
-func TestFormatsNameTheLevel(t *testing.T) {
+// TestFormatPageListsTheCurrentLevel: a new level of commands is in docs/format.md, with its
+// commit.
+func TestFormatPageListsTheCurrentLevel(t *testing.T) {
 	text, err := os.ReadFile("../../docs/format.md")
 	require.NoError(t, err)
 	require.Regexp(t, fmt.Sprintf(`(?m)^\| %d \|.+\| [0-9a-f]{7} \|$`, meta.Level), string(text))

@@ -74,8 +74,8 @@ func TestDocumentedCommands(t *testing.T) {
 	}
 }
 
-// external matches a call of a program that a machine with only Go and make lacks.
-var external = regexp.MustCompile(`(?:^|[|;&(]) *(?:\w+=\S* +)*(aws|curl|jq|mc|nginx|openssl|promtool|python3|rclone|restic|s3cmd) `)
+// externalProgram matches a call of a program that a machine with only Go and make lacks.
+var externalProgram = regexp.MustCompile(`(?:^|[|;&(]) *(?:\w+=\S* +)*(aws|curl|jq|mc|nginx|openssl|promtool|python3|rclone|restic|s3cmd) `)
 
 // programsOf lists the external programs that the commands of a page call.
 func programsOf(commands string) []string {
@@ -87,7 +87,7 @@ lines:
 				continue lines
 			}
 		}
-		for _, call := range external.FindAllStringSubmatch(line, -1) {
+		for _, call := range externalProgram.FindAllStringSubmatch(line, -1) {
 			programs = append(programs, call[1])
 		}
 	}
@@ -116,17 +116,17 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 		commands = "export MINIKV_ROOT_USER=admin MINIKV_ROOT_PASSWORD=change-me-please\nminikv serve\n" + commands
 	}
 
-	port := portsInARow(t, 600) // deploy/serve.sh counts up from that of REST
+	port := reservePortRange(t, 600) // deploy/serve.sh counts up from that of REST
 	at := func(offset int) string { return fmt.Sprintf("127.0.0.1:%d", port+offset) }
 	s3, rest := []string{at(0)}, []string{at(10)}
-	instead := []string{"127.0.0.1:9000", s3[0], "0.0.0.0:9000", s3[0], "127.0.0.1:5000", rest[0], "0.0.0.0:", "127.0.0.1:", "/tmp/", scratch + "/"}
-	instead = append(instead, "# Stop the server", "stop_servers #")
+	replacements := []string{"127.0.0.1:9000", s3[0], "0.0.0.0:9000", s3[0], "127.0.0.1:5000", rest[0], "0.0.0.0:", "127.0.0.1:", "/tmp/", scratch + "/"}
+	replacements = append(replacements, "# Stop the server", "stop_servers #")
 	for i := range 5 {
 		s3, rest = append(s3, at(41+4*i)), append(rest, at(42+4*i))
-		instead = append(instead, fmt.Sprintf("host%d:5001", i+1), at(20+4*i)) // and Raft one above
+		replacements = append(replacements, fmt.Sprintf("host%d:5001", i+1), at(20+4*i)) // and Raft one above
 	}
 	for n := 1; n <= 3; n++ { // the tutorial's nodes, which run beside its first server
-		instead = append(instead, fmt.Sprintf("127.0.0.1:900%d", n), s3[n],
+		replacements = append(replacements, fmt.Sprintf("127.0.0.1:900%d", n), s3[n],
 			fmt.Sprintf("127.0.0.1:50%d0", n), rest[n], fmt.Sprintf("127.0.0.1:50%d1", n), at(16+4*n))
 	}
 	prelude, err := os.ReadFile("testdata/docs.sh")
@@ -137,11 +137,11 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 	caches, err := exec.CommandContext(ctx, "go", "env", "GOPATH", "GOMODCACHE", "GOCACHE", "GOENV").Output()
 	require.NoError(t, err)
 	cache := strings.Fields(string(caches))
-	var left []string
+	var skipped []string
 	for command := range notRun {
-		left = append(left, command)
+		skipped = append(skipped, command)
 	}
-	bash := exec.CommandContext(ctx, "bash", "-c", string(prelude)+strings.NewReplacer(instead...).Replace(commands)+"\ntrap - DEBUG\n")
+	bash := exec.CommandContext(ctx, "bash", "-c", string(prelude)+strings.NewReplacer(replacements...).Replace(commands)+"\ntrap - DEBUG\n")
 	bash.Dir = dir
 	bash.Env = append(os.Environ(), "GOPATH="+cache[0], "GOMODCACHE="+cache[1], "GOCACHE="+cache[2], "GOENV="+cache[3],
 		"GIT_CONFIG_GLOBAL="+os.Getenv("HOME")+"/.gitconfig", // or make would build another version
@@ -150,7 +150,7 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 		"MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=64MiB", "AWS_EC2_METADATA_DISABLED=true",
 		"HTTPS_PROXY=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9", // a command that names no server reaches nobody's
 		"NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1",
-		"NODES_S3="+strings.Join(s3, " "), "NODES_REST="+strings.Join(rest, " "), "NOT_RUN="+strings.Join(left, "\n"))
+		"NODES_S3="+strings.Join(s3, " "), "NODES_REST="+strings.Join(rest, " "), "NOT_RUN="+strings.Join(skipped, "\n"))
 	bash.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	bash.Cancel = func() error { return syscall.Kill(-bash.Process.Pid, syscall.SIGTERM) }
 	bash.WaitDelay = 10 * time.Second
@@ -163,9 +163,9 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 	t.Logf("%s", out)
 }
 
-// portsInARow gives the first of n free ports, below those of the harness. The last of them is
+// reservePortRange gives the first of n free ports, below those of the harness. The last of them is
 // taken, so that nobody else gets them.
-func portsInARow(t *testing.T, n int) int {
+func reservePortRange(t *testing.T, n int) int {
 	const first, end = 2000, 10240
 	listen := func(port int) net.Listener {
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))

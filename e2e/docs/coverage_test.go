@@ -22,7 +22,7 @@ func TestOperationsAreTested(t *testing.T) {
 	require.NoError(t, err)
 	for _, row := range regexp.MustCompile("(?m)^([A-Z].*): (Test.*)$").FindAllStringSubmatch(string(lines), -1) {
 		for _, short := range word.FindAllString(row[1], -1) {
-			for _, operation := range expanded(short) {
+			for _, operation := range expandOperations(short) {
 				tested[operation] = true
 			}
 		}
@@ -41,18 +41,18 @@ func TestOperationsAreTested(t *testing.T) {
 // verb begins the name of each operation.
 var verb = regexp.MustCompile(`^[A-Z][a-z]+`)
 
-// expanded returns the operations of a folded name such as Get/PutBucketTagging.
-func expanded(short string) []string {
+// expandOperations returns the operations of a folded name such as Get/PutBucketTagging.
+func expandOperations(short string) []string {
 	verbs := strings.Split(short, "/")
 	last := len(verbs) - 1
 	verbs[last] = verb.FindString(verbs[last])
 	for i := range verbs {
-		verbs[i] += about(short)
+		verbs[i] += trimVerbs(short)
 	}
 	return verbs
 }
 
-func about(short string) string {
+func trimVerbs(short string) string {
 	name := short[strings.LastIndex(short, "/")+1:]
 	return name[len(verb.FindString(name)):]
 }

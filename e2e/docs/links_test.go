@@ -32,9 +32,9 @@ func TestLinksInDocs(t *testing.T) {
 	}
 }
 
-// TestCodeNamesDocsThatExist: pages that code, scripts and messages name are there, and so are the
+// TestDocsCitedInCodeExist: pages that code, scripts and messages name are there, and so are the
 // headings that they quote before "in docs/PAGE.md".
-func TestCodeNamesDocsThatExist(t *testing.T) {
+func TestDocsCitedInCodeExist(t *testing.T) {
 	named := regexp.MustCompile(`(?:"([^"\n]+)\\?" in )?\bdocs/([\w/]+\.(?:md|pml))`)
 	skipped := map[string]bool{".git": true, "data": true, "bin": true, "docs": true, "release": true}
 	require.NoError(t, filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
