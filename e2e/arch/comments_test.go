@@ -15,14 +15,14 @@ import (
 // commentMax is how many characters a line has at most that is a comment, its tabs included.
 const commentMax = 100
 
-// narrow are the folders whose comments are held to it.
-var narrow = []string{"cmd", "coordinator", "deploy", "e2e", "gateway", "internal", "proto", "sigv4", "volume"}
+// sourceDirs are the folders whose comments are held to it.
+var sourceDirs = []string{"cmd", "coordinator", "deploy", "e2e", "gateway", "internal", "proto", "sigv4", "volume"}
 
-// TestArchitectureComments finds comments that are too long to be read beside each other. Tables
+// TestCommentWidth finds comments that are too long to be read beside each other. Tables
 // and lists, which are indented, may be longer, and so may addresses and directives.
-func TestArchitectureComments(t *testing.T) {
+func TestCommentWidth(t *testing.T) {
 	long := regexp.MustCompile(`^\s*// ?[^\s]`)
-	for _, folder := range narrow {
+	for _, folder := range sourceDirs {
 		require.NoError(t, filepath.WalkDir(filepath.Join("../..", folder), func(path string, d fs.DirEntry, err error) error {
 			if ext := filepath.Ext(path); err != nil || d.IsDir() || ext != ".go" && ext != ".proto" || strings.HasSuffix(path, ".pb.go") {
 				return err

@@ -17,7 +17,7 @@ import (
 // condition tests. Any other statement is easy to overlook there, and belongs on its own line.
 func TestIfHeaders(t *testing.T) {
 	fset := token.NewFileSet()
-	for _, folder := range narrow {
+	for _, folder := range sourceDirs {
 		require.NoError(t, filepath.WalkDir(filepath.Join("../..", folder), func(path string, d fs.DirEntry, err error) error {
 			if err == nil && d.Name() == "node_modules" {
 				return filepath.SkipDir

@@ -82,11 +82,12 @@ var impure = []string{
 	"github.com/prometheus", "github.com/spf13", "github.com/knadh/koanf",
 }
 
-// machine is deterministic: no Raft, no transports, no clock of its own; it may know its store.
-var machine = "minikv/coordinator/meta"
+// stateMachine is deterministic: no Raft, no transports, no clock of its own; it may know its
+// store.
+var stateMachine = "minikv/coordinator/meta"
 
-// only says which packages alone may import a module directly.
-var only = map[string][]string{
+// allowedImporters says which packages alone may import a module directly.
+var allowedImporters = map[string][]string{
 	"github.com/hashicorp/raft":           {"minikv/coordinator/consensus", "minikv/internal/rpc", "minikv/internal/vfs/walfs"},
 	"github.com/hashicorp/raft-wal":       {"minikv/coordinator/consensus", "minikv/internal/vfs"},
 	"github.com/cockroachdb/pebble/v2":    {"minikv/coordinator/kv", "minikv/internal/vfs"},
@@ -121,7 +122,7 @@ func TestArchitecture(t *testing.T) {
 		checkLayers(t, p)
 		checkPure(t, p)
 		for _, i := range p.Imports {
-			for module, allowed := range only {
+			for module, allowed := range allowedImporters {
 				if within(i, module) && !within(p.ImportPath, allowed...) && !within(p.ImportPath, "minikv/e2e") {
 					t.Errorf("%s imports %s; only %v may", p.ImportPath, i, allowed)
 				}
@@ -154,7 +155,7 @@ func checkLayers(t *testing.T, p pkg) {
 }
 
 func checkPure(t *testing.T, p pkg) {
-	if p.ImportPath == machine {
+	if p.ImportPath == stateMachine {
 		for _, d := range p.Deps {
 			if within(d, "github.com/hashicorp/raft", "google.golang.org/grpc", "go.uber.org/zap") {
 				t.Errorf("%s depends on %s: the machine is deterministic and alone", p.ImportPath, d)
