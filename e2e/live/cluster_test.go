@@ -29,12 +29,12 @@ func joinGateway(t *testing.T, c *harness.Cluster, name string, release bool) *h
 // missing.
 func awaitSettings(t *testing.T, n *harness.Node, answering, missing []string) (a ops.SettingsAnswer) {
 	t.Helper()
-	harness.Eventually(t, patience, "settings of all nodes", func() error {
+	harness.Eventually(t, waitTimeout, "settings of all nodes", func() error {
 		a = ops.SettingsAnswer{}
 		if err := n.Operate("settings", nil, &a); err != nil {
 			return err
 		}
-		if !slices.Equal(a.Nodes, slices.Sorted(slices.Values(answering))) || !slices.Equal(names(a.Missing), slices.Sorted(slices.Values(missing))) {
+		if !slices.Equal(a.Nodes, slices.Sorted(slices.Values(answering))) || !slices.Equal(nodeNames(a.Missing), slices.Sorted(slices.Values(missing))) {
 			return fmt.Errorf("answered: %v; missing: %v", a.Nodes, a.Missing)
 		}
 		return nil
@@ -65,21 +65,21 @@ func TestClusterWithGatewayOnlyNode(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), leader.AWS(harness.Retries), bucket, "via-leader", harness.Noise(2, 2<<20)))
 	trace.await(&trace.out, "g1  200  s3.PutObject  "+bucket+"/via-g1")
 	trace.await(&trace.out, name(leader)+"  200  s3.PutObject  "+bucket+"/via-leader")
-	require.Len(t, answer[ops.TopEvent](t, g, 0, "top", "--count", "1").Nodes, 4)
-	require.Len(t, answer[ops.LogLevelAnswer](t, survivor, 0, "log", "level", "debug", "--node", "g1").Nodes, 1)
+	require.Len(t, runJSON[ops.TopEvent](t, g, 0, "top", "--count", "1").Nodes, 4)
+	require.Len(t, runJSON[ops.LogLevelAnswer](t, survivor, 0, "log", "level", "debug", "--node", "g1").Nodes, 1)
 	log.await(&log.out, "the log level was changed temporarily")
 	require.Equal(t, 1, strings.Count(survivor.CLI(t, "log", "level").Out, "debug"))
 
 	onGateway := slowJob(t, g, "verify-contents")
 	require.Equal(t, "g1", onGateway.Node)
-	require.Equal(t, ops.JobCanceled, answer[ops.JobInfo](t, survivor, 0, "job", "cancel", onGateway.ID).State)
+	require.Equal(t, ops.JobCanceled, runJSON[ops.JobInfo](t, survivor, 0, "job", "cancel", onGateway.ID).State)
 	onLeader := slowJob(t, g, "verify", "--deep")
 	target := "n1"
 	if onLeader.Node == target {
 		target = "n2"
 	}
 	require.Zero(t, g.Ask(t, "raft", "transfer", target).Code)
-	ended := answer[ops.JobInfo](t, g, 1, "job", "wait", onLeader.ID)
+	ended := runJSON[ops.JobInfo](t, g, 1, "job", "wait", onLeader.ID)
 	require.Equal(t, ops.JobInterrupted, ended.State)
 	require.Contains(t, ended.Error, "leader")
 	require.Empty(t, ended.Result)
@@ -95,8 +95,8 @@ func TestClusterWithGatewayOnlyNode(t *testing.T) {
 	require.Equal(t, 8, jobs.Code)
 	require.Contains(t, jobs.Out, onGateway.ID)
 	require.Contains(t, jobs.Err, "restore jobs are not listed")
-	history := answer[ops.HistoryAnswer](t, g, 8, "metrics")
-	require.Equal(t, dead, names(history.Missing))
+	history := runJSON[ops.HistoryAnswer](t, g, 8, "metrics")
+	require.Equal(t, dead, nodeNames(history.Missing))
 	require.NotContains(t, history.Incomplete, false)
 	trace.await(&trace.err, "watching g1, "+name(survivor)+"; node "+dead[0]+" is missing")
 	require.Equal(t, 8, trace.interrupt())

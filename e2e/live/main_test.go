@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // keys are the credentials of a caller.
 type keys struct{ access, secret string }
@@ -39,8 +39,8 @@ func (k keys) run(t *testing.T, n *harness.Node, args ...string) harness.Ran {
 	return harness.Command(t, k.env(n), args...)
 }
 
-// answer runs a command with --json and expects an exit code.
-func answer[A any](t *testing.T, n *harness.Node, code int, args ...string) (a A) {
+// runJSON runs a command with --json and expects an exit code.
+func runJSON[A any](t *testing.T, n *harness.Node, code int, args ...string) (a A) {
 	t.Helper()
 	r := n.CLI(t, append(args, "--json")...)
 	require.Equal(t, code, r.Code, "%v: %+v", args, r)
@@ -115,7 +115,7 @@ func (k keys) follow(t *testing.T, n *harness.Node, args ...string) *follower {
 
 func (f *follower) await(b *buffer, text string) {
 	f.t.Helper()
-	harness.Eventually(f.t, patience, text, func() error {
+	harness.Eventually(f.t, waitTimeout, text, func() error {
 		if !strings.Contains(b.String(), text) {
 			return fmt.Errorf("output:\n%s\nerrors:\n%s", f.out.String(), f.err.String())
 		}
@@ -128,7 +128,7 @@ func (f *follower) wait() int {
 	f.t.Helper()
 	select {
 	case <-f.ended:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		f.t.Fatalf("the command did not end: %s", f.err.String())
 	}
 	return f.cmd.ProcessState.ExitCode()
@@ -141,7 +141,7 @@ func (f *follower) interrupt() int {
 	return f.wait()
 }
 
-func lines[L any](t *testing.T, out string) (all []L) {
+func decodeLines[L any](t *testing.T, out string) (all []L) {
 	t.Helper()
 	for text := range strings.Lines(out) {
 		var l L
@@ -151,7 +151,7 @@ func lines[L any](t *testing.T, out string) (all []L) {
 	return all
 }
 
-func names(missing []ops.MissingNode) (all []string) {
+func nodeNames(missing []ops.MissingNode) (all []string) {
 	for _, m := range missing {
 		all = append(all, m.Node)
 	}
@@ -161,7 +161,7 @@ func names(missing []ops.MissingNode) (all []string) {
 // slowJob starts a job that reads at one byte per second, so it runs until something stops it.
 func slowJob(t *testing.T, n *harness.Node, args ...string) ops.JobInfo {
 	t.Helper()
-	job := answer[ops.JobInfo](t, n, 0, append(append([]string{"job", "start"}, args...), "--limit", "1")...)
+	job := runJSON[ops.JobInfo](t, n, 0, append(append([]string{"job", "start"}, args...), "--limit", "1")...)
 	require.Equal(t, ops.JobRunning, job.State)
 	return job
 }

@@ -23,9 +23,9 @@ func TestMinIOClient(t *testing.T) {
 		return start(t, program, map[string]string{"MC_HOST_store": host}, append([]string{"--config-dir", t.TempDir(), "--no-color", "admin"}, args...)...)
 	}
 	short, verbose, failures := mc(root, "trace", "store"), mc(root, "trace", "-v", "store"), mc(root, "trace", "--errors", "--json", "store")
-	harness.Eventually(t, patience, "traces", func() error { // mc does not say when it has connected
+	harness.Eventually(t, waitTimeout, "traces", func() error { // mc does not say when it has connected
 		require.NoError(t, harness.PutKey(t.Context(), client, bucket, "a b", []byte("body-text")))
-		get(t, n.S3+"/"+bucket+"/forbidden")
+		getStatus(t, n.S3+"/"+bucket+"/forbidden")
 		for _, f := range []*follower{short, verbose, failures} {
 			if !strings.Contains(f.out.String(), "/forbidden") || f != failures && !strings.Contains(f.out.String(), "PutObject") {
 				return fmt.Errorf("%s%s", f.out.String(), f.err.String())

@@ -22,19 +22,19 @@ func TestJobListShowsRestores(t *testing.T) {
 	}
 	n := harness.Start(t, harness.Options{})
 	client, bucket := n.AWS(), n.Bucket(t)
-	require.Equal(t, []ops.RestoreJob{}, answer[listing](t, n, 0, "job", "list").Restores)
+	require.Equal(t, []ops.RestoreJob{}, runJSON[listing](t, n, 0, "job", "list").Restores)
 
 	var ids []string // newest first
 	for _, key := range []string{"a", "b"} {
 		require.NoError(t, harness.PutKey(t.Context(), client, bucket, key, []byte(key)))
 		_, err := client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String(key)})
 		require.NoError(t, err)
-		restore := answer[ops.RestoreJobs](t, n, 0, "undelete", bucket+"/"+key, "--yes").Jobs[0]
-		verify := answer[ops.JobInfo](t, n, 0, "job", "start", "verify", "--wait")
+		restore := runJSON[ops.RestoreJobs](t, n, 0, "undelete", bucket+"/"+key, "--yes").Jobs[0]
+		verify := runJSON[ops.JobInfo](t, n, 0, "job", "start", "verify", "--wait")
 		ids = append([]string{verify.ID, restore.ID}, ids...)
 	}
 
-	all := answer[listing](t, n, 0, "job", "list")
+	all := runJSON[listing](t, n, 0, "job", "list")
 	require.Len(t, all.Jobs, 2)
 	require.Len(t, all.Restores, 2)
 	require.Equal(t, ids, []string{all.Jobs[0].ID, all.Restores[0].ID, all.Jobs[1].ID, all.Restores[1].ID})

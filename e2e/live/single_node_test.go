@@ -20,7 +20,7 @@ import (
 	"minikv/internal/ops"
 )
 
-func get(t *testing.T, url string) int {
+func getStatus(t *testing.T, url string) int {
 	t.Helper()
 	resp, err := http.Get(url)
 	require.NoError(t, err)
@@ -44,9 +44,9 @@ func TestTrace(t *testing.T) {
 	require.NoError(t, harness.PutKey(ctx, asAnn, bucket, "public", []byte("12345")))
 	link, err := s3.NewPresignClient(client).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: aws.String("public")})
 	require.NoError(t, err)
-	require.Equal(t, 200, get(t, link.URL))
-	require.Equal(t, 403, get(t, n.S3+"/"+bucket+"/public"))
-	require.Equal(t, 200, get(t, n.REST+"/health/ready"))
+	require.Equal(t, 200, getStatus(t, link.URL))
+	require.Equal(t, 403, getStatus(t, n.S3+"/"+bucket+"/public"))
+	require.Equal(t, 200, getStatus(t, n.REST+"/health/ready"))
 	harness.RESTAsRoot(t, n, "PUT", "/kv/by-rest", "x")
 	require.Error(t, harness.PutKey(ctx, asAnn, bucket, "secret/\x1b[2Jlast", nil))
 	all.await(&all.out, "last")
@@ -55,7 +55,7 @@ func TestTrace(t *testing.T) {
 	require.Zero(t, filtered.interrupt())
 
 	var got []string
-	traced := lines[ops.TracedRequest](t, all.out.String())
+	traced := decodeLines[ops.TracedRequest](t, all.out.String())
 	for _, r := range traced {
 		got = append(got, fmt.Sprintf("%s.%s %q %s %d recent=%v", r.API, r.Operation, r.Key, ops.CallerName(r.Caller), r.Status, r.Recent))
 	}
@@ -85,7 +85,7 @@ func TestTrace(t *testing.T) {
 		{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::` + bucket + `/*"},
 		{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::` + bucket + `/public"}]}`)})
 	require.NoError(t, err)
-	require.Equal(t, 403, get(t, n.S3+"/"+bucket+"/public"))
+	require.Equal(t, 403, getStatus(t, n.S3+"/"+bucket+"/public"))
 	recent := root.follow(t, n, "trace")
 	recent.await(&recent.out, "s3:GetObject is denied by statement #2 of the bucket policy")
 
@@ -116,10 +116,10 @@ func TestTopShowsRatesAndRunningRequests(t *testing.T) {
 	for i := range 20 {
 		require.NoError(t, harness.PutKey(t.Context(), client, bucket, fmt.Sprint(i), []byte("0123456789")))
 	}
-	harness.Eventually(t, patience, "20 requests", func() error {
+	harness.Eventually(t, waitTimeout, "20 requests", func() error {
 		out := top.out.String()
 		counted := map[string]uint64{}
-		for _, ev := range lines[ops.TopEvent](t, out[:strings.LastIndexByte(out, '\n')+1]) {
+		for _, ev := range decodeLines[ops.TopEvent](t, out[:strings.LastIndexByte(out, '\n')+1]) {
 			for _, row := range slices.Concat(ev.Operations, ev.Buckets, ev.Nodes) {
 				counted[row.Name] += row.Requests
 				require.LessOrEqual(t, row.P50Ms, row.P99Ms)
@@ -139,17 +139,17 @@ func TestLogAndTemporaryLevel(t *testing.T) {
 	n := harness.Start(t, harness.Options{Args: []string{"--log-format", "json"}})
 	log := root.follow(t, n, "log")
 	log.await(&log.out, `INFO  ready {"s3":`)
-	set := answer[ops.LogLevelAnswer](t, n, 0, "log", "level", "debug", "--for", "1h")
+	set := runJSON[ops.LogLevelAnswer](t, n, 0, "log", "level", "debug", "--for", "1h")
 	require.Equal(t, "debug", set.Nodes[0].Level)
-	require.WithinDuration(t, time.Now().Add(time.Hour), *set.Nodes[0].Until, patience)
-	get(t, n.REST+"/health/live")
+	require.WithinDuration(t, time.Now().Add(time.Hour), *set.Nodes[0].Until, waitTimeout)
+	getStatus(t, n.REST+"/health/live")
 	log.await(&log.out, `DEBUG rest request`)
 
-	answer[ops.LogLevelAnswer](t, n, 0, "log", "level", "debug", "--for", "1s")
+	runJSON[ops.LogLevelAnswer](t, n, 0, "log", "level", "debug", "--for", "1s")
 	log.await(&log.out, "the configured log level applies again")
-	require.Equal(t, []ops.NodeLogLevel{{Node: "local", Level: "info", Configured: "info"}}, answer[ops.LogLevelAnswer](t, n, 0, "log", "level").Nodes)
+	require.Equal(t, []ops.NodeLogLevel{{Node: "local", Level: "info", Configured: "info"}}, runJSON[ops.LogLevelAnswer](t, n, 0, "log", "level").Nodes)
 
-	last := lines[ops.LogLine](t, n.CLI(t, "log", "--no-follow", "--no-requests", "--grep", "LOG LEVEL", "--last", "2", "--json").Out)
+	last := decodeLines[ops.LogLine](t, n.CLI(t, "log", "--no-follow", "--no-requests", "--grep", "LOG LEVEL", "--last", "2", "--json").Out)
 	require.Len(t, last, 2)
 	require.JSONEq(t, `{"to":"debug","for":"1s"}`, string(last[0].Fields))
 	for _, bad := range [][]string{{"level", "loud"}, {"level", "debug", "--for", "25h"}, {"level", "--for", "1m"}, {"--last", "1001"}} {
@@ -182,7 +182,7 @@ func TestStreamsAreLimitedAndEndAtShutdown(t *testing.T) {
 
 	// Nobody reads the log streams, so these lines block the writes of the first.
 	for range 600 {
-		get(t, n.REST+"/kv/"+strings.Repeat("x", 7000))
+		getStatus(t, n.REST+"/kv/"+strings.Repeat("x", 7000))
 	}
 	began := time.Now()
 	require.NoError(t, n.Stop())
@@ -191,7 +191,7 @@ func TestStreamsAreLimitedAndEndAtShutdown(t *testing.T) {
 	require.Contains(t, trace.err.String(), "the node local is shutting down")
 }
 
-func TestRights(t *testing.T) {
+func TestAdminCommandsNeedTheirPermissions(t *testing.T) {
 	t.Parallel()
 	other := keys{"otherkey", "other-secret-key-0123456789"}
 	config := harness.WriteConfig(t, "users:\n  - {access_key: "+other.access+", secret_key: "+other.secret+"}\n")
@@ -223,9 +223,9 @@ func TestRights(t *testing.T) {
 	limited, all := viewer.follow(t, n, "trace"), root.follow(t, n, "trace")
 	_, err := n.AWSAs(other.access, other.secret).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("theirs")})
 	require.NoError(t, err)
-	require.Equal(t, 403, get(t, n.S3+"/theirs/key"))
+	require.Equal(t, 403, getStatus(t, n.S3+"/theirs/key"))
 	all.await(&all.out, "theirs/key")
-	require.Equal(t, 403, get(t, n.S3+"/minikv/ours"))
+	require.Equal(t, 403, getStatus(t, n.S3+"/minikv/ours"))
 	limited.await(&limited.out, "minikv/ours")
 	require.NotContains(t, limited.out.String(), "theirs")
 	_, err = n.AWSAs(other.access, other.secret).DeleteObjects(t.Context(), &s3.DeleteObjectsInput{
@@ -252,7 +252,7 @@ func TestSettingsHaveSourcesAndNoSecrets(t *testing.T) {
 		require.NotContains(t, out, secret)
 	}
 	got := map[string]string{}
-	for _, s := range lines[ops.SettingsAnswer](t, out)[0].Settings {
+	for _, s := range decodeLines[ops.SettingsAnswer](t, out)[0].Settings {
 		got[s.Name] = s.Values[0].Source + " " + s.Values[0].Value
 	}
 	require.Subset(t, got, map[string]string{
@@ -268,19 +268,19 @@ func TestJobsAndHistorySurviveRestarts(t *testing.T) {
 	for i := range 3 {
 		require.NoError(t, harness.PutKey(t.Context(), client, bucket, fmt.Sprint(i), harness.Noise(1, 2<<20)))
 	}
-	verified := answer[ops.JobInfo](t, n, 0, "job", "start", "verify", "--deep", "--wait")
+	verified := runJSON[ops.JobInfo](t, n, 0, "job", "start", "verify", "--deep", "--wait")
 	require.Contains(t, string(verified.Result), `"sound":true,"objects":3`)
 	for _, name := range []string{"verify-contents", "repair", "compact"} {
-		require.Equal(t, ops.JobFinished, answer[ops.JobInfo](t, n, 0, "job", "start", name, "--wait").State)
+		require.Equal(t, ops.JobFinished, runJSON[ops.JobInfo](t, n, 0, "job", "start", name, "--wait").State)
 	}
-	failed := answer[ops.JobInfo](t, n, 1, "job", "start", "origin-copy", "no-such-bucket", "--wait")
+	failed := runJSON[ops.JobInfo](t, n, 1, "job", "start", "origin-copy", "no-such-bucket", "--wait")
 	require.Equal(t, ops.JobFailed, failed.State)
 	require.ErrorContains(t, n.Operate("job/start", map[string]any{"operation": "backup"}, nil), "allowed: verify")
 	require.ErrorContains(t, n.Operate("job/start", map[string]any{"operation": "verify", "request": map[string]bool{"depe": true}}, nil), "depe")
 
 	canceled := slowJob(t, n, "verify-contents")
 	require.Contains(t, n.CLI(t, "job", "start", "verify-contents", "--limit", "1").Err, "already running, with the ID "+canceled.ID)
-	require.Equal(t, ops.JobCanceled, answer[ops.JobInfo](t, n, 0, "job", "cancel", canceled.ID).State)
+	require.Equal(t, ops.JobCanceled, runJSON[ops.JobInfo](t, n, 0, "job", "cancel", canceled.ID).State)
 	require.Contains(t, n.CLI(t, "job", "cancel", verified.ID).Err, "already ended")
 	require.Equal(t, 3, n.CLI(t, "job", "show", "nothing").Code)
 
@@ -290,7 +290,7 @@ func TestJobsAndHistorySurviveRestarts(t *testing.T) {
 	killed := slowJob(t, n, "verify", "--deep")
 	n.Restart()
 	states := map[string]string{}
-	for _, j := range answer[ops.JobListAnswer](t, n, 0, "job", "list").Jobs {
+	for _, j := range runJSON[ops.JobListAnswer](t, n, 0, "job", "list").Jobs {
 		states[j.ID] = j.State
 	}
 	require.Subset(t, states, map[string]string{
@@ -298,7 +298,7 @@ func TestJobsAndHistorySurviveRestarts(t *testing.T) {
 	})
 	require.Equal(t, 1, n.CLI(t, "job", "wait", killed.ID).Code)
 
-	harness.Eventually(t, patience, "the requests of the first process", func() error {
+	harness.Eventually(t, waitTimeout, "the requests of the first process", func() error {
 		var h ops.HistoryAnswer
 		require.NoError(t, n.Operate("metrics/history", ops.HistoryRequest{}, &h))
 		require.Len(t, h.Total.Put.Rate, 360)
