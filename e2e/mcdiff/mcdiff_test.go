@@ -36,8 +36,8 @@ func TestMain(m *testing.M) { harness.Main(m) }
 //	$S    the URL of the first store; $KEY and $SECRET are its credentials
 //	$HOOK the URL of its webhook targets
 type row struct {
-	line string
-	real string // the line for MinIO's mc, if it has dropped this spelling
+	line      string
+	minioLine string // the line for MinIO's mc, if it has dropped this spelling
 
 	bucket  string // "", versioned or locked
 	objects string // keys, separated by commas; see putObject for the prefixes
@@ -47,9 +47,9 @@ type row struct {
 	output string // compare "text", or these fields of the JSON lines, in any order
 
 	// Every difference is declared, with one of these.
-	refused string // the built-in mc fails with this text and changes nothing
-	exit    string // why only the exit code differs
-	differs string // why the result differs; want then says what it is
+	refused     string // the built-in mc fails with this text and changes nothing
+	exitDiffers string // why only the exit code differs
+	differs     string // why the result differs; want then says what it is
 
 	// want lists texts that the result of the built-in mc has, or with "!" lacks: see result.String.
 	want []string
@@ -71,21 +71,21 @@ func runRows(t *testing.T, theirs *side) {
 		}
 		t.Run(fmt.Sprintf("%d %.60s", n, strings.ReplaceAll(r.line, "/", "|")), func(t *testing.T) {
 			t.Parallel()
-			testenv.NeedAll(t, external.FindAllString(r.setup+" "+r.line, -1)...)
+			testenv.NeedAll(t, externalProgram.FindAllString(r.setup+" "+r.line, -1)...)
 			name := fmt.Sprintf("row%03d", n)
 			got := ours.run(t, name, r, r.line)
-			checkOwn(t, r, got)
+			checkExpectations(t, r, got)
 			if theirs != nil && r.refused == "" && r.differs == "" {
-				compare(t, r, got, theirs.run(t, name, r, cmp.Or(r.real, r.line)))
+				compare(t, r, got, theirs.run(t, name, r, cmp.Or(r.minioLine, r.line)))
 			}
 		})
 	}
 }
 
-// external matches the programs in rows that not every machine has.
-var external = regexp.MustCompile(`\b(curl|gzip|python3)\b`)
+// externalProgram matches the programs in rows that not every machine has.
+var externalProgram = regexp.MustCompile(`\b(curl|gzip|python3)\b`)
 
-func checkOwn(t *testing.T, r row, got result) {
+func checkExpectations(t *testing.T, r row, got result) {
 	if r.refused != "" {
 		require.Equal(t, 1, got.code, "%s\n%s", r.line, got)
 		require.Contains(t, got.stdout+got.stderr, r.refused, r.line)
@@ -101,14 +101,14 @@ func checkOwn(t *testing.T, r row, got result) {
 func compare(t *testing.T, r row, ours, theirs result) {
 	context := fmt.Sprintf("%s\nMinIO's mc (expected):\n%s%s\nbuilt-in (actual):\n%s%s", r.line, theirs.stdout, theirs.stderr, ours.stdout, ours.stderr)
 	require.Equal(t, theirs.after, ours.after, context)
-	require.Equal(t, r.exit == "", theirs.code == ours.code, "exit codes %d and %d: %s", theirs.code, ours.code, context)
+	require.Equal(t, r.exitDiffers == "", theirs.code == ours.code, "exit codes %d and %d: %s", theirs.code, ours.code, context)
 	if r.output != "" {
-		require.Equal(t, printed(t, r.output, theirs.stdout), printed(t, r.output, ours.stdout), context)
+		require.Equal(t, comparableOutput(t, r.output, theirs.stdout), comparableOutput(t, r.output, ours.stdout), context)
 	}
 }
 
-// printed reduces an output to its sorted lines, or to some fields of its JSON lines.
-func printed(t *testing.T, fields, stdout string) []string {
+// comparableOutput reduces an output to its sorted lines, or to some fields of its JSON lines.
+func comparableOutput(t *testing.T, fields, stdout string) []string {
 	var lines []string
 	for line := range strings.Lines(stdout) {
 		if fields != "text" {

@@ -51,7 +51,7 @@ var printRows = []row{
 	{line: `mc share download $B/missing`},
 	{line: `mc share download -E 200h $B/k`, objects: "k", refused: "7 days"},
 	{line: `mc share upload --expire 1h $B/k | sed -n 's/^Share: //p' | xargs curl -sf -T f`, files: "f",
-		real: `mc share upload --expire 1h $B/k | sed -n 's/^Share: //p' | sed 's/<FILE>/f/' | sh`},
+		minioLine: `mc share upload --expire 1h $B/k | sed -n 's/^Share: //p' | sed 's/<FILE>/f/' | sh`},
 }
 
 var bucketRows = []row{
@@ -112,7 +112,7 @@ func policy(statements ...string) string {
 	return `echo '{"Version":"2012-10-17","Statement":[` + text[1:] + `]}' | sed "s/@/arn:aws:s3:::$N/g" >policy.json; mc anonymous set-json policy.json $B`
 }
 
-const stillOpen = "objects that stay public change the exit code"
+const reasonStillPublic = "objects that stay public change the exit code"
 
 var anonymousRows = []row{
 	{line: `mc anonymous get $B; mc anonymous get-json $B; mc anonymous set download $B; mc anonymous get $B`, output: "text"},
@@ -123,8 +123,8 @@ var anonymousRows = []row{
 	{line: `mc anonymous set download "$B/a b"; mc anonymous set upload $B/q/; mc anonymous set public $B/r/; mc anonymous get $B; mc anonymous get $B/q/`, output: "text"},
 	{line: `mc anonymous set download $B/p/; mc anonymous set public $B/q/; mc anonymous set none $B/q/`},
 	{line: `mc anonymous set download $B/p/; mc anonymous set download $B/q/; mc anonymous set none $B/p/; mc anonymous set none $B/q/`},
-	{line: `mc anonymous set download $B; mc anonymous set upload $B/p/; mc anonymous set none $B/p/`, exit: stillOpen, want: []string{"exit 1", "still allows", "!PutObject"}},
-	{line: `mc anonymous set download $B/p/; mc anonymous set download $B; mc anonymous set none $B`, exit: stillOpen},
+	{line: `mc anonymous set download $B; mc anonymous set upload $B/p/; mc anonymous set none $B/p/`, exitDiffers: reasonStillPublic, want: []string{"exit 1", "still allows", "!PutObject"}},
+	{line: `mc anonymous set download $B/p/; mc anonymous set download $B; mc anonymous set none $B`, exitDiffers: reasonStillPublic},
 	{line: `mc anonymous set none $B/drafts/`, setup: policy(`"Action":["s3:GetObject"],"Resource":["@/drafts/*","@/press/*"]`),
 		want: []string{"exit 0", "!NAME/drafts/*", "s3:GetObject NAME/press/*"}},
 	{line: `mc anonymous set none $B/p/`, differs: "MinIO's mc keeps a listing that is granted with StringLike", want: []string{"exit 0", "!policy Allow"},
@@ -132,11 +132,11 @@ var anonymousRows = []row{
 	{line: `mc anonymous set none $B`, setup: policy(`"Action":"s3:*","Resource":["@","@/*"]`), differs: "MinIO's mc leaves the bucket public", want: []string{"exit 0", "!policy Allow"}},
 	{line: `mc anonymous set none $B`, setup: policy(`"Action":["s3:GetObject","s3:ListBucket"],"Resource":["@","@/*"]`), differs: "MinIO's mc leaves a grant",
 		want: []string{"exit 0", "!policy Allow"}},
-	{line: `mc anonymous set none $B/p/`, setup: policy(`"Action":["s3:GetObject"],"Resource":["@/*.jpg"]`), exit: stillOpen},
+	{line: `mc anonymous set none $B/p/`, setup: policy(`"Action":["s3:GetObject"],"Resource":["@/*.jpg"]`), exitDiffers: reasonStillPublic},
 	{line: `mc anonymous set download $B`, setup: policy(`"Action":["s3:PutObject"],"Resource":["@/*"],"Condition":{"IpAddress":{"aws:SourceIp":["192.0.2.0/24"]}}`)},
 	{line: `mc anonymous set none $B; mc anonymous get $B; mc anonymous set-json policy.json $B; mc anonymous get $B`, setup: policy(`"Action":["s3:GetObject"],"Resource":["@/*"]`)},
 	{line: `mc anonymous set everything $B`, refused: "unknown permission"},
-	{line: `mc policy set download $B/p; mc policy upload $B/q`, real: `mc anonymous set download $B/p; mc anonymous set upload $B/q`},
+	{line: `mc policy set download $B/p; mc policy upload $B/q`, minioLine: `mc anonymous set download $B/p; mc anonymous set upload $B/q`},
 }
 
 // ruleRows has each row for `mc ilm` and for `mc ilm rule`.
@@ -149,8 +149,8 @@ func ilmRows(ilm string) []row {
 		{line: ilm + ` add --expire-days 1 $B/p/; ` + ilm + ` add --expire-days 2 --prefix q $B/p/; ` + ilm + ` add --expire-delete-marker $B`},
 		{line: ilm + ` add --noncurrent-expire-days 3 --noncurrent-expire-newer 2 --tags 'a=b+c&d=e' --size-gt 1M --size-lt 2MiB $B`},
 		{line: ilm + ` add --id x --expiry-days 3 --noncurrentversion-expiration-days 2 $B`,
-			real: rules(`{"ID":"x","Status":"Enabled","Expiration":{"Days":3},"NoncurrentVersionExpiration":{"NoncurrentDays":2}}`)},
-		{line: ilm + ` add --noncurrent-expire-newer 2 $B`, real: ilm + ` add --noncurrent-expire-newer 2 --noncurrent-expire-days 1 $B`},
+			minioLine: rules(`{"ID":"x","Status":"Enabled","Expiration":{"Days":3},"NoncurrentVersionExpiration":{"NoncurrentDays":2}}`)},
+		{line: ilm + ` add --noncurrent-expire-newer 2 $B`, minioLine: ilm + ` add --noncurrent-expire-newer 2 --noncurrent-expire-days 1 $B`},
 		{line: ilm + ` add --expire-days 1 --expire-delete-marker $B`, refused: "two rules"},
 		{line: two + ` >/dev/null; ` + ilm + ` export $B`, output: "Rules"},
 		{line: rules(`{"ID":"a","Status":"Enabled","Comment":"x","Filter":{"And":{},"Prefix":"p"},"Expiration":{"Days":30,"ExpiredObjectAllVersions":false}}`)},
@@ -182,20 +182,20 @@ var adminRows = append([]row{
 	{line: `mc admin policy remove s $N`, setup: document + `; mc admin policy create s $N p.json`},
 	{line: `mc admin policy attach s readonly writeonly --user $N; mc admin policy attach s readonly --group $N-group; mc admin policy detach s writeonly --user $N`, setup: member},
 	{line: `mc admin policy detach s readonly --group $N-group`, setup: member + `; mc admin policy attach s readonly -g $N-group`},
-	{line: `mc admin policy set s readonly user=$N`, real: `mc admin policy attach s readonly --user $N`, setup: user},
+	{line: `mc admin policy set s readonly user=$N`, minioLine: `mc admin policy attach s readonly --user $N`, setup: user},
 	{line: `mc admin policy entities s --user $N --group $N-group --policy readonly | grep -c $N >/dev/null`, setup: member + `; mc admin policy attach s readonly -u $N`},
 	{line: `mc admin info --json s`, output: "status"},
-	{line: `mc admin service restart s`, real: `true`}, // nothing needs a restart
+	{line: `mc admin service restart s`, minioLine: `true`}, // nothing needs a restart
 	{line: `mc admin cluster iam export s; mc admin cluster iam export s --output users.zip`},
 	{line: `mc admin cluster iam import s users.zip`, setup: user + `; mc admin cluster iam export s -o all.zip; mc admin user rm s $N; ` + onlyOwnUser},
-	{line: `mc admin cluster bucket export $B --output settings.zip`, real: `mc admin cluster bucket export $B; mv s/*.zip settings.zip; rmdir s`},
+	{line: `mc admin cluster bucket export $B --output settings.zip`, minioLine: `mc admin cluster bucket export $B; mv s/*.zip settings.zip; rmdir s`},
 	{line: `mc admin cluster bucket import $B settings.zip`, setup: `mc tag set $B a=b; mc admin cluster bucket export $B -o settings.zip; mc tag remove $B`},
 	{line: `mc admin accesskey create s $N --access-key $N-key --secret-key key-secret --expiry-duration 168h; mc admin accesskey list s | grep $N-key`, setup: user},
 	{line: `mc admin accesskey create s $N --access-key $N-key --expiry-duration 7d`, setup: user,
 		differs: "MinIO's mc ignores days, and the key never expires", want: []string{"expiration DAY+7"}},
 	{line: `mc admin accesskey create s $N --access-key $N-key --expiry-duration -1h`, refused: "negative"},
 	{line: `mc admin user svcacct add s $N --access-key $N-key --secret-key key-secret --expiry-duration 48h`, setup: user,
-		real: `mc admin accesskey create s $N --access-key $N-key --secret-key key-secret --expiry-duration 48h`},
+		minioLine: `mc admin accesskey create s $N --access-key $N-key --secret-key key-secret --expiry-duration 48h`},
 }, append(keyRows("mc admin accesskey", "create"), keyRows("mc admin user svcacct", "add")...)...)
 
 // onlyOwnUser rewrites an export, so that importing it does not revive the users of other rows.
@@ -219,14 +219,14 @@ const alias = `mc -C config alias set x $S $KEY $SECRET`
 var clientRows = []row{
 	{line: `mc --config-dir config alias set x $S/ $KEY $SECRET --api S3v4 --path on; mc -C config ls x/$N`, objects: "k", output: "text"},
 	{line: `printf '%s\n' $KEY $SECRET | mc -C config alias set x $S`},
-	{line: `mc -C config alias set x $S $KEY $SECRET --lookup path`, real: alias + ` --path on`},
+	{line: `mc -C config alias set x $S $KEY $SECRET --lookup path`, minioLine: alias + ` --path on`},
 	{line: `mc -C config alias set x $S $KEY wrong-secret`},
 	{line: alias + ` --path sideways`, refused: "unknown"},
 	{line: `mc -C config alias list --json x`, setup: alias, output: "alias URL accessKey api path"},
 	{line: `mc -C config alias list missing`},
 	{line: `mc -C config alias remove x`, setup: alias},
-	{line: `mc -C config config host add x $S $KEY $SECRET --api S3v4 --path on --lookup auto; mc -C config config host list x`, real: alias + ` --api S3v4 --path on`},
-	{line: `mc -C config config host remove x`, real: `mc -C config alias remove x`, setup: alias},
+	{line: `mc -C config config host add x $S $KEY $SECRET --api S3v4 --path on --lookup auto; mc -C config config host list x`, minioLine: alias + ` --api S3v4 --path on`},
+	{line: `mc -C config config host remove x`, minioLine: `mc -C config alias remove x`, setup: alias},
 
 	{line: `mc ready s; mc ready --cluster-read s`, output: "text"},
 	{line: `mc ready --maintenance s`, refused: "minikv status"},

@@ -70,9 +70,9 @@ func bucketsState(t *testing.T, n *harness.Node, alias, prefix string) (lines []
 	return lines
 }
 
-// compared matches the headers that belong to an object. It leaves out CRC checksums, which
+// comparedHeader matches the headers that belong to an object. It leaves out CRC checksums, which
 // clients and the server add by themselves.
-var compared = regexp.MustCompile(`^(Content-(Type|Encoding|Language|Disposition)|Cache-Control|Expires|X-Amz-(Meta|Storage|Object-Lock|Server-Side|Website|Checksum-Sha).*)$`)
+var comparedHeader = regexp.MustCompile(`^(Content-(Type|Encoding|Language|Disposition)|Cache-Control|Expires|X-Amz-(Meta|Storage|Object-Lock|Server-Side|Website|Checksum-Sha).*)$`)
 
 // strayHeader is metadata that MinIO's mc adds when it copies an object with tags.
 const strayHeader = "X-Amz-Meta-X-Amz-Tagging-Count"
@@ -90,7 +90,7 @@ func objectState(t *testing.T, c *s3.Client, bucket string, v types.ObjectVersio
 	}
 	h := awsmiddleware.GetRawResponse(out.ResultMetadata).(*smithyhttp.Response).Header
 	for _, name := range slices.Sorted(maps.Keys(h)) {
-		if compared.MatchString(name) && name != strayHeader && !strings.HasSuffix(h.Get(name), "/octet-stream") {
+		if comparedHeader.MatchString(name) && name != strayHeader && !strings.HasSuffix(h.Get(name), "/octet-stream") {
 			text += fmt.Sprintf(" %s=%s", name, h.Get(name))
 		}
 	}
@@ -124,8 +124,8 @@ func tagsState(tags []types.Tag) string {
 	return values.Encode()
 }
 
-// unset matches the elements of JSON that have no value.
-var unset = regexp.MustCompile(`"\w+":(null|""),?`)
+// emptyJSONField matches the elements of JSON that have no value.
+var emptyJSONField = regexp.MustCompile(`"\w+":(null|""),?`)
 
 func settingsState(t *testing.T, n *harness.Node, c *s3.Client, bucket string) (lines []string) {
 	ctx := t.Context()
@@ -139,7 +139,7 @@ func settingsState(t *testing.T, n *harness.Node, c *s3.Client, bucket string) (
 	add := func(name string, value any) {
 		b, err := json.Marshal(value)
 		require.NoError(t, err)
-		lines = append(lines, name+" "+strings.ReplaceAll(unset.ReplaceAllString(string(b), ""), ",}", "}"))
+		lines = append(lines, name+" "+strings.ReplaceAll(emptyJSONField.ReplaceAllString(string(b), ""), ",}", "}"))
 	}
 	if out, err := c.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &bucket}); found(err) && out.Status != "" {
 		add("versioning", out.Status)

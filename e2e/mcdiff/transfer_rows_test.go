@@ -3,11 +3,11 @@
 package mcdiff
 
 const (
-	tree    = "d/a,d/s/b b.txt,dx,d2/c" // d is also the start of the names beside it
-	links   = "d/a,d/empty/,d/file>../x,d/folder>../y,d/broken>nowhere,x,y/z,current>d"
-	markers = "d/,d/e/,d/f/,d/f/a"
-	large   = "head -c 18000000 /dev/zero >large"
-	outside = "not inside the target folder"
+	tree             = "d/a,d/s/b b.txt,dx,d2/c" // d is also the start of the names beside it
+	links            = "d/a,d/empty/,d/file>../x,d/folder>../y,d/broken>nowhere,x,y/z,current>d"
+	markers          = "d/,d/e/,d/f/,d/f/a"
+	large            = "head -c 18000000 /dev/zero >large"
+	errOutsideTarget = "not inside the target folder"
 )
 
 var copyRows = []row{
@@ -30,7 +30,7 @@ var copyRows = []row{
 	{line: `mc cp -r $B/d one; mc cp -r $B/d/ two; mc cp -r $B three; mc cp -r $B/ four; mc cp -r $B/dx five`, objects: tree},
 	{line: `mc cp -r $B/d/s $B/t; mc cp -r $B/d/ $O/u`, objects: tree},
 	{line: `mc cp -r $B/missing/ out`, refused: "does not exist"},
-	{line: `mc cp -r d/ $B`, files: "d/", exit: "an empty folder is not an error"},
+	{line: `mc cp -r d/ $B`, files: "d/", exitDiffers: "an empty folder is not an error"},
 	{line: `mc cp -r $B/d/ out; mc cp -r $B/d/ $B/t/`, objects: markers},
 	{line: `mc cp -r d/ $B`, files: links, want: []string{`/file "x"`, "`d/folder` is skipped"}},
 	{line: `mc cp -r current/ $B`, files: links},
@@ -40,11 +40,11 @@ var copyRows = []row{
 		want: []string{`/d/s/a "d/a"`, `/d/s/s/a "d/s/a"`, `/d/s/s/s/a "d/s/s/a"`}},
 
 	// Downloads stay inside their folder.
-	{line: `mc cp -r $B/ out/`, objects: "a,../settings", files: "settings,out/", refused: outside},
-	{line: `mc cp -r $B/ out/`, objects: "a,b/../../../x", files: "out/", refused: outside},
-	{line: `mc cp -r $B/ out/`, objects: "a,link/b", files: "out/link>../elsewhere,elsewhere/", refused: outside},
+	{line: `mc cp -r $B/ out/`, objects: "a,../settings", files: "settings,out/", refused: errOutsideTarget},
+	{line: `mc cp -r $B/ out/`, objects: "a,b/../../../x", files: "out/", refused: errOutsideTarget},
+	{line: `mc cp -r $B/ out/`, objects: "a,link/b", files: "out/link>../elsewhere,elsewhere/", refused: errOutsideTarget},
 	{line: `mc cp -r $B/ out/`, objects: "a,link/b", files: "out/link>../nowhere", refused: "broken symbolic link"},
-	{line: `mc cp $B/.. out/`, objects: "..", files: "out/", refused: outside},
+	{line: `mc cp $B/.. out/`, objects: "..", files: "out/", refused: errOutsideTarget},
 	{line: `mc cp -r $B/ out/`, objects: "file,link/b", files: "out/link>real,out/real/,out/file>../z,out/file.part.minio>../z,z", want: []string{`file z "z"`, "file out/real/b"}},
 	{line: `mc cp -r $B/ out/`, objects: "k", files: "out>real,real/"},
 
@@ -69,7 +69,7 @@ var copyRows = []row{
 	{line: `mc cp --checksum sha256 f $B; mc cp --checksum SHA1 $B/k $B/c; mc cp --md5 f $B/m; mc cp --checksum md5 f $B/n`, files: "f", objects: "k"},
 	{line: `mc cp --checksum sha3 f $B`, files: "f", refused: "unknown"},
 	{line: `mc cp --attr a=b large $B/parts; mc cp --disable-multipart large $B/one; mc cp --disable-multipart $B/parts $O/`, setup: large},
-	{line: `mc cp --continue f $B`, real: `mc cp f $B`, files: "f"},
+	{line: `mc cp --continue f $B`, minioLine: `mc cp f $B`, files: "f"},
 	{line: `mc cp --newer-than 1d f $B`, files: "f", refused: "unknown flag"},
 
 	{line: `echo hi | mc pipe $B/p.html; echo hi | mc pipe file`},
@@ -89,7 +89,7 @@ var moveRows = []row{
 	{line: `mc mv $B/r $O/r`, objects: "+r"},
 	{line: `mc cp $B/k $O/k; mc mv $B/k $O/k`, objects: "k", want: []string{"exit 0", "object o/NAME/k", "!object s/NAME/k", "!upload"}},
 	{line: `mc mv --attr a=b --tags c=d --storage-class STANDARD_IA --preserve --checksum sha256 --disable-multipart f $B`, files: "f"},
-	{line: `mc mv --md5 --continue f $B`, real: `mc mv f $B`, files: "f"},
+	{line: `mc mv --md5 --continue f $B`, minioLine: `mc mv f $B`, files: "f"},
 	{line: `mc mv --storage-class STANDARD_IA $B/k $B/k`, objects: "k", refused: "are the same"},
 	{line: `mc mv $B/d/a $B/d/`, objects: tree, refused: "are the same"},
 	{line: `mc mv $B/k $L/k`, objects: "k", refused: "are the same"},
@@ -105,20 +105,20 @@ var moveRows = []row{
 	{line: `mc mv $B/d/a $B/`, objects: tree, differs: "MinIO's mc refuses to move an object up, although nothing is lost", want: []string{`NAME/a "d/a"`, "!object s/NAME/d/a"}},
 	{line: `mc mv $B/a/x $B/b/x $B/c/`, objects: "a/x,b/x", refused: "would both become"},
 	{line: `mc mv -r $B/ out`, objects: "a/b,a//b", refused: "would both become"},
-	{line: `mc mv -r $B/ out`, objects: "a,../b", refused: outside},
+	{line: `mc mv -r $B/ out`, objects: "a,../b", refused: errOutsideTarget},
 }
 
 const (
-	site         = "d/a,d/z,d/s/b b,d/empty/"
-	stale        = "a,old,s/q,m/"
-	namedSkipped = "what is not copied changes the exit code"
+	site          = "d/a,d/z,d/s/b b,d/empty/"
+	stale         = "a,old,s/q,m/"
+	reasonSkipped = "what is not copied changes the exit code"
 )
 
 var mirrorRows = []row{
 	{line: `mc mirror d $B/t; mc mirror $B/t $B/u; mc mirror $B/u $O; mc mirror $B/u back; mc mirror d copy`, files: site},
 	{line: `mc mirror d $B; mc mirror d $B; mc mirror --overwrite d $B`, files: site, bucket: versioned},
-	{line: `mc mirror d $B`, files: site, objects: stale, exit: namedSkipped, want: []string{"exit 1", "Overwrite not allowed", "NAME/z"}},
-	{line: `mc mirror --remove --skip-errors d $B`, files: site, objects: stale, exit: namedSkipped},
+	{line: `mc mirror d $B`, files: site, objects: stale, exitDiffers: reasonSkipped, want: []string{"exit 1", "Overwrite not allowed", "NAME/z"}},
+	{line: `mc mirror --remove --skip-errors d $B`, files: site, objects: stale, exitDiffers: reasonSkipped},
 	{line: `mc mirror --overwrite --retry d $B`, files: site, objects: stale},
 	{line: `mc mirror $B out; mc mirror out $B`, objects: "a,s/b"},
 	{line: `mc mirror --force d $B`, files: site, objects: stale},
@@ -144,14 +144,14 @@ var mirrorRows = []row{
 	{line: `mc mirror d $B-missing`, files: site},
 	{line: `mc mirror $B $B; mc mirror --exclude 'backup/*' $B $B/backup`, objects: "a,d/b"},
 	{line: `mc mirror $B out`, objects: "/absolute,a/../b,./c,d//e", want: []string{"file out/absolute", "file out/b"}},
-	{line: `mc mirror $B out`, objects: "a,../settings", files: "settings", refused: outside},
-	{line: `mc mirror $B out`, objects: "a,../made/", refused: outside},
-	{line: `mc mirror $B out`, objects: "a,link/b", files: "out/link>../elsewhere,elsewhere/", refused: outside},
+	{line: `mc mirror $B out`, objects: "a,../settings", files: "settings", refused: errOutsideTarget},
+	{line: `mc mirror $B out`, objects: "a,../made/", refused: errOutsideTarget},
+	{line: `mc mirror $B out`, objects: "a,link/b", files: "out/link>../elsewhere,elsewhere/", refused: errOutsideTarget},
 	{line: `mc mirror --skip-errors $B out`, objects: "a,../settings", files: "settings", differs: "MinIO's mc writes outside the folder",
 		want: []string{"exit 1", "file out/a", `file settings "settings"`}},
 	{line: `mc mirror -a d $B; mc mirror --preserve $B back`, files: site},
 	{line: `mc mirror --attr 'Cache-Control=no-store;a=b' --storage-class STANDARD_IA d $B`, files: site},
-	{line: `mc mirror --tags a=b d $B`, real: `mc cp -r --tags a=b d/ $B`, files: site},
+	{line: `mc mirror --tags a=b d $B`, minioLine: `mc cp -r --tags a=b d/ $B`, files: site},
 	{line: `mc mirror $B/d $B/c; mc mirror --attr a=b $B/d $B/e; mc mirror $B/d $O`, objects: "+d/r"},
 	{line: `mc mirror $B/d $B/c; mc mirror $B/d $O`, objects: "%d/r", bucket: locked},
 	{line: `mc mirror --preserve $B $O`, objects: "+r", differs: "MinIO's mc copies tags only from a MinIO server",
@@ -174,7 +174,7 @@ const history = "k,k,k2,gone,-gone,k/x"
 var removeRows = []row{
 	{line: `mc rm $B/dx "$B/d/s/b b.txt"`, objects: tree, output: "text"},
 	{line: `mc rm $B/missing $B/dx`, objects: tree},
-	{line: `mc rm --force $B/missing`, exit: "--force ignores missing objects, as rm -f does"},
+	{line: `mc rm --force $B/missing`, exitDiffers: "--force ignores missing objects, as rm -f does"},
 	{line: `mc rm $B/d/`, objects: markers},
 	{line: `mc rm --force $B/d`, objects: markers, want: []string{`!NAME/d/ "`, "NAME/d/f/a"}},
 	{line: `mc rm $B/d`, objects: tree, refused: "does not exist"},
