@@ -53,7 +53,7 @@ func TestBackgroundWorkHasItsOwnTraces(t *testing.T) {
 		}
 		return nil
 	})
-	all := await(t, r, moved[0].traceID, map[string]int{"staging.move > blob.write > volume.prepare > volume.fsync": 2})
+	all := awaitTrace(t, r, moved[0].traceID, map[string]int{"staging.move > blob.write > volume.prepare > volume.fsync": 2})
 	for _, s := range all.at("staging.move > blob.write > volume.prepare") {
 		require.Equal(t, moved[0].attributes["minikv.objects"], s.attributes["minikv.blobs"], "one span for all blobs")
 	}

@@ -33,7 +33,7 @@ func TestNodesOfAnOlderRelease(t *testing.T) {
 				t.Run(strconv.Itoa(i), func(t *testing.T) {
 					t.Parallel()
 					size := []int{small, medium, large}[i%3]
-					all := await(t, r, put(t, c, bucket, t.Name(), size), want)
+					all := awaitTrace(t, r, put(t, c, bucket, t.Name(), size), want)
 					require.Empty(t, all.at("PutObject").where(func(s span) bool { return s.failed }))
 					get(t, c, bucket, t.Name(), size)
 					get(t, f.Nodes["n1"].AWS(harness.Retries), bucket, t.Name(), size)

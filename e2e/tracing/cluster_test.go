@@ -29,22 +29,22 @@ const (
 
 // Paths of spans.
 const (
-	propose = "PutObject > metadata.write > raft.propose"
-	prepare = "PutObject > blob.write > volume.prepare"
-	read    = "GetObject > blob.read > volume.read"
+	proposePath = "PutObject > metadata.write > raft.propose"
+	preparePath = "PutObject > blob.write > volume.prepare"
+	readPath    = "GetObject > blob.read > volume.read"
 )
 
 // putPaths are the spans of a PUT whose blobs must be on so many volumes.
 func putPaths(volumes int) map[string]int {
 	return map[string]int{
 		"PutObject > authenticate": 1, "PutObject > authorize": 1,
-		propose + " > raft.queue": 1, propose + " > raft.commit": 1, propose + " > raft.fsync": 1, propose + " > raft.apply": 1,
-		prepare + " > volume.write": volumes, prepare + " > volume.fsync": volumes,
+		proposePath + " > raft.queue": 1, proposePath + " > raft.commit": 1, proposePath + " > raft.fsync": 1, proposePath + " > raft.apply": 1,
+		preparePath + " > volume.write": volumes, preparePath + " > volume.fsync": volumes,
 	}
 }
 
 func getPaths() map[string]int {
-	return map[string]int{"GetObject > authenticate": 1, "GetObject > authorize": 1, "GetObject > metadata.read > raft.read": 1, read: 1}
+	return map[string]int{"GetObject > authenticate": 1, "GetObject > authorize": 1, "GetObject > metadata.read > raft.read": 1, readPath: 1}
 }
 
 // startFleet runs three nodes with all roles, and a gateway that has to call others for everything.
@@ -77,21 +77,21 @@ func checkCluster(t *testing.T, b backend) {
 		// A small object may be acknowledged from the Raft log, and reach the volumes later.
 		for size, volumes := range map[int]int{small: 0, medium: 2, large: 2} {
 			key := fmt.Sprint(gateway, "/", size)
-			all := await(t, b, put(t, c, bucket, key, size), putPaths(volumes))
+			all := awaitTrace(t, b, put(t, c, bucket, key, size), putPaths(volumes))
 			root := all.at("PutObject")[0]
 			require.Equal(t, clientSpan, root.parent)
 			require.Subset(t, root.attributes, map[string]string{
 				"service.name": "minikv", "service.instance.id": gateway, "aws.s3.bucket": bucket, "aws.s3.key": key, "http.request.method": "PUT",
 			})
-			shared(t, b, withLinks(all.at(propose))[0], "raft.entry")
-			for _, s := range withLinks(all.at(prepare)) {
-				shared(t, b, s, "volume.group_commit")
+			awaitSharedSpan(t, b, withLinks(all.at(proposePath))[0], "raft.entry")
+			for _, s := range withLinks(all.at(preparePath)) {
+				awaitSharedSpan(t, b, s, "volume.group_commit")
 			}
-			require.GreaterOrEqual(t, len(withLinks(all.at(prepare))), volumes)
+			require.GreaterOrEqual(t, len(withLinks(all.at(preparePath))), volumes)
 			if size > small {
-				all = await(t, b, get(t, c, bucket, key, size), getPaths())
+				all = awaitTrace(t, b, get(t, c, bucket, key, size), getPaths())
 				require.Equal(t, []string{gateway}, all.at("GetObject").nodes())
-				require.NotContains(t, all.at(read).nodes(), "g1")
+				require.NotContains(t, all.at(readPath).nodes(), "g1")
 			}
 		}
 	}
@@ -100,13 +100,13 @@ func checkCluster(t *testing.T, b backend) {
 
 func withLinks(all spans) spans { return all.where(func(s span) bool { return len(s.links) > 0 }) }
 
-// shared returns the span of the work that a member shared with others, and checks that the two
-// link to each other.
-func shared(t *testing.T, b backend, member span, name string) span {
+// awaitSharedSpan returns the span of the work that a member shared with others, and checks that
+// the two link to each other.
+func awaitSharedSpan(t *testing.T, b backend, member span, name string) span {
 	t.Helper()
 	require.Len(t, member.links, 1)
 	require.NotEqual(t, member.traceID, member.links[0].traceID)
-	s := await(t, b, member.links[0].traceID, map[string]int{name: 1}).at(name)[0]
+	s := awaitTrace(t, b, member.links[0].traceID, map[string]int{name: 1}).at(name)[0]
 	require.Equal(t, member.links[0], s.ref)
 	require.Contains(t, s.links, member.ref)
 	require.Equal(t, member.node(), s.node())
@@ -128,7 +128,7 @@ func checkSharedWork(t *testing.T, b backend, c *s3.Client, bucket string) {
 		var wg sync.WaitGroup
 		for i := range 16 {
 			var options []func(*s3.Options)
-			id, option := traced()
+			id, option := newTrace()
 			if i%2 == 0 {
 				ids, options = append(ids, id), append(options, option)
 			}
@@ -141,13 +141,13 @@ func checkSharedWork(t *testing.T, b backend, c *s3.Client, bucket string) {
 		}
 		wg.Wait()
 		for _, id := range ids {
-			all := await(t, b, id, putPaths(2))
+			all := awaitTrace(t, b, id, putPaths(2))
 			for _, write := range all.at("PutObject > blob.write") {
 				nodes := all.where(func(s span) bool { return s.parent == write.spanID }).nodes()
 				require.LessOrEqual(t, len(nodes), 1, "the spans of another request: %v", all)
 			}
-			entry = len(shared(t, b, withLinks(all.at(propose))[0], "raft.entry").links) > 1 || entry
-			fsync = len(shared(t, b, withLinks(all.at(prepare))[0], "volume.group_commit").links) > 1 || fsync
+			entry = len(awaitSharedSpan(t, b, withLinks(all.at(proposePath))[0], "raft.entry").links) > 1 || entry
+			fsync = len(awaitSharedSpan(t, b, withLinks(all.at(preparePath))[0], "volume.group_commit").links) > 1 || fsync
 		}
 		if !entry || !fsync {
 			return errors.New("none has served two traced requests")

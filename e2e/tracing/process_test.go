@@ -74,7 +74,7 @@ func TestOneProcess(t *testing.T) {
 	c, bucket := n.AWS(), n.Bucket(t)
 
 	t.Run("settings", func(t *testing.T) {
-		all := await(t, r, put(t, c, bucket, "small", small), putPaths(0))
+		all := awaitTrace(t, r, put(t, c, bucket, "small", small), putPaths(0))
 		require.Subset(t, all[0].attributes, map[string]string{"service.name": "photos", "team": "a b"})
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -84,10 +84,10 @@ func TestOneProcess(t *testing.T) {
 	})
 	t.Run("logs and exemplars", func(t *testing.T) {
 		id := put(t, c, bucket, "medium", medium)
-		all := await(t, r, id, putPaths(1))
-		shared(t, r, all.at(propose)[0], "raft.entry")
-		shared(t, r, all.at(prepare)[0], "volume.group_commit")
-		await(t, r, get(t, c, bucket, "medium", medium), getPaths())
+		all := awaitTrace(t, r, id, putPaths(1))
+		awaitSharedSpan(t, r, all.at(proposePath)[0], "raft.entry")
+		awaitSharedSpan(t, r, all.at(preparePath)[0], "volume.group_commit")
+		awaitTrace(t, r, get(t, c, bucket, "medium", medium), getPaths())
 		awaitText(t, n.Log, `"trace_id":"`+id+`"`)
 		require.Contains(t, n.Log(), `"request_id":"`+all.at("PutObject")[0].attributes["aws.request_id"]+`"`)
 		awaitText(t, func() string { b, _ := os.ReadFile(audit); return string(b) }, `"trace_id":"`+id+`"`)
@@ -95,17 +95,17 @@ func TestOneProcess(t *testing.T) {
 			fetch(t, n.REST+"/metrics", "Accept", openMetrics))
 	})
 	t.Run("blobs past the first 64 are summed", func(t *testing.T) {
-		all := await(t, r, put(t, c, bucket, "long", 70*medium), putPaths(1))
-		require.Len(t, all.at(prepare), 64)
+		all := awaitTrace(t, r, put(t, c, bucket, "long", 70*medium), putPaths(1))
+		require.Len(t, all.at(preparePath), 64)
 		require.Subset(t, all.at("PutObject")[0].attributes, map[string]string{
 			"minikv.omitted.blob_calls": "6", "minikv.omitted.blob_bytes": fmt.Sprint(6 * medium),
 		})
 	})
 	t.Run("a client's error is no failure", func(t *testing.T) {
-		id, option := traced()
+		id, option := newTrace()
 		_, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: aws.String("missing")}, option)
 		harness.RequireStatus(t, err, 404, "NoSuchKey")
-		root := await(t, r, id, map[string]int{"GetObject": 1}).at("GetObject")[0]
+		root := awaitTrace(t, r, id, map[string]int{"GetObject": 1}).at("GetObject")[0]
 		require.False(t, root.failed)
 		require.Subset(t, root.attributes, map[string]string{"http.response.status_code": "404", "minikv.error.code": "NoSuchKey"})
 		awaitText(t, func() string { return n.CLI(t, "trace", "--errors", "--no-follow", "--json").Out }, `"trace_id":"`+id+`"`)
@@ -125,7 +125,7 @@ func TestOneProcess(t *testing.T) {
 		require.Error(t, err)
 		link, err := s3.NewPresignClient(c).PresignGetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: aws.String("small")})
 		require.NoError(t, err)
-		id, _ := traced()
+		id, _ := newTrace()
 		fetch(t, link.URL, "traceparent", "00-"+id+"-"+clientSpan+"-01", "tracestate", "a=hunter2", "baggage", "a=hunter2",
 			"User-Agent", secret, "Cookie", "a=hunter2", "Referer", "http://localhost/hunter2")
 		fetch(t, n.S3+"/"+bucket+"/%ff%fe") // invalid UTF-8 must not cost the batch
@@ -133,8 +133,8 @@ func TestOneProcess(t *testing.T) {
 		for _, probe := range []string{n.REST + "/health/live", n.REST + "/health/ready", n.REST + "/metrics", n.S3 + "/minio/health/ready"} {
 			fetch(t, probe)
 		}
-		await(t, r, id, map[string]int{"GetObject": 1})
-		await(t, r, put(t, c, bucket, "last", small), putPaths(0))
+		awaitTrace(t, r, id, map[string]int{"GetObject": 1})
+		awaitTrace(t, r, put(t, c, bucket, "last", small), putPaths(0))
 		require.Zero(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="failed"}`))
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -175,7 +175,7 @@ func TestShutdownSendsTheLastSpans(t *testing.T) {
 			id := put(t, n.AWS(), n.Bucket(t), "key", medium)
 			require.Empty(t, r.all())
 			require.NoError(t, n.Stop())
-			await(t, r, id, putPaths(1))
+			awaitTrace(t, r, id, putPaths(1))
 			require.Equal(t, []string{"a b"}, r.tenants)
 		})
 	}
@@ -217,8 +217,8 @@ func TestARefusingCollectorIsCountedAndLogged(t *testing.T) {
 	require.Positive(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="failed"}`))
 }
 
-// TestOff leaves logs and metrics as they are without tracing.
-func TestOff(t *testing.T) {
+// TestDisabledTracingHasNoEffect leaves logs and metrics as they are without tracing.
+func TestDisabledTracingHasNoEffect(t *testing.T) {
 	t.Parallel()
 	r := startReceiver(t)
 	env := r.environment("http/protobuf")

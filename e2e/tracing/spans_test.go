@@ -94,8 +94,8 @@ func (all spans) String() string {
 	return "\n" + strings.Join(lines, "\n")
 }
 
-// await waits until a trace is one tree in which each path occurs on at least so many nodes.
-func await(t *testing.T, b backend, id string, paths map[string]int) (all spans) {
+// awaitTrace waits until a trace is one tree in which each path occurs on at least so many nodes.
+func awaitTrace(t *testing.T, b backend, id string, paths map[string]int) (all spans) {
 	t.Helper()
 	harness.Eventually(t, 30*time.Second, "trace "+id, func() (err error) {
 		if all, err = b.trace(id); err != nil {
@@ -117,8 +117,8 @@ func await(t *testing.T, b backend, id string, paths map[string]int) (all spans)
 // clientSpan is the parent in every traceparent header of the tests.
 const clientSpan = "00f067aa0ba902b7"
 
-// traced returns a new trace id, and the option that makes a request a sampled part of it.
-func traced() (string, func(*s3.Options)) {
+// newTrace returns a new trace id, and the option that makes a request a sampled part of it.
+func newTrace() (string, func(*s3.Options)) {
 	b := make([]byte, 16)
 	rand.Read(b)
 	id := hex.EncodeToString(b)
@@ -132,7 +132,7 @@ func header(name, value string) func(*s3.Options) {
 // put uploads an object and returns the id of its trace.
 func put(t *testing.T, c *s3.Client, bucket, key string, size int) string {
 	t.Helper()
-	id, option := traced()
+	id, option := newTrace()
 	_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(harness.Noise(1, size))}, option)
 	require.NoError(t, err)
 	return id
@@ -141,7 +141,7 @@ func put(t *testing.T, c *s3.Client, bucket, key string, size int) string {
 // get downloads what put uploaded and returns the id of its trace.
 func get(t *testing.T, c *s3.Client, bucket, key string, size int) string {
 	t.Helper()
-	id, option := traced()
+	id, option := newTrace()
 	out, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key}, option)
 	require.NoError(t, err)
 	defer out.Body.Close()
