@@ -74,8 +74,8 @@ var (
 	matcher  = regexp.MustCompile(`(\w+)(?:=~|!~|!=|=)"`)
 )
 
-// TestExpressionsNameDeclaredMetrics and their labels, and select only minikv's jobs.
-func TestExpressionsNameDeclaredMetrics(t *testing.T) {
+// TestExpressionsUseDeclaredMetrics and their labels, and select only minikv's jobs.
+func TestExpressionsUseDeclaredMetrics(t *testing.T) {
 	t.Parallel()
 	labels := map[string][]string{}
 	for _, g := range telemetry.MetricGroups() {
