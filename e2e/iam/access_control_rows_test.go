@@ -46,10 +46,9 @@ type api int
 const (
 	viaS3 api = iota
 	viaForm
-	viaQuery // IAM and STS
+	viaQuery // the AWS query protocol of IAM and STS
 	viaREST
 	viaMinIO
-	// the AWS query protocol of IAM and STS
 	viaConsole
 )
 
@@ -234,14 +233,13 @@ func (v *victim) restProbes() (all []probe) {
 			all = append(all, v.actionProbes(strings.TrimPrefix(service, "/admin/v1/"))...)
 			continue
 		}
-		for _, method := range route.Methods { // adminProbes covers the route without methods
+		for _, method := range route.Methods { // adminProbes covers the route that lists no methods.
 			name := method + " " + route.Path
 			row, known := restPermissions[name]
 			if !v.hasRow(name, known) {
 				continue
 			}
 			for _, variant := range append(restVariants[name], "")[:max(1, len(restVariants[name]))] {
-				// adminProbes covers the one route that lists no methods.
 				p := probe{name: "rest " + name + " " + variant, via: viaREST, method: method, checkAllowed: row.owner != inproc.Denied}
 				p.target = strings.NewReplacer("{key}", "k", "{profile}", "heap").Replace(route.Path)
 				if strings.HasPrefix(variant, "?") {

@@ -96,7 +96,7 @@ func TestBucketPolicy(t *testing.T) {
 		request{anonymous, "DELETE", "/bkt/k", inproc.Denied, nil},
 		request{other, "GET", "/bkt/k?tagging", inproc.Denied, nil},
 		request{other, "GET", "/bkt?policy", inproc.Denied, nil},
-		request{anonymous, "GET", "/empty/k", inproc.Denied, nil}, // another bucket
+		request{anonymous, "GET", "/empty/k", inproc.Denied, nil}, // The policy does not apply to another bucket.
 	)
 	_, status := x.Do(x.URL, owner, "GET", "/bkt?policyStatus", "")
 	require.Contains(t, string(status), "<IsPublic>true</IsPublic>")

@@ -44,8 +44,6 @@ func TestIAMTagKeysIgnoreCase(t *testing.T) {
 	require.Equal(t, noAccess, x.call(x.user, "UntagUser", "UserName=u&TagKeys.member.1=TEAM"))
 }
 
-// TestClaimsInPolicies checks conditions on the claims of a web identity token. As on AWS, the azp
-// claim identifies the client. A policy variable for a claim that sessions do not carry is refused.
 // TestClaimsInPolicies checks the conditions of a trust policy on the claims of a web identity
 // token. As on AWS, the azp claim identifies the client. Other policies cannot use custom claims
 // such as email.

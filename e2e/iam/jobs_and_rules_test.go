@@ -109,8 +109,6 @@ func TestRulesAreAuthorizedWhenTheyWiden(t *testing.T) {
 	v.expectAdmin(notHR, inproc.Denied, "replicate/primary", `{"bucket":"bkt",`+outsideKeys+`}`)
 	putRule(notHR, "200", "public/", "Enabled")
 
-	// A rule that root has added keeps running, but the restricted user cannot start a resync or a
-	// verification, or add a remote.
 	// The restricted user may keep a rule that root has added, but cannot make it send more objects
 	// with a resync, or start a verification.
 	putRule(v.root, "200", "", "Disabled")

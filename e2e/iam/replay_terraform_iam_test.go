@@ -52,9 +52,8 @@ func TestReplayTerraformIdentity(t *testing.T) {
 		{"CreatePolicyVersion", "SetAsDefault=true&PolicyArn=" + arn + "&PolicyDocument=" + encoded(policy), "<VersionId>v2</VersionId>"},
 		{"TagUser", "UserName=u&Tags.member.1.Key=env&Tags.member.1.Value=c", ""},
 		{"GetUser", "UserName=u", "<Value>c</Value>"},
-		{"AttachRolePolicy", "RoleName=r&" + managed, ""}, // aws_iam_policy_attachment
+		{"AttachRolePolicy", "RoleName=r&" + managed, ""}, // These requests are for aws_iam_policy_attachment.
 		{"AttachUserPolicy", "UserName=u&" + managed, ""},
-		// The following requests are those of aws_iam_policy_attachment.
 		{"ListEntitiesForPolicy", managed, "<PolicyUsers><member><UserName>u</UserName>"},
 		{"ListEntitiesForPolicy", managed, "<PolicyRoles><member><RoleName>r</RoleName>"},
 		{"ListEntitiesForPolicy", managed + "&EntityFilter=Role", "<PolicyUsers></PolicyUsers>"},
