@@ -12,22 +12,22 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Verdicts that are not "linearizable".
+// Check returns these errors if it cannot confirm that a history is linearizable.
 var (
 	ErrIllegal   = errors.New("history: not linearizable")
-	ErrUndecided = errors.New("history: undecided in the time allowed") // H1
+	ErrUndecided = errors.New("history: undecided in the time allowed") // rule H1 in the package comment
 	ErrMalformed = errors.New("history: malformed")
 )
 
-// CheckTimeout bounds a check for which no other time is given.
+// CheckTimeout is the default time limit of Check.
 const CheckTimeout = 60 * time.Second
 
-// visualizeTimeout bounds the search for what is drawn of a bad history.
+// visualizeTimeout limits the second search, which collects the data to visualize a failed history.
 const visualizeTimeout = 5 * time.Second
 
-// Check returns nil when the history is linearizable. ErrIllegal and ErrUndecided name a file
-// with a drawing of it, which is made in the directory for temporary files and left there.
-// within 0: CheckTimeout.
+// Check returns nil if the history is linearizable. within limits the time of the search, and zero
+// means CheckTimeout. An ErrIllegal or ErrUndecided error names an HTML file that visualizes the
+// history. That file is left in the directory for temporary files.
 func Check(h *History, within time.Duration) error {
 	if within <= 0 {
 		within = CheckTimeout
@@ -46,7 +46,8 @@ func Check(h *History, within time.Duration) error {
 		failed = ErrIllegal
 	}
 	m := model(h, math.MaxInt)
-	_, info := porcupine.CheckOperationsVerbose(m, placeholderOps, min(within, visualizeTimeout)) // slower: it remembers how far it came
+	// The verbose search is slower, because it records the longest partial linearizations.
+	_, info := porcupine.CheckOperationsVerbose(m, placeholderOps, min(within, visualizeTimeout))
 	path, err := visualize(m, info)
 	if err != nil {
 		return fmt.Errorf("%w (%d operations; not drawn: %v)", failed, len(h.Entries), err)
@@ -54,17 +55,17 @@ func Check(h *History, within time.Duration) error {
 	return fmt.Errorf("%w (%d operations, drawn in %s)", failed, len(h.Entries), path)
 }
 
-// placeholderOps stands for the history in calls of porcupine, which gets the operations from the
-// model's Partition.
+// placeholderOps is passed to Porcupine instead of the history. Porcupine gets the real operations
+// from the model's Partition function.
 var placeholderOps = []porcupine.Operation{{}}
 
-// search looks for a linearization in which few of the open writes took effect, and allows more of
-// them in each round. Most open writes never took effect, and without a limit, porcupine tries
-// every order of them before it takes back a single wrong choice. Only the last round, which has
-// no limit, can find the history illegal.
+// search looks for a linearization in which few pending writes took effect, and allows one more in
+// each round. Most pending writes never take effect, and without a limit, Porcupine tries every
+// order of them before it revises a single wrong choice. Only the last round, which has no limit,
+// can prove that the history is not linearizable.
 func search(h *History, within time.Duration) porcupine.CheckResult {
 	const rounds = 5
-	share := max(within/(2*rounds), 1) // for porcupine, a timeout of 0 means none
+	share := max(within/(2*rounds), 1) // Porcupine treats a timeout of 0 as unlimited
 	for pendingMax := range rounds {
 		if porcupine.CheckOperationsTimeout(model(h, pendingMax), placeholderOps, share) == porcupine.Ok {
 			return porcupine.Ok
@@ -73,7 +74,7 @@ func search(h *History, within time.Duration) porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(model(h, math.MaxInt), placeholderOps, within)
 }
 
-// validate finds what the model cannot mean.
+// validate returns ErrMalformed if the model cannot represent the history.
 func (h *History) validate() error {
 	if len(h.Keys) > KeysMax {
 		return fmt.Errorf("%w: %d keys; at most %d", ErrMalformed, len(h.Keys), KeysMax)

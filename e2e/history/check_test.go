@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Operations of the stories below, on the keys 0 (a), 1 (b) and 2 (c).
+// These helpers build the operations and results of the test histories. The keys are 0 (a), 1 (b)
+// and 2 (c).
 func put(k int, v Value) Op    { return Op{Kind: Put, Key: k, Value: v} }
 func create(k int, v Value) Op { return Op{Kind: Put, Key: k, Value: v, When: IfAbsent} }
 func swap(k int, from, to Value) Op {
@@ -35,12 +36,12 @@ var (
 	refused    = Result{Outcome: Refused}
 )
 
-// at is an operation that ran from one moment to another.
+// at returns an entry for an operation that was called at from and returned at to.
 func at(from, to int64, op Op, res Result) Entry {
 	return Entry{Client: int(from), Op: op, Result: res, Call: from, Return: to}
 }
 
-// sequential gives each operation a time of its own.
+// sequential sets the times of the entries so that they run one after the other, without overlap.
 func sequential(es ...Entry) []Entry {
 	for i := range es {
 		es[i].Call, es[i].Return = int64(10*i), int64(10*i+5)
@@ -50,7 +51,7 @@ func sequential(es ...Entry) []Entry {
 
 func e(op Op, res Result) Entry { return Entry{Op: op, Result: res} }
 
-// TestKnownVerdicts are histories whose verdict is known.
+// TestKnownVerdicts checks handwritten histories that are known to be linearizable or not.
 func TestKnownVerdicts(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -151,7 +152,7 @@ func TestKnownVerdicts(t *testing.T) {
 
 var drawingPath = regexp.MustCompile(`drawn in (\S+)\)`)
 
-// removeDrawing finds the drawing that an error names, and removes it.
+// removeDrawing checks that err names a visualization file, and removes that file.
 func removeDrawing(t *testing.T, err error) {
 	t.Helper()
 	if err == nil {
@@ -180,13 +181,13 @@ func TestMalformedHistories(t *testing.T) {
 	}
 }
 
-// TestUndecidedFails: a history too hard for the time is a failure (H1).
+// A history that cannot be checked within the time limit must fail the check (rule H1).
 func TestUndecidedFails(t *testing.T) {
 	h := &History{Keys: []string{"a"}}
 	for i := range Value(40) {
 		h.Entries = append(h.Entries, at(0, 100, put(0, i+1), done))
 	}
-	// 40 overlapping puts, then two readers that no order of them satisfies.
+	// The 40 overlapping puts are followed by two reads that no order of the puts can explain.
 	h.Entries = append(h.Entries, at(101, 102, get(0), is(1)), at(103, 104, get(0), is(2)))
 	err := Check(h, 50*time.Millisecond)
 	removeDrawing(t, err)

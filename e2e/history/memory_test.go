@@ -14,32 +14,32 @@ import (
 	"time"
 )
 
-// fault is a lie of a memory store.
+// fault is a bug that the in-memory store simulates.
 type fault string
 
 const (
 	honest       fault = ""
-	staleRead    fault = "stale read"    // reads sometimes give the version before
-	lostUpdate   fault = "lost update"   // conditions are checked at one moment, writes happen at another
+	staleRead    fault = "stale read"    // reads sometimes return the previous version
+	lostUpdate   fault = "lost update"   // checking a condition and writing are not atomic
 	tornBatch    fault = "torn batch"    // a batch is written key by key
-	tornMove     fault = "torn move"     // both names hold the object for a moment
+	tornMove     fault = "torn move"     // both keys briefly hold the object
 	shortListing fault = "short listing" // a page sometimes lacks its last key
 	twoMoments   fault = "page of two moments"
-	appliedTwice fault = "effect twice" // a lost write happens again, later
-	tornBody     fault = "torn body"    // a body is sometimes half another's
+	appliedTwice fault = "effect twice" // a write without a response is applied again later
+	tornBody     fault = "torn body"    // a read sometimes returns a half-zeroed body
 	lostAck      fault = "acknowledged and lost"
 )
 
-// memory is a store in a map.
+// memory is a Store that keeps its objects in a map, and can simulate a bug.
 type memory struct {
 	fault       fault
-	lossPercent int // of a hundred writes, how many lose their answer
+	lossPercent int // the percentage of writes whose response is lost
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	objects map[string][]byte
 	before  map[string][]byte
 	rng     *rand.Rand
-	late    []func() // lost writes that have not happened yet
+	late    []func() // writes without a response that will be applied later
 }
 
 func newMemory(f fault, lose int, seed uint64) *memory {
@@ -48,10 +48,11 @@ func newMemory(f fault, lose int, seed uint64) *memory {
 
 var errLost = errors.New("the connection broke")
 
-// misbehaves is true now and then.
+// misbehaves reports whether the bug f strikes now. That happens in one of 20 calls, if the store
+// has that bug.
 func (m *memory) misbehaves(f fault) bool { return m.fault == f && m.rng.IntN(20) == 0 }
 
-// applyLateWrite lets late writes happen now and then. The caller holds mu.
+// applyLateWrite occasionally applies the oldest delayed write. The caller must hold m.mu.
 func (m *memory) applyLateWrite() {
 	if len(m.late) > 0 && m.rng.IntN(8) == 0 {
 		m.late[0]()
@@ -59,7 +60,7 @@ func (m *memory) applyLateWrite() {
 	}
 }
 
-// yield lets others in. The caller holds mu.
+// yield briefly releases m.mu, so that other clients can run. The caller must hold m.mu.
 func (m *memory) yield() {
 	m.mu.Unlock()
 	for range 1 + rand.IntN(100) {
@@ -90,7 +91,7 @@ func (m *memory) check(key string, c Condition) error {
 	return nil
 }
 
-// write does f, or loses its answer: then f happened, or will, or never does.
+// write calls f, or simulates a lost response. In that case f runs now, later or never.
 func (m *memory) write(f func() error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -251,7 +252,8 @@ func (m *memory) Batch(_ context.Context, ops []BatchOp) ([]BatchResult, error) 
 				m.set(o.From, nil)
 			}
 		}
-		if !answered { // else it happens late
+		// A delayed batch runs after Batch has returned, and must not set its result.
+		if !answered {
 			answer = res
 		}
 		return nil
@@ -265,7 +267,7 @@ func (m *memory) Batch(_ context.Context, ops []BatchOp) ([]BatchResult, error) 
 	return answer, nil
 }
 
-// record runs a workload of several clients against a store.
+// record runs a workload with several clients against an in-memory store, and returns the history.
 func record(f fault, w Workload, clients, lose int) *History {
 	var keys []string
 	for i := range 4 {
@@ -279,8 +281,8 @@ func record(f fault, w Workload, clients, lose int) *History {
 	return r.History()
 }
 
-// TestWorkloadDetectsStoreBugs: an honest store passes, however many answers are lost; each lie is
-// found.
+// A correct store must pass the check even if responses are lost, and each simulated bug must be
+// detected.
 func TestWorkloadDetectsStoreBugs(t *testing.T) {
 	for _, c := range []struct {
 		fault   fault

@@ -1,31 +1,33 @@
 package history
 
-// bucket is what the keys hold; 0 is absence.
+// bucket holds the value of each key. The value 0 means that the key is absent.
 type bucket [KeysMax]Value
 
-// state of the model. Comparable.
+// state is the state of the model. It must remain comparable.
 //
-// marked are the keys on which open writes were just put in; the next operation must tell
-// each of them from its absence. before holds what those keys held before the last such
-// write, and 0 for all others.
+// marked holds the keys to which a pending write has just been applied. The next operation must
+// depend on each of those writes, or the search rejects this order. before holds the value of each
+// marked key before its last pending write, and 0 for all other keys.
 type state struct {
 	current, before bucket
-	marked          uint16 // set of keys
-	pendingApplied  int    // how many open writes took effect
-	ended           bool   // only open writes remain, and nobody can tell whether they happened
+	marked          uint16 // a bit set of keys
+	pendingApplied  int    // the number of pending writes that have taken effect
+	// ended is set after the end of the history, when only pending writes remain and no client can
+	// observe them.
+	ended bool
 }
 
-// role of an event in a linearization.
+// role says how the search may treat an event.
 type role uint8
 
 const (
-	answered  role = iota // its result is known
-	observed              // it surely took effect; its result is not known
-	pending               // it may take effect, or never
+	answered  role = iota // the client received the result
+	observed              // a write without a response whose value a client has read
+	pending               // a write without a response that may or may not take effect
 	endMarker             // marks the end of the history
 )
 
-// event is a porcupine input.
+// event is an operation as Porcupine passes it to step.
 type event struct {
 	keys   []string
 	op     *Op
@@ -33,7 +35,8 @@ type event struct {
 	role   role
 }
 
-// step is the model's transition.
+// step is the model's transition function. It reports whether e is possible in state s, and returns
+// the next state.
 func step(s state, e *event) (bool, state) {
 	switch {
 	case s.ended:
@@ -42,7 +45,8 @@ func step(s state, e *event) (bool, state) {
 		return s.marked == 0, state{current: s.current, ended: true}
 	}
 	ok, next := e.apply(s.current)
-	if !ok || e.role == pending && next == s.current { // an open write without effect comes as well at the end
+	// A pending write that changes nothing here can equally be placed after the end of the history.
+	if !ok || e.role == pending && next == s.current {
 		return false, s
 	}
 	if e.role == pending && e.op.isSingleKeyWrite() {
@@ -56,8 +60,9 @@ func step(s state, e *event) (bool, state) {
 	return true, state{current: next}
 }
 
-// mark puts an open single-key write in. Such writes commute across keys, so they come in the order
-// of their keys; of two on one key, the second must tell the first.
+// mark applies a pending single-key write and marks its key. Such writes to different keys commute,
+// so they are accepted only in key order. A second write to the same key is accepted only if its
+// outcome depends on the first.
 func (s state) mark(e *event, next bucket) (bool, state) {
 	k := e.op.Key
 	if s.marked>>(k+1) != 0 || s.marked>>k&1 != 0 && !e.distinguishes(s.current, next, s.without(k)) {
@@ -69,14 +74,14 @@ func (s state) mark(e *event, next bucket) (bool, state) {
 	return true, s
 }
 
-// without is the bucket as it were without the last open write to the marked key.
+// without returns the bucket as it would be without the last pending write to a marked key.
 func (s state) without(key int) bucket {
 	s.current[key] = s.before[key]
 	return s.current
 }
 
-// distinguishes says whether the event, which leads from at to next, would have gone otherwise from
-// other: failed, or written something else.
+// distinguishes reports whether e, which turns the bucket at into next, would behave differently on
+// the bucket other, by being impossible or by writing something else.
 func (e *event) distinguishes(at, next, other bucket) bool {
 	ok, then := e.apply(other)
 	if !ok {
@@ -91,7 +96,7 @@ func (e *event) distinguishes(at, next, other bucket) bool {
 	return false
 }
 
-// apply says whether the event is possible in b, and what b is then.
+// apply reports whether the event is possible in b, and returns the bucket after the event.
 func (e *event) apply(b bucket) (bool, bucket) {
 	switch e.role {
 	case pending:
@@ -104,7 +109,8 @@ func (e *event) apply(b bucket) (bool, bucket) {
 	return e.op.checkResult(b, e.result, e.keys)
 }
 
-// execute carries a write out as the store must.
+// execute applies a write to b as a correct store would, and returns the outcome and the new
+// bucket.
 func (o *Op) execute(b bucket) (Outcome, bucket) {
 	if o.Kind == Batch {
 		next := b
@@ -140,7 +146,8 @@ func (o *Op) execute(b bucket) (Outcome, bucket) {
 	return Done, b
 }
 
-// checkResult says whether the store, holding b, may have answered so.
+// checkResult reports whether a correct store with the contents b may return r for the operation.
+// It also returns the new bucket.
 func (o *Op) checkResult(b bucket, r *Result, keys []string) (bool, bucket) {
 	switch o.Kind {
 	case Get, Head:
@@ -157,7 +164,8 @@ func (o *Op) checkResult(b bucket, r *Result, keys []string) (bool, bucket) {
 	return out == r.Outcome, next
 }
 
-// checkBatchResult checks each operation's result in the state that those before it left.
+// checkBatchResult checks the result of each operation of a batch against the state that the
+// preceding operations have left.
 func (o *Op) checkBatchResult(b bucket, r *Result, keys []string) (bool, bucket) {
 	out, next := o.execute(b)
 	if r.Outcome != Done {
@@ -186,7 +194,7 @@ func (o *Op) checkBatchResult(b bucket, r *Result, keys []string) (bool, bucket)
 	return true, next
 }
 
-// checkPage says whether the items are exactly the first Limit keys after After.
+// checkPage reports whether r lists exactly the first o.Limit keys after o.After.
 func (o *Op) checkPage(b bucket, r *Result, keys []string) bool {
 	n := 0
 	for i, k := range keys {

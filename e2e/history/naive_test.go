@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// checkNaively tries every order, and every unanswered write at every place and never: the oracle
-// for the clever checker. Only for short histories.
+// checkNaively reports whether h is linearizable by trying every order, with each unanswered write
+// at every position or omitted. It is the reference for the optimized checker, and is feasible only
+// for short histories.
 func checkNaively(h *History) bool {
 	var es []*Entry
 	for i := range h.Entries {
@@ -57,8 +58,8 @@ func naiveFrom(keys []string, es []*Entry, used uint64, b bucket, failed map[nai
 	return false
 }
 
-// TestCheckAgreesWithNaiveChecker compares verdicts over random short histories, most of them of a
-// true store, some with an answer falsified.
+// TestCheckAgreesWithNaiveChecker compares the verdicts of both checkers on short random histories.
+// The histories come from a correct store, but about half of them have one falsified response.
 func TestCheckAgreesWithNaiveChecker(t *testing.T) {
 	verdicts := [2]int{}
 	for seed := range uint64(4000) {
@@ -90,8 +91,9 @@ func describe(h *History) string {
 	return s
 }
 
-// randomHistory lets operations overlap, take effect at a moment of their interval, and loses the
-// answers of some. A lost write takes effect at a moment from its call on, or never.
+// randomHistory generates overlapping operations that each take effect at a random time within
+// their interval. Some responses are lost. Such a write takes effect at any time after its call, or
+// never.
 func randomHistory(rng *rand.Rand) *History {
 	h := &History{Keys: []string{"a", "b", "c"}}
 	n := 5 + rng.IntN(7)
@@ -106,7 +108,8 @@ func randomHistory(rng *rand.Rand) *History {
 		}
 		moments[i] = e.Call + rng.Int64N(e.Return-e.Call+1)
 		if rng.IntN(3) == 0 {
-			e.Result.Outcome, moments[i] = Refused, e.Call+rng.Int64N(80) // lost: see below
+			// Refused temporarily marks a lost response. perform changes it to Unknown.
+			e.Result.Outcome, moments[i] = Refused, e.Call+rng.Int64N(80)
 		}
 		h.Entries = append(h.Entries, e)
 	}
@@ -125,7 +128,7 @@ func randomHistory(rng *rand.Rand) *History {
 	return h
 }
 
-// perform lets an entry take effect and notes its answer.
+// perform applies the entry's operation to b, sets the entry's result, and returns the new bucket.
 func perform(rng *rand.Rand, keys []string, e *Entry, b bucket) bucket {
 	isLost := e.Result.Outcome == Refused
 	out, next := e.Op.execute(b)
@@ -186,7 +189,7 @@ func pageIn(b bucket, keys []string, o *Op) Result {
 	return r
 }
 
-// falsify changes one answer.
+// falsify changes the result of one random entry.
 func falsify(rng *rand.Rand, h *History) {
 	e := &h.Entries[rng.IntN(len(h.Entries))]
 	r := &e.Result

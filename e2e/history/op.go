@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// KeysMax is how many keys a bucket under test may have: states are compared and copied whole.
+// KeysMax is the largest number of keys in a bucket under test. It is small because the checker
+// copies and compares whole states.
 const KeysMax = 16
 
-// Kind of an operation.
+// Kind is the type of an operation.
 type Kind uint8
 
-// The operations.
+// These are the kinds of operation.
 const (
 	Get Kind = iota + 1
 	Head
@@ -30,80 +31,87 @@ func (k Kind) String() string { return kindNames[k] }
 
 func (k Kind) writes() bool { return k == Put || k == Delete || k == Copy || k == Move || k == Batch }
 
-// Value names what a put writes; 0 is absence. Body turns it into bytes.
+// Value identifies the data that a put writes. Zero means that the key is absent. Body returns the
+// bytes of a value.
 type Value uint32
 
-// Foreign is bytes or an ETag that no put of this history wrote. No state holds it.
+// Foreign stands for a body or an ETag that no put of this history wrote. No state of the model
+// holds it, so reading it fails the check.
 const Foreign Value = 1<<32 - 1
 
 // When is a precondition of a put or delete.
 type When uint8
 
-// The preconditions.
+// These are the preconditions.
 const (
 	Always   When = iota
 	IfAbsent      // If-None-Match: *
 	IfMatch       // If-Match: the ETag of Op.Match
 )
 
-// Op is what a client asked for. Keys are places in History.Keys.
+// Op is a client's request. Keys are indexes into History.Keys.
 type Op struct {
 	Kind  Kind
 	Key   int
-	From  int   // Copy, Move: the source's key
-	Value Value // Put
-	When  When  // Put, Delete
-	Match Value // with IfMatch
-	Ops   []Op  // Batch: of Get, Put, Delete, Move
+	From  int   // the source key of a Copy or Move
+	Value Value // the value that a Put writes
+	When  When  // the precondition of a Put or Delete
+	Match Value // the value that IfMatch expects
+	Ops   []Op  // the Get, Put, Delete and Move operations of a Batch
 
-	Prefix, After string // List
-	Limit         int    // List: keys of the page
+	Prefix, After string // the range of a List
+	Limit         int    // the most keys that a List returns
 }
 
-// Outcome is what a client knows of an operation.
+// Outcome classifies the response to an operation.
 type Outcome uint8
 
-// The outcomes.
+// These are the outcomes.
 const (
-	Unknown      Outcome = iota // no answer, or one that leaves it open
-	Done                        // as asked
-	Absent                      // there is no such key: of a read, a copy's or move's source, or If-Match
-	Precondition                // a condition was false; nothing was done
-	Refused                     // surely nothing was done, for a reason that says nothing of the state
+	Unknown Outcome = iota // no response, or an error that leaves the effect open
+	Done                   // the operation succeeded
+	// Absent means that the key of a read or an If-Match, or the source of a copy or move, does not
+	// exist.
+	Absent
+	Precondition // a precondition failed, and nothing was done
+	// Refused means that nothing was done, for a reason that is unrelated to the bucket's state.
+	Refused
 )
 
 var outcomeNames = [...]string{"unknown", "done", "absent", "precondition", "refused"}
 
 func (o Outcome) String() string { return outcomeNames[o] }
 
-// Result is what the client learned.
+// Result is the response that the client received.
 type Result struct {
 	Outcome Outcome
-	Value   Value  // Get, Head
-	Items   []Item // List
-	More    bool   // List: the page is not the last
+	Value   Value  // the value that a Get or Head read
+	Items   []Item // the page that a List returned
+	More    bool   // whether a List has further pages
+	// Results holds the results of the operations of a Batch.
 	Results []Result
-	// Found says, of a delete in a batch, whether the key was there.
+	// Found says whether the key of a delete in a batch existed.
 	Found Found
 }
 
-// Found is a three-valued bool.
+// Found says whether a key existed, or that the response did not say.
 type Found uint8
 
-// Whether a key was there.
+// These are the values of Found.
 const (
 	NotTold Found = iota
 	Yes
 	No
 )
 
-// Item is a key of a page.
+// Item is one entry in a page of a listing.
 type Item struct {
 	Key   int
 	Value Value
 }
 
-// Entry is one operation of a history. Times are nanoseconds since its start.
+// Entry is one operation of a history. Call and Return are in nanoseconds since the start of the
+// history.
 type Entry struct {
 	Client       int
 	Op           Op
@@ -111,14 +119,14 @@ type Entry struct {
 	Call, Return int64
 }
 
-// History is what all clients saw, in no particular order, of a bucket that held none
-// of the keys at first.
+// History holds the operations of all clients, in no particular order. None of its keys existed at
+// its start.
 type History struct {
 	Keys    []string // sorted
 	Entries []Entry
 }
 
-// Stats counts the outcomes by kind.
+// Stats counts the operations of each kind. The arrays are indexed by Outcome.
 func (h *History) Stats() map[Kind][5]int {
 	stats := map[Kind][5]int{}
 	for i := range h.Entries {
@@ -130,7 +138,8 @@ func (h *History) Stats() map[Kind][5]int {
 	return stats
 }
 
-// Acknowledged is how many operations were answered with a result that says something of the state.
+// Acknowledged returns the number of operations whose result reveals something about the bucket's
+// state.
 func (h *History) Acknowledged() int {
 	n := 0
 	for i := range h.Entries {
@@ -162,7 +171,7 @@ func (o *Op) touches(keys []string, visit func(key int)) {
 	}
 }
 
-// inListRange says whether a key belongs on the page or after it.
+// inListRange reports whether key belongs on the page of a List or on a later page.
 func (o *Op) inListRange(key string) bool { return strings.HasPrefix(key, o.Prefix) && key > o.After }
 
 func (o *Op) describe(keys []string) string {
@@ -220,10 +229,10 @@ func (r *Result) describe(kind Kind, keys []string) string {
 	return "done"
 }
 
-// isSingleKeyWrite says whether an operation writes at most one key and reads no other.
+// isSingleKeyWrite reports whether the operation writes one key and reads no other.
 func (o *Op) isSingleKeyWrite() bool { return o.Kind == Put || o.Kind == Delete }
 
-// writtenValues are the values that an operation would write.
+// writtenValues returns the values that the operation writes if it succeeds.
 func (o *Op) writtenValues() []Value {
 	switch o.Kind {
 	case Put:
@@ -238,7 +247,7 @@ func (o *Op) writtenValues() []Value {
 	return nil
 }
 
-// observedValues are the values that an answered operation proves to have been in the store.
+// observedValues returns the values that a successful operation proves to have been in the store.
 func (e *Entry) observedValues() []Value {
 	r, o := &e.Result, &e.Op
 	if r.Outcome != Done {

@@ -6,8 +6,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// model shows h's parts to porcupine. In each part, at most openMax open writes may take effect
-// before the end of the history.
+// model returns the Porcupine model for h. In each partition, at most pendingMax pending writes may
+// take effect before the end of the history.
 func model(h *History, pendingMax int) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return state{} },
@@ -27,7 +27,8 @@ func model(h *History, pendingMax int) porcupine.Model {
 	}
 }
 
-// parts splits the history into groups of operations that share keys, each ready for the checker.
+// parts partitions the history into groups of operations that share keys. Porcupine checks each
+// group separately.
 func (h *History) parts() [][]porcupine.Operation {
 	group := h.groups()
 	seen := h.firstSeen()
@@ -44,7 +45,7 @@ func (h *History) parts() [][]porcupine.Operation {
 		g := -1
 		e.Op.touches(h.Keys, func(k int) { g = group[k] })
 		if g < 0 && len(e.Result.Items) == 0 {
-			continue // an empty page of no keys
+			continue // an empty listing whose range has none of the keys
 		}
 		g = max(g, 0)
 		byGroup[g] = append(byGroup[g], h.operation(e, seen, last))
@@ -59,9 +60,9 @@ func (h *History) parts() [][]porcupine.Operation {
 	return parts
 }
 
-// canMatter says whether an unanswered operation can make a difference. A read cannot. A put whose
-// value nobody saw can only by being there: something must have found its key present without
-// saying what it held.
+// canMatter reports whether an operation without a response can affect the verdict. A read cannot.
+// A put whose value was never read can do so only if another operation may have depended on the
+// key's presence without reporting its value.
 func (h *History) canMatter(e *Entry, seen map[Value]int64) bool {
 	if e.Op.Kind != Put {
 		return e.Op.Kind.writes()
@@ -88,7 +89,8 @@ func (o *Op) touchesKey(key int, keys []string) (yes bool) {
 	return yes
 }
 
-// operation decides how an unanswered write is to be seen.
+// operation converts an entry to a Porcupine operation. A write without a response becomes observed
+// if a client has read its value, and pending otherwise.
 func (h *History) operation(e *Entry, seen map[Value]int64, last int64) porcupine.Operation {
 	ev := &event{keys: h.Keys, op: &e.Op, result: &e.Result}
 	op := porcupine.Operation{ClientId: e.Client, Input: ev, Call: e.Call, Return: e.Return}
@@ -104,7 +106,8 @@ func (h *History) operation(e *Entry, seen map[Value]int64, last int64) porcupin
 	return op
 }
 
-// firstSeen is when the first observer of each value returned.
+// firstSeen returns, for each value, the earliest time at which an operation that observed the
+// value returned.
 func (h *History) firstSeen() map[Value]int64 {
 	seen := map[Value]int64{}
 	for i := range h.Entries {
@@ -118,7 +121,8 @@ func (h *History) firstSeen() map[Value]int64 {
 	return seen
 }
 
-// groups gives each key a number that it shares with the keys it is connected to.
+// groups returns a group number for each key. Keys that are connected by multi-key operations have
+// the same number.
 func (h *History) groups() []int {
 	root := make([]int, len(h.Keys))
 	for i := range root {

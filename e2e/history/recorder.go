@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// Recorder runs operations against stores and keeps what was asked and answered. For concurrent
-// use.
+// Recorder runs operations against stores and records their requests and responses. It is safe for
+// concurrent use.
 type Recorder struct {
 	keys  []string
 	etag  func(body []byte) string
 	start time.Time
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	entries []Entry
 	bodies  map[Value][]byte
 	etags   map[string]Value
 	next    Value
 }
 
-// NewRecorder is for a bucket with these keys, of which none is there yet; at most KeysMax. etag
-// tells the ETag that a store gives a body; nil: MD5.
+// NewRecorder returns a recorder for at most KeysMax keys, none of which may exist yet. etag
+// computes the ETag that the store gives a body. If it is nil, MD5 is used.
 func NewRecorder(keys []string, etag func(body []byte) string) *Recorder {
 	if etag == nil {
 		etag = MD5
@@ -34,14 +34,14 @@ func NewRecorder(keys []string, etag func(body []byte) string) *Recorder {
 	}
 }
 
-// History is what was recorded so far; operations on their way are not in it.
+// History returns the operations that have been recorded so far, without those still in flight.
 func (r *Recorder) History() *History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return &History{Keys: r.keys, Entries: slices.Clone(r.entries)}
 }
 
-// NewValue makes a value whose body has about size bytes.
+// NewValue creates a value whose body has size bytes, or BodyMin if that is more.
 func (r *Recorder) NewValue(size int) Value {
 	r.mu.Lock()
 	v := r.next
@@ -55,8 +55,8 @@ func (r *Recorder) NewValue(size int) Value {
 	return v
 }
 
-// Do runs one operation as a client. A client whose last operation was Unknown must not be used
-// again: its operation may still run.
+// Do runs and records one operation for the given client number. After an Unknown outcome, that
+// number must not be used again, because its operation may still be running.
 func (r *Recorder) Do(ctx context.Context, client int, s Store, op Op) Result {
 	call := time.Since(r.start)
 	res := r.run(ctx, s, &op)
@@ -104,7 +104,8 @@ func (r *Recorder) condition(op *Op) Condition {
 	return c
 }
 
-// read names the value by its bytes, which must agree with the ETag, or by the ETag alone.
+// read converts the response to a read into a Result. It identifies the value by the ETag. If body
+// is set, the body must belong to the same value, or the result is Foreign.
 func (r *Recorder) read(o *Object, body bool, err error) Result {
 	if err != nil {
 		return Result{Outcome: outcomeOf(err)}
@@ -125,7 +126,8 @@ func (r *Recorder) valueOfETag(etag string) Value {
 	return Foreign
 }
 
-// list turns keys that nobody wrote into a key of value Foreign, which no state holds.
+// list runs a List. It records an unknown key as an item with the value Foreign, which fails the
+// check.
 func (r *Recorder) list(ctx context.Context, s Store, op *Op) Result {
 	page, err := s.List(ctx, op.Prefix, op.After, op.Limit)
 	res := Result{Outcome: outcomeOf(err), More: page.More}

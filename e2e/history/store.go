@@ -5,48 +5,49 @@ import (
 	"errors"
 )
 
-// What a Store's error may be, by errors.Is. All else means that the outcome is unknown.
+// A Store reports definite outcomes with errors that wrap one of these. Any other error means that
+// the outcome is unknown.
 var (
 	ErrAbsent       = errors.New("no such key")
 	ErrPrecondition = errors.New("a precondition is false")
-	ErrRefused      = errors.New("surely nothing was done") // for example: no connection was made
+	ErrRefused      = errors.New("surely nothing was done") // for example, the connection was refused
 )
 
-// Condition of a write. The zero value is none.
+// Condition is the precondition of a write. The zero value is no precondition.
 type Condition struct {
 	When When
-	ETag string // with IfMatch
+	ETag string // the ETag that IfMatch expects
 }
 
-// Object is what a read or a listing told.
+// Object is an object as a read or a listing returned it.
 type Object struct {
 	Key  string
 	ETag string // without quotes
-	Body []byte // of Get; in a batch nil if it was left out
+	Body []byte // set by Get; in a batch, nil if the response omitted it
 }
 
-// Page of a listing.
+// Page is one page of a listing.
 type Page struct {
 	Objects []Object
 	More    bool
 }
 
-// BatchOp is one operation of a batch: Get, Put or Delete.
+// BatchOp is one operation of a batch: a Get, Put, Delete or Move.
 type BatchOp struct {
 	Kind Kind
 	Key  string
-	From string // of Move
+	From string // the source key of a Move
 	Body []byte
 	Cond Condition
 }
 
-// BatchResult answers one operation of a batch.
+// BatchResult is the result of one operation of a batch.
 type BatchResult struct {
-	Found  Found  // of Get and Delete
-	Object Object // of Get, with Found Yes
+	Found  Found  // set for Get and Delete
+	Object Object // set for a Get that found its key
 }
 
-// Store is an S3-like store as one client reaches it, without retries of its own. Methods are
+// Store is one client's view of an S3-like store. It must not retry requests. Its methods are
 // called by one goroutine at a time.
 type Store interface {
 	Get(ctx context.Context, key string) (Object, error)
@@ -55,10 +56,11 @@ type Store interface {
 	Delete(ctx context.Context, key string, cond Condition) error
 	Copy(ctx context.Context, from, to string) error
 	Move(ctx context.Context, from, to string) error
-	// List gives the first limit keys with the prefix after the given one, in one request.
+	// List returns, from a single request, the first limit keys that begin with prefix and sort after
+	// the key after.
 	List(ctx context.Context, prefix, after string, limit int) (Page, error)
-	// Batch is all or nothing. A false precondition, If-Match on an absent key included, is
-	// ErrPrecondition.
+	// Batch applies all operations or none. It returns ErrPrecondition if a precondition fails, which
+	// includes If-Match on an absent key.
 	Batch(ctx context.Context, ops []BatchOp) ([]BatchResult, error)
 }
 

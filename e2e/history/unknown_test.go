@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// unresponsiveStore answers no write.
+// unresponsiveStore is a Store that fails every write with an unknown outcome.
 type unresponsiveStore struct {
 	Store
 	writes *atomic.Int64
@@ -32,7 +32,8 @@ func (s unresponsiveStore) List(context.Context, string, string, int) (Page, err
 	return Page{}, nil
 }
 
-// TestUnansweredWritesAreBounded: beyond, clients only read, so that a history can be checked.
+// After UnknownMax writes without a response, clients must only read, so that the history can still
+// be checked in time.
 func TestUnansweredWritesAreBounded(t *testing.T) {
 	for _, most := range []int{0, 3} {
 		var writes atomic.Int64
@@ -45,9 +46,9 @@ func TestUnansweredWritesAreBounded(t *testing.T) {
 	}
 }
 
-// TestCheckBacktracksPastPendingWrites: a put gets no answer and takes effect much later, after
-// many copies that got no answer either. The checker tries the put first, and must be able to take
-// that choice back without trying every order of the copies.
+// A put gets no response and takes effect much later, after many copies that got no response
+// either. The checker tries the put first, and must be able to revise that choice without trying
+// every order of the copies.
 func TestCheckBacktracksPastPendingWrites(t *testing.T) {
 	h := &History{Keys: []string{"a", "b", "c", "d", "e", "f"}}
 	add := func(op Op, result Result) {

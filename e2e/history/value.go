@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// Body is the bytes of a value: a line that names it and its length, then noise that depends on
-// both. At least BodyMin bytes.
+// Body returns the bytes of a value: a line with the value and the body's length, followed by
+// pseudorandom bytes that depend on both. The body has at least BodyMin bytes.
 func Body(v Value, size int) []byte {
 	size = max(size, BodyMin)
 	b := make([]byte, 0, size)
@@ -27,8 +27,8 @@ func Body(v Value, size int) []byte {
 // BodyMin is the length in bytes of the smallest body.
 const BodyMin = 48
 
-// ParseBody says which value the bytes are; Foreign when they are not exactly those of one, for
-// example torn or mixed.
+// ParseBody returns the value whose body is b. It returns Foreign if b is not exactly the body of a
+// value, for example because it is truncated or mixes two values.
 func ParseBody(b []byte) Value {
 	line, _, found := bytes.Cut(b, []byte("\n"))
 	f := bytes.Fields(line)
@@ -42,7 +42,7 @@ func ParseBody(b []byte) Value {
 	return Value(v)
 }
 
-// MD5 is the ETag that S3 gives a body put at once, without quotes.
+// MD5 returns the ETag, without quotes, that S3 gives an object from a single PUT.
 func MD5(body []byte) string {
 	sum := md5.Sum(body)
 	return hex.EncodeToString(sum[:])

@@ -10,41 +10,44 @@ import (
 	"minikv/internal/pace"
 )
 
-// Weights say how often each operation is chosen, against the sum of all. The zero value is
-// a mix of all of them.
+// Weights sets the relative frequency of each operation. The zero value selects a default mix of
+// all operations.
 type Weights struct {
 	Get, Head, Put, PutIf, Delete, DeleteIf, Copy, Move, List, Batch int
 }
 
-// PerKey is a mix in which every operation touches one key, so that keys are checked apart.
+// PerKey is a mix in which every operation touches one key, so that each key is checked separately.
 var PerKey = Weights{Get: 30, Head: 8, Put: 22, PutIf: 22, Delete: 10, DeleteIf: 8}
 
 var defaultWeights = Weights{Get: 24, Head: 6, Put: 18, PutIf: 16, Delete: 8, DeleteIf: 5, Copy: 5, Move: 5, List: 10, Batch: 8}
 
-// Workload is a random load. What the clients do depends on the seed and on what they are told.
+// Workload describes a random load. The clients' operations depend on the seed and on the responses
+// that they receive.
 type Workload struct {
 	Seed    uint64
 	Weights Weights
-	Prefix  string // of all keys: only they are listed
-	// SizeMax bounds the bodies; most are small. 0: 4 KiB.
+	Prefix  string // the common prefix of all keys, which listings use
+	// SizeMax is the largest size of a body, in bytes. Most bodies are much smaller. Zero means 4 KiB.
 	SizeMax int
-	// Ops bounds what one client does. 0: only the context does.
+	// Ops is the number of operations per client. If it is zero, clients run until the context is
+	// done.
 	Ops int
-	// Pause is the longest a client rests between two operations; it bounds the length of a
-	// history. 0: not at all.
+	// Pause is the longest time that a client sleeps between two operations, which limits the length
+	// of a history. Zero means no pause.
 	Pause time.Duration
-	// Timeout ends one operation, which is then unknown. 0: 5 s.
+	// Timeout limits each operation. An operation that times out has the outcome Unknown. Zero means 5
+	// seconds.
 	Timeout time.Duration
-	// UnknownMax is how many writes may be without an answer: then clients only read, but for what is
-	// on its way. The time of a check doubles with each. 0: any number.
+	// UnknownMax limits the number of writes without a response, because each of them can double the
+	// time of a check. Once the limit is reached, clients start only reads. Zero means no limit.
 	UnknownMax int
 }
 
-// refusedPause is how long a client rests that could not reach its store.
+// refusedPause is how long a client sleeps after a refused operation.
 const refusedPause = 5 * time.Millisecond
 
-// Run lets one client per store work until ctx ends, and returns when the last operation has.
-// Operations are not cut off by ctx.
+// Run runs one client for each store until ctx is done or the client has sent w.Ops operations. It
+// returns when the last operation has finished, because ctx does not cancel operations in flight.
 func (w Workload) Run(ctx context.Context, r *Recorder, stores []Store) {
 	if w.Weights == (Weights{}) {
 		w.Weights = defaultWeights
@@ -64,7 +67,8 @@ func (w Workload) Run(ctx context.Context, r *Recorder, stores []Store) {
 	wg.Wait()
 }
 
-// Settle reads every key and lists them all once, so that what happened last is seen.
+// Settle reads every key, and lists them if the workload has listings, so that the history includes
+// the effects of the last writes.
 func (w Workload) Settle(ctx context.Context, r *Recorder, s Store) {
 	const client = 1 << 20
 	for k := range r.keys {
@@ -75,15 +79,15 @@ func (w Workload) Settle(ctx context.Context, r *Recorder, s Store) {
 	}
 }
 
-// client is one loop of operations.
+// client sends a sequence of random operations to one Store.
 type client struct {
 	w     Workload
 	r     *Recorder
 	s     Store
 	rng   *rand.Rand
-	known []Value // the last value seen of each key
+	known []Value // the last value that the client has seen for each key
 
-	unknown *atomic.Int64 // writes of all clients without an answer
+	unknown *atomic.Int64 // counts the writes of all clients that got no response
 }
 
 func (c *client) run(ctx context.Context, ids *atomic.Int64) {
@@ -98,7 +102,8 @@ func (c *client) run(ctx context.Context, ids *atomic.Int64) {
 			if op.Kind.writes() {
 				c.unknown.Add(1)
 			}
-			id = int(ids.Add(1) - 1) // the operation may go on: this is another client
+			// The operation may still be running, so continue under a new client number.
+			id = int(ids.Add(1) - 1)
 		}
 		c.rest(ctx, res.Outcome)
 	}
@@ -112,10 +117,10 @@ func (c *client) rest(ctx context.Context, o Outcome) {
 	case c.w.Pause > 0:
 		d = rand.N(c.w.Pause)
 	}
-	_ = pace.Sleep(ctx, d) // the caller looks at ctx
+	_ = pace.Sleep(ctx, d) // the caller checks ctx
 }
 
-// learn remembers values for If-Match.
+// learn remembers the values that an operation has seen or written, for later If-Match conditions.
 func (c *client) learn(op *Op, res *Result) {
 	if res.Outcome != Done {
 		return
@@ -177,7 +182,7 @@ func (c *client) put(key int) Op {
 	return Op{Kind: Put, Key: key, Value: c.r.NewValue(size)}
 }
 
-// conditional makes half of the puts creations, and the others compare-and-swaps.
+// conditional turns a put into a create-if-absent or a compare-and-swap, with equal probability.
 func (c *client) conditional(op Op) Op {
 	if c.rng.IntN(2) == 0 {
 		op.When = IfAbsent
@@ -202,7 +207,8 @@ func (c *client) list() Op {
 	return op
 }
 
-// batch changes or reads two to four keys, the most interesting being the same change to all.
+// batch returns a batch of two to four operations. Usually they are all of the same kind, which is
+// the best test of atomicity.
 func (c *client) batch() Op {
 	op := Op{Kind: Batch}
 	n := 2 + c.rng.IntN(3)

@@ -1,4 +1,5 @@
-// Package s3store lets package history record the requests to a real store.
+// Package s3store provides Store, which implements history.Store for a real minikv server, so that
+// package history can record and check the requests to that server.
 package s3store
 
 import (
@@ -23,23 +24,26 @@ import (
 
 var _ hist.Store = (*Store)(nil)
 
-// Store is a bucket through S3, and through REST where S3 has no such operation.
+// Store accesses one bucket through the S3 API, and through the REST API for batches, which S3
+// lacks.
 type Store struct {
-	S3     *s3.Client
-	HTTP   *http.Client
-	REST   string // URL
-	Bucket string // the one that the REST port shows, so that batches and S3 requests meet
+	S3   *s3.Client
+	HTTP *http.Client
+	REST string // the base URL of the REST API
+	// Bucket must be the bucket that the REST API serves, so that batches and S3 requests use the same
+	// objects.
+	Bucket string
 
-	AccessKey, SecretKey string // for REST
-	// Clocks says that a gateway's clock may be wrong. It then refuses signatures, before it does
-	// anything.
+	AccessKey, SecretKey string // the credentials for the REST API
+	// Clocks is set if a gateway's clock may be wrong. Such a gateway rejects signatures before it
+	// does anything, so these errors count as history.ErrRefused.
 	Clocks bool
-	// Surprise is called for responses that none of the requests deserves.
+	// Surprise is called for an unexpected 4xx response.
 	Surprise func(format string, args ...any)
 }
 
-// classify says what an error tells of the state: a refused connection, that nothing was done; a
-// 5xx or a broken connection, nothing.
+// classify wraps err in the history error that describes its outcome. A refused connection means
+// that nothing was done. A 5xx response or a broken connection leaves the outcome unknown.
 func (s *Store) classify(what string, err error) error {
 	if err == nil {
 		return nil
@@ -59,7 +63,8 @@ func (s *Store) classifyStatus(what string, st int, code string, err error) erro
 		return fmt.Errorf("%w: %w", hist.ErrAbsent, err)
 	case st == http.StatusConflict && code == "ConditionalRequestConflict":
 		return fmt.Errorf("%w: %w", hist.ErrRefused, err)
-	case s.Clocks && st == http.StatusForbidden && (code == "RequestTimeTooSkewed" || code == "Forbidden"): // a HEAD's answer has no code
+	// The response to a HEAD has no body, so the SDK reports the generic code Forbidden.
+	case s.Clocks && st == http.StatusForbidden && (code == "RequestTimeTooSkewed" || code == "Forbidden"):
 		return fmt.Errorf("%w: %w", hist.ErrRefused, err)
 	case st >= 400 && st < 500:
 		s.Surprise("%s: %d %s: %v", what, st, code, err)
@@ -134,7 +139,7 @@ func (s *Store) List(ctx context.Context, prefix, after string, limit int) (hist
 	return p, nil
 }
 
-// jsonOp and jsonResult are REST's batch.
+// jsonOp and jsonResult are an operation and its result in the batch format of the REST API.
 type (
 	jsonOp struct {
 		Op          string  `json:"op"`
@@ -196,7 +201,8 @@ func jsonOpOf(o hist.BatchOp) jsonOp {
 	return j
 }
 
-// batchError: an If-Match on an absent key is a false precondition of the batch, too.
+// batchError classifies the error response to a batch. If-Match on an absent key counts as a failed
+// precondition, as history.Store requires.
 func (s *Store) batchError(st int, text []byte) error {
 	var e struct {
 		Code string `json:"code"`
