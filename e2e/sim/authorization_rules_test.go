@@ -23,7 +23,7 @@ import (
 
 type caller struct{ name, key, secret string }
 
-// Accounts of the simulation: who has the buckets, and somebody else.
+// These are the accounts of the simulation: the owner of the buckets, and an unrelated account.
 var (
 	simRoot     = caller{"root", "AKSIMROOT", "root-secret"}
 	simStranger = caller{"stranger", "AKSIMOTHER", "other-secret"}
@@ -36,8 +36,8 @@ func simAccounts() *gateway.Accounts {
 	}, nil)
 }
 
-// simEndpoint is a gateway's front door: what a client sends to it is verified and decided as
-// always.
+// simEndpoint is the S3 handler of a gateway. Requests to it are authenticated and authorized like
+// those of real clients.
 type simEndpoint struct {
 	http.Handler
 	t    *testing.T
@@ -46,7 +46,7 @@ type simEndpoint struct {
 
 func (g *simGate) endpoint(t *testing.T) *simEndpoint { return &simEndpoint{g.gate.S3(), t, g.name} }
 
-// send signs a request for a service and gives the answer.
+// send signs a request for a service, sends it, and returns the response's status and body.
 func (d *simEndpoint) send(who caller, service, method, target, body string, header ...string) (status int, answer []byte) {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	r.Header.Set("Content-Length", strconv.Itoa(len(body)))
@@ -63,7 +63,7 @@ func (d *simEndpoint) send(who caller, service, method, target, body string, hea
 	return w.Code, w.Body.Bytes()
 }
 
-// iam asks for a verb, with parameters as name and value.
+// iam calls an IAM action as root. params are alternating names and values.
 func (d *simEndpoint) iam(verb string, params ...string) (status int, answer []byte) {
 	form := url.Values{"Action": {verb}, "Version": {"2010-05-08"}}
 	for i := 0; i < len(params); i += 2 {
@@ -72,15 +72,17 @@ func (d *simEndpoint) iam(verb string, params ...string) (status int, answer []b
 	return d.send(simRoot, "iam", http.MethodPost, "/", form.Encode(), "Content-Type", "application/x-www-form-urlencoded")
 }
 
-// object reads one of a bucket or writes another one, for a rule of the given number.
+// object sends a GET or PUT for an object in bucket, and returns the status. The request carries
+// the rule number as its User-Agent, which numberedPolicy tests.
 func (d *simEndpoint) object(who caller, method, bucket string, number int) int {
 	key := map[string]string{http.MethodGet: "/k", http.MethodPut: "/new"}[method]
 	status, _ := d.send(who, "s3", method, "/"+bucket+key, "", "User-Agent", strconv.Itoa(number))
 	return status
 }
 
-// numberedPolicy is a policy that lets requests through that have its number: it allows these only,
-// or it allows all and denies the others.
+// numberedPolicy returns a policy that admits only the requests whose User-Agent is number. For an
+// even number, it allows only those requests. For an odd number, it allows all requests and denies
+// the others.
 func numberedPolicy(number int, who, bucket string) string {
 	statement := func(effect, condition string) string {
 		return fmt.Sprintf(`{"Effect":"%s",%s"Action":"s3:*","Resource":"arn:aws:s3:::%s/*","Condition":{%s}}`, effect, who, bucket, condition)
@@ -92,7 +94,8 @@ func numberedPolicy(number int, who, bucket string) string {
 	return `{"Version":"2012-10-17","Statement":[` + statements + `]}`
 }
 
-// newAccessControls makes all that the laws are about, with the first rule of each.
+// newAccessControls creates the buckets, users and keys of the test, and returns its access
+// controls, each with rule 0 in force.
 func newAccessControls(t *testing.T, d *simEndpoint) []*accessControl {
 	keys := new(keyLifecycle)
 	same := func(rule, number int) bool { return rule == number }
@@ -151,8 +154,8 @@ func newAccessControls(t *testing.T, d *simEndpoint) []*accessControl {
 	return controls
 }
 
-// newKey makes an access key of a user. One without a name: whether there is another now is not
-// known.
+// newKey creates an access key for a user. If the request fails, it returns the zero caller, and
+// the key may or may not have been created.
 func (d *simEndpoint) newKey(user string) caller {
 	status, answer := d.iam("CreateAccessKey", "UserName", user)
 	if status != http.StatusOK {
@@ -167,15 +170,17 @@ func (d *simEndpoint) newKey(user string) caller {
 	return caller{user, made.Key.AccessKeyId, made.Key.SecretAccessKey}
 }
 
-// rulesPerKey is how many rules are about one access key: it is made, disabled, enabled and
-// removed. Then comes another one.
+// rulesPerKey is the number of consecutive rules that concern one access key: the key is created,
+// disabled, enabled and deleted. The next rule creates a new key.
 const rulesPerKey = 4
 
+// keyLifecycle is the state of the access control that creates, disables, enables and deletes the
+// access keys of the user bob.
 type keyLifecycle struct {
-	ann caller // whose key stays
+	ann caller // a user whose key never changes
 
 	mu  sync.Mutex
-	bob []caller // each with another key, the last of which may be there
+	bob []caller // one entry per key; only the last key may still exist
 }
 
 func (k *keyLifecycle) callerFor(number int) caller {
@@ -212,7 +217,8 @@ func (k *keyLifecycle) change(d *simEndpoint, number int) bool {
 		return made.key != ""
 	case 3:
 		status, _ := d.iam("DeleteAccessKey", "UserName", "bob", "AccessKeyId", key)
-		return status == http.StatusOK || status == http.StatusNotFound // removed by a request that had no answer
+		// 404 means that an earlier request, which got no response, has deleted the key.
+		return status == http.StatusOK || status == http.StatusNotFound
 	}
 	status, _ := d.iam("UpdateAccessKey", "UserName", "bob", "AccessKeyId", key, "Status", map[int]string{1: "Inactive", 2: "Active"}[number%rulesPerKey])
 	return status == http.StatusOK

@@ -15,15 +15,19 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestSimulatedAccessBinds: policies of buckets and users, public access blocks and access keys are
-// changed through the front doors of three gateways, while others ask there as S3 clients, and
-// coordinators crash, lead alone or lose messages. Nothing is decided by a rule that was no longer
-// in force when the request began, nor by one that nobody had asked for yet.
+// TestSimulatedAccessBinds checks that changes of access rules take effect immediately. Bucket
+// policies, user policies, public access blocks and access keys are changed through three gateways,
+// while S3 clients send requests to them, and coordinators crash, are cut off or lose messages. No
+// request may be decided by a rule that had been replaced before the request began, or by one that
+// had not been requested yet.
 //
-// It has failed when these guards were broken: the revision that a write names of its bucket
-// (coordinator/meta, bucket) and that documents are kept by (gateway/objects, revisionOf), the look
-// at how old a caller's copy is (staleCaller), and that a new leader answers no read before it has
-// applied all that the last one had (coordinator/consensus, leading).
+// The test is known to fail if any of these guards is broken:
+//
+//   - A write names the revision of its bucket (txn.bucket in coordinator/meta).
+//   - Cached bucket documents are keyed by revision (revisionOf in gateway/objects).
+//   - The coordinator rejects outdated permissions of a caller (staleCaller in coordinator/meta).
+//   - A new leader serves no read until it has applied all entries of its predecessor
+//     (reads.leading in coordinator/consensus).
 //
 //ci:part simulated
 func TestSimulatedAccessBinds(t *testing.T) {
@@ -65,19 +69,24 @@ func TestSimulatedAccessBinds(t *testing.T) {
 	})
 }
 
-// accessControl decides requests, and is another one again and again. Each of its rules has a
-// number.
+// accessControl is one authorization mechanism, such as a bucket policy, that the test changes
+// repeatedly. Its successive settings are called rules, and are numbered from 0.
 type accessControl struct {
 	name string
-	// change brings a rule into force, and may be done again. false: whether it is, is not known.
+	// change puts a rule into force, and can safely be repeated. It returns false if the outcome is
+	// unknown.
 	change func(d *simEndpoint, number int) bool
-	// request sends a request that belongs to a rule, and gives the status.
+	// request sends a request that is meant for the rule with the given number, and returns the HTTP
+	// status.
 	request func(d *simEndpoint, method string, number int) int
-	// allows says what a rule decides about a request that belongs to one.
+	// allows reports whether the given rule allows a request that is meant for the rule with the given
+	// number.
 	allows func(rule, number int) bool
 
-	mu                 sync.Mutex // guards what follows
-	inForce, requested int        // the last rule that was acknowledged, and the last that was asked for
+	mu sync.Mutex // guards the fields below
+	// inForce is the last rule whose change was acknowledged, and requested is the last rule whose
+	// change was sent.
+	inForce, requested int
 	answers            map[bool]int
 }
 
@@ -87,7 +96,8 @@ func (l *accessControl) currentRule() (inForce int) {
 	return l.inForce
 }
 
-// changeRepeatedly changes the law until ctx ends, through any door.
+// changeRepeatedly puts one rule after another into force, through random endpoints, until ctx is
+// done.
 func (l *accessControl) changeRepeatedly(ctx context.Context, s *sim, endpoints []*simEndpoint) {
 	for next := 1; ; next++ {
 		harness.Pause(ctx, time.Duration(s.random(int(200*time.Millisecond))))
@@ -109,7 +119,8 @@ func (l *accessControl) changeRepeatedly(ctx context.Context, s *sim, endpoints 
 	}
 }
 
-// probe asks at one door, mostly for what the rule of this moment or the last one allows.
+// probe sends requests to one endpoint until ctx is done, and checks each decision. The requests
+// are meant for the current, the previous or the next rule.
 func (l *accessControl) probe(ctx context.Context, t *testing.T, s *sim, d *simEndpoint) {
 	for ctx.Err() == nil {
 		harness.Pause(ctx, time.Duration(s.random(int(50*time.Millisecond))))
@@ -117,7 +128,7 @@ func (l *accessControl) probe(ctx context.Context, t *testing.T, s *sim, d *simE
 		method, number := []string{http.MethodGet, http.MethodPut}[s.random(2)], max(0, from+1-s.random(3))
 		status := l.request(d, method, number)
 		if status != http.StatusOK && status != http.StatusForbidden {
-			continue // nobody leads, or the outcome is not known
+			continue // there is no leader, or the outcome is unknown
 		}
 		if err := l.checkDecision(status == http.StatusOK, number, from); err != nil {
 			t.Errorf("%s at %s: %v", method, d.name, err)
@@ -126,8 +137,9 @@ func (l *accessControl) probe(ctx context.Context, t *testing.T, s *sim, d *simE
 	}
 }
 
-// checkDecision finds a rule that may have decided so about a request that began when rule from was
-// in force.
+// checkDecision returns an error unless some rule explains the decision on a request. The
+// candidates range from the rule from, which was in force when the request began, to the last
+// requested rule.
 func (l *accessControl) checkDecision(allowed bool, number, from int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

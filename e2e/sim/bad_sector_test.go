@@ -17,9 +17,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestSimulatedBadSector (I29): while one coordinator is away, the two others acknowledge writes
-// and lose their power. A sector of any file of one of them goes bad. If it starts, it may elect
-// the one that was away, and no write may be lost.
+// TestSimulatedBadSector checks I29. While one coordinator is down, the other two acknowledge
+// writes and then lose power. A sector in a random file of one of those two is zeroed. If the
+// damaged coordinator can start, it may elect the one that was down. No acknowledged write may be
+// lost.
 //
 //ci:part simulated
 func TestSimulatedBadSector(t *testing.T) {
@@ -77,7 +78,7 @@ func simBadSector(t *testing.T, seed uint64) {
 	}
 }
 
-// writtenFiles lists the files below dir that have more than zeros.
+// writtenFiles lists the files below dir that contain at least one nonzero byte.
 func writtenFiles(t *testing.T, fs vfs.FS, dir string) (files []string) {
 	names, err := fs.List(dir)
 	require.NoError(t, err)

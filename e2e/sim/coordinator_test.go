@@ -17,16 +17,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// simCoord is a coordinator.
+// simCoord is a coordinator with an in-memory disk, which can crash and restart.
 type simCoord struct {
 	s    *sim
 	name string
 
-	mu                sync.Mutex // guards what follows
+	mu                sync.Mutex // guards the fields below
 	fs                *vfs.Mem
-	coord             *coordinator.Coordinator // nil: down
+	coord             *coordinator.Coordinator // nil while the coordinator is down
 	trans             *simTransport
-	changesUntilCrash int // changes of the disk until it crashes; 0: it does not
+	changesUntilCrash int // disk modifications until the crash; 0 means no crash
 }
 
 func (c *simCoord) current() *coordinator.Coordinator {
@@ -81,7 +81,8 @@ func (c *simCoord) open() {
 	}
 }
 
-// countDownToCrash crashes the coordinator before a certain change of its disk.
+// countDownToCrash is a file system hook that crashes the coordinator before the disk modification
+// that crashAfter has chosen.
 func (c *simCoord) countDownToCrash(op vfs.Op) vfs.Fault {
 	if !op.Kind.Changes() {
 		return vfs.Fault{}
@@ -102,7 +103,7 @@ func (c *simCoord) crashAfter(changes int) {
 	c.mu.Unlock()
 }
 
-// crash leaves what the disk kept.
+// crash simulates a power cut. The disk keeps its synced data and a random part of the rest.
 func (c *simCoord) crash() {
 	if !c.s.markDown(c.name) {
 		return
@@ -121,7 +122,8 @@ func (c *simCoord) restart() {
 	c.open()
 }
 
-// transport joins the coordinator to the others.
+// transport creates the coordinator's Raft transport and connects it to those of the other
+// coordinators.
 func (c *simCoord) transport(raft.ServerID) (raft.Transport, error) {
 	_, mem := raft.NewInmemTransportWithTimeout(raft.ServerAddress(c.name), simTimeout)
 	tr := &simTransport{mem, c.s, c.name, c.s.lifeOf(c.name)}
@@ -137,20 +139,20 @@ func (c *simCoord) transport(raft.ServerID) (raft.Transport, error) {
 	return tr, nil
 }
 
-// simTransport is Raft's in memory, with messages that may be lost.
+// simTransport is Raft's in-memory transport, extended to delay and lose messages.
 type simTransport struct {
 	*raft.InmemTransport
 	s    *sim
 	from string
-	life int // of the sender
+	life int // the sender's life number; see sim.life
 }
 
 var _ raft.WithPreVote = (*simTransport)(nil)
 
-// call is sim.call for a sender and a receiver that may have crashed. Their goroutines go on for a
-// while, and what they say must not pass for messages of the lives that follow: two under one name,
-// one of which has forgotten what the other stored, are no Raft group. A process that is down
-// refuses at once.
+// call is like sim.call, but also drops the messages of a sender or receiver that has crashed. The
+// goroutines of a crashed coordinator keep running for a while, and their messages must not be
+// taken for those of its restarted successor. Raft is not safe if two processes have the same name
+// and one lacks what the other has stored. A call to a coordinator that is down fails immediately.
 func (t *simTransport) call(to raft.ServerAddress, do func() error) error {
 	s, c := t.s, t.s.coords[string(to)]
 	if s.lifeOf(t.from) != t.life {
@@ -196,8 +198,8 @@ func (t *simTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a
 	return t.call(to, func() error { return t.InmemTransport.RequestPreVote(id, to, a, r) })
 }
 
-// InstallSnapshot is raft.Transport's. The answer to what is sent next is lost half of the time,
-// and sometimes this one's.
+// InstallSnapshot implements raft.Transport. Half of the time, it drops the response to the next
+// AppendEntries call that carries entries. Sometimes it also drops its own response.
 func (t *simTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, a *raft.InstallSnapshotRequest,
 	r *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.call(to, func() error { return t.InmemTransport.InstallSnapshot(id, to, a, r, data) })
@@ -214,7 +216,7 @@ func (t *simTransport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, a *ra
 	return t.call(to, func() error { return t.InmemTransport.TimeoutNow(id, to, a, r) })
 }
 
-// simConfirmer asks another coordinator for its term.
+// simConfirmer asks another coordinator to confirm the leader's term, for linearizable reads.
 type simConfirmer struct {
 	s    *sim
 	from string

@@ -23,9 +23,9 @@ import (
 
 const simDay = 2 * time.Second
 
-// TestSimulatedExpiry: clients overwrite objects and take off the tag by which they expire,
-// while leaders fall and others go on with the walk. What was written or untagged anew
-// stays, all else goes.
+// TestSimulatedExpiry races lifecycle expiry with clients that overwrite objects or remove the tag
+// that makes them expire, while leaders crash and their successors continue the scan. Objects that
+// were overwritten or untagged must remain, and all others must expire.
 //
 //ci:part simulated
 func TestSimulatedExpiry(t *testing.T) {
@@ -41,7 +41,9 @@ func TestSimulatedExpiry(t *testing.T) {
 		defer cancel()
 		var wg sync.WaitGroup
 		var mu sync.Mutex
-		stays := map[string]bool{} // by key; keys of which a write has no answer are left out
+		// stays says for each key whether its object must remain. It omits keys with a write that got no
+		// response.
+		stays := map[string]bool{}
 		for i := range simClients {
 			wg.Go(func() {
 				for n := 0; ctx.Err() == nil; n++ {
@@ -73,7 +75,7 @@ func TestSimulatedExpiry(t *testing.T) {
 	})
 }
 
-// setLifecycle gives a bucket one rule.
+// setLifecycle sets a lifecycle configuration with one rule on a bucket.
 func (g *simGate) setLifecycle(t *testing.T, bucket object.Bucket, rule string) {
 	kind := documents.TypeOf("lifecycle")
 	rules, err := kind.Parse([]byte("<LifecycleConfiguration><Rule><Status>Enabled</Status>" + rule + "</Rule></LifecycleConfiguration>"))
@@ -83,8 +85,9 @@ func (g *simGate) setLifecycle(t *testing.T, bucket object.Bucket, rule string) 
 	require.NoError(t, g.objs.SetDocument(t.Context(), permit, kind, rules))
 }
 
-// putAndMaybeKeep writes an object that expires, and about when it does so, makes it one that does
-// not. known: all writes were answered.
+// putAndMaybeKeep writes an object that is tagged to expire. Around the time of its expiry, it
+// overwrites the object, removes the tag, or does nothing. stay reports whether the object must
+// remain, and known whether all writes got a definite response.
 func (s *sim) putAndMaybeKeep(ctx context.Context, g *simGate, key string) (stay, known bool) {
 	put := func(tags ...*metapb.Pair) error {
 		permit, err := g.objs.Allow(ctx, ownerAsks(iam.PutObject, simBucket, object.Key(key)))

@@ -12,13 +12,13 @@ import (
 const (
 	simCalmMax  = 400 * time.Millisecond
 	simFaultMax = 2500 * time.Millisecond
-	simAloneMax = 400 * time.Millisecond // that a leader goes on without its peers
-	simStallMax = 2 * time.Second        // of the first append of a leader
-	simSlowMax  = 40 * time.Millisecond  // of any write to a slow disk
-	simFuseMax  = 60                     // changes of a disk, one of which the power goes at
+	simAloneMax = 400 * time.Millisecond // the longest time that a leader runs without its peers
+	simStallMax = 2 * time.Second        // the longest delay of a new leader's first append
+	simSlowMax  = 40 * time.Millisecond  // the longest delay of a write to a slow disk
+	simFuseMax  = 60                     // a power cut hits one of the next simFuseMax disk modifications
 )
 
-// faults brings one after the other until ctx ends.
+// faults injects one random fault after another until ctx is done, and returns their number.
 func (s *sim) faults(ctx context.Context) (n int) {
 	for ctx.Err() == nil {
 		harness.Pause(ctx, time.Duration(s.random(int(simCalmMax))))
@@ -72,9 +72,9 @@ func (s *sim) fault(ctx context.Context) (undo func()) {
 	return s.heal
 }
 
-// leaderAlone cuts the leader off from its peers, not from its clients, so that it stores what
-// nobody else has. Mostly it crashes then. It is back when another one leads, whose disk is busy
-// with its first entry.
+// leaderAlone cuts the leader off from its peers but not from its clients, so that it stores
+// entries that no other coordinator has. Usually the leader then crashes. The next leader's first
+// append is stalled, so that the old leader can return during that time.
 func (s *sim) leaderAlone(ctx context.Context) {
 	c := s.coords[simName("c", s.random(simNodes))]
 	for _, o := range s.coords {
@@ -97,12 +97,13 @@ func (s *sim) leaderAlone(ctx context.Context) {
 	}
 }
 
-// stall is called before a coordinator stores something: an append, or a vote.
+// stall simulates a slow disk. It is called before a coordinator stores log entries, a term or a
+// vote.
 func (s *sim) stall(logs []*raft.Log) {
 	var d time.Duration
 	s.mu.Lock()
 	switch {
-	case s.stallNextLeader && len(logs) > 0 && logs[0].Type == raft.LogNoop: // the first entry of a leader
+	case s.stallNextLeader && len(logs) > 0 && logs[0].Type == raft.LogNoop: // the first entry of a new leader
 		s.stallNextLeader = false
 		d = time.Duration(s.rng.IntN(int(simStallMax)))
 	case s.slow:
@@ -114,7 +115,8 @@ func (s *sim) stall(logs []*raft.Log) {
 	}
 }
 
-// dropNextAppendResponse has the answer to the next entries lost that from sends.
+// dropNextAppendResponse drops the response to the next AppendEntries call with entries on the
+// given link.
 func (s *sim) dropNextAppendResponse(from, to string) {
 	s.mu.Lock()
 	s.dropResponse[link{from, to}] = true
@@ -177,7 +179,8 @@ func (s *sim) setCut(from, to string, on bool) {
 	s.mu.Unlock()
 }
 
-// isolate cuts a coordinator's messages to all others, theirs to it, or both.
+// isolate cuts a coordinator's outgoing messages if out is set, and its incoming messages if in is
+// set.
 func (s *sim) isolate(name string, out, in bool) {
 	for i := range simNodes {
 		for _, other := range []string{simName("c", i), simName("v", i), simName("g", i)} {

@@ -24,14 +24,15 @@ import (
 	hist "minikv/e2e/history"
 )
 
-// simMeta finds the coordinator that leads, for one node. As internal/rpc's client it turns to
-// another one only when nothing was proposed for sure.
+// simMeta is one node's client of the coordinators, and finds their leader. Like the client in
+// internal/rpc, it resends a command to another coordinator only if the command has certainly not
+// been proposed.
 type simMeta struct {
 	s    *sim
 	from string
 
-	mu   sync.Mutex // guards guess
-	last int        // the coordinator that answered last
+	mu   sync.Mutex // guards last
+	last int        // the index of the coordinator that responded last
 }
 
 var _ metaclient.Coordinator = (*simMeta)(nil)
@@ -49,7 +50,7 @@ func (m *simMeta) answered(i int) {
 	m.mu.Unlock()
 }
 
-// Propose is metaclient.Coordinator's.
+// Propose implements metaclient.Coordinator.
 func (m *simMeta) Propose(ctx context.Context, cmd *metapb.Command) (res *metapb.Result, err error) {
 	for n := range simNodes {
 		c, i := m.at(n)
@@ -79,7 +80,7 @@ func (m *simMeta) Propose(ctx context.Context, cmd *metapb.Command) (res *metapb
 	return nil, err
 }
 
-// Read is metaclient.Coordinator's.
+// Read implements metaclient.Coordinator.
 func (m *simMeta) Read(ctx context.Context, q *metapb.Query) (a *metapb.Answer, err error) {
 	for n := range simNodes {
 		c, i := m.at(n)
@@ -99,7 +100,7 @@ func (m *simMeta) Read(ctx context.Context, q *metapb.Query) (a *metapb.Answer, 
 	return nil, err
 }
 
-// simRuns answers a volume's collector.
+// simRuns looks up the states of runs for a volume's garbage collector.
 type simRuns struct{ m *simMeta }
 
 func (r simRuns) RunStates(ctx context.Context, bases []object.RunBase) ([]object.RunState, uint64, error) {
@@ -121,7 +122,7 @@ func (r simRuns) RunStates(ctx context.Context, bases []object.RunBase) ([]objec
 	return out, a.GetRunStates().GetHorizon(), nil
 }
 
-// simBlobs is the volumes as a coordinator deletes on them.
+// simBlobs lets a coordinator delete blobs on the simulated volumes.
 type simBlobs struct {
 	s    *sim
 	from string
@@ -131,7 +132,7 @@ func (b simBlobs) Delete(ctx context.Context, number uint32, ids ...object.BlobI
 	return b.s.vols[number].call(ctx, b.from, func(v *volume.Server) error { return v.Delete(ctx, ids...) })
 }
 
-// simVolumes is the volumes as a gateway sees them.
+// simVolumes gives a gateway access to the simulated volumes.
 type simVolumes struct {
 	s    *sim
 	from string
@@ -148,7 +149,8 @@ type simVolume struct {
 }
 
 func (x simVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
-	var copied [][]byte // a request that is late may be read after its sender has gone on
+	// Copy the data, because a delayed request may be read after its sender has moved on.
+	var copied [][]byte
 	for _, d := range data {
 		copied = append(copied, bytes.Clone(d))
 	}
@@ -193,16 +195,17 @@ type simGate struct {
 	name string
 	meta *metaclient.Client
 	gate *gateway.Gateway
-	objs *objects.Objects // of gate
+	objs *objects.Objects // the same as gate.Objects
 	row  *metapb.BucketRow
 }
 
 const simBucket = "histories"
 
-// simWorkers lets moves race with the operations of a history.
+// simWorkers is the interval of the gateways' background workers. It is short, so that the moves of
+// staged objects race with the operations of a history.
 const simWorkers = 300 * time.Millisecond
 
-// openGates are g1 to g3.
+// openGates opens the gateways g1 to g3.
 func (s *sim) openGates() (gates []*simGate) {
 	for i := range simNodes {
 		gates = append(gates, s.openGate(simName("g", i)))
@@ -210,8 +213,8 @@ func (s *sim) openGates() (gates []*simGate) {
 	return gates
 }
 
-// openGate waits for the cluster, and makes the bucket if it is the first. It closes with the
-// simulation.
+// openGate opens a gateway once the cluster serves, and creates simBucket unless it exists.
+// sim.close closes the gateway.
 func (s *sim) openGate(name string) *simGate {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -247,10 +250,10 @@ func (g *simGate) close() {
 
 var _ hist.Store = (*simStore)(nil)
 
-// simStore is a gateway as a client of histories uses it.
+// simStore implements history.Store on top of a gateway's objects package.
 type simStore struct{ g *simGate }
 
-// bucketOwner owns the buckets of tests that stand on gateway/objects.
+// bucketOwner owns the buckets of the tests that call gateway/objects directly.
 var bucketOwner = &iam.Account{CanonicalID: "o"}
 
 func ownerAsks(action iam.Action, bucket object.Bucket, key object.Key) objects.Ask {
@@ -261,7 +264,8 @@ func (x simStore) ask(action iam.Action, key string) objects.Ask {
 	return ownerAsks(action, simBucket, object.Key(key))
 }
 
-// permit is the permit for the bucket as it was when the simulation began, if it had no rules then.
+// permit authorizes an action. If the bucket had no documents, such as a policy, when the gateway
+// was opened, it uses the bucket row from that time.
 func (x simStore) permit(ctx context.Context, action iam.Action, key string) (objects.Permit, error) {
 	if x.g.row.Revision != 0 {
 		return x.g.objs.Allow(ctx, x.ask(action, key))
@@ -269,14 +273,14 @@ func (x simStore) permit(ctx context.Context, action iam.Action, key string) (ob
 	return objects.Grant(x.g.row, x.ask(action, key))
 }
 
-// outcome says what an error tells of the state.
+// outcome wraps err in the history error that describes its outcome, if that is known.
 func (simStore) outcome(err error) error {
 	switch errs.KindOf(err) {
 	case errs.Precondition:
 		return fmt.Errorf("%w: %w", hist.ErrPrecondition, err)
 	case errs.NoSuchKey:
 		return fmt.Errorf("%w: %w", hist.ErrAbsent, err)
-	case errs.Unsupported: // moves, where there are versions
+	case errs.Unsupported: // renames are not supported in versioned buckets
 		return fmt.Errorf("%w: %w", hist.ErrRefused, err)
 	}
 	return err

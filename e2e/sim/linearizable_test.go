@@ -23,24 +23,24 @@ var (
 )
 
 const (
-	simPerCluster = 10 // histories of one cluster
+	simPerCluster = 10 // histories per cluster
 	simClients    = 6
 	simKeys       = 4
-	simOps        = 10 // of a client in one history
+	simOps        = 10 // operations per client and history
 	simAttempts   = 20
 
-	simClientTimeout = 2 * time.Second // of a client
-	simUnknownMax    = 8               // writes without an answer in one history
-	simCatchUp       = time.Minute     // of coordinators, when all is well again
+	simClientTimeout = 2 * time.Second // the timeout of one operation
+	simUnknownMax    = 8               // the limit on writes without a response, per history
+	simCatchUp       = time.Minute     // the time that coordinators get to catch up after the faults
 )
 
-// TestSimulated: many short histories of coordinators, volumes and gateways in one process, whose
-// messages are late or lost and which crash and come back on what their disks kept. Time is
-// simulated, so that elections cost none (I1 to I5, I7, I13).
+// TestSimulated checks that many short histories are linearizable while messages are delayed or
+// lost, and while coordinators and volumes lose power and restart (I1 to I5, I7, I13). Time is
+// simulated, so elections take no real time.
 //
 //ci:part simulated
 func TestSimulated(t *testing.T) {
-	t.Parallel() // on one core
+	t.Parallel()
 	seed := *simSeed
 	if seed == 0 {
 		seed = rand.Uint64()
@@ -49,7 +49,8 @@ func TestSimulated(t *testing.T) {
 		t.Run(fmt.Sprintf("seed-%d", seed+uint64(n)), func(t *testing.T) {
 			var recorded []*hist.History
 			synctest.Test(t, func(t *testing.T) { recorded = simCluster(t, seed+uint64(n), min(simPerCluster, *simHistories-n)) })
-			for i, h := range recorded { // where time is real: a check is bounded by it
+			// Check outside the synctest bubble, because the time limit of a check needs real time.
+			for i, h := range recorded {
 				require.NoError(t, hist.Check(h, 0), "history %d", i)
 			}
 		})
@@ -59,7 +60,7 @@ func TestSimulated(t *testing.T) {
 func simCluster(t *testing.T, seed uint64, histories int) (recorded []*hist.History) {
 	s := openSim(t, seed, func(s *sim) {
 		s.versions = s.rng.IntN(2) == 0
-		s.encrypt = s.rng.IntN(2) == 1 // by the store, or not at all
+		s.encrypt = s.rng.IntN(2) == 1 // server-side encryption of all objects, or of none
 	})
 	defer s.close()
 	gates := s.openGates()
@@ -70,7 +71,8 @@ func simCluster(t *testing.T, seed uint64, histories int) (recorded []*hist.Hist
 		acknowledged, faults = acknowledged+h.Acknowledged(), faults+f
 	}
 	s.awaitUnstaged(gates[0])
-	// One history may have no leader for most of its time: each fault can hit the next one.
+	// The bound is low and applies to the sum, because one history may lack a leader for most of its
+	// time if each fault hits the new leader.
 	require.Greater(t, acknowledged, histories*simClients, "too little happened")
 	t.Logf("%d histories, versions %t: %d operations acknowledged, %d faults, %d snapshots travelled, %v simulated", histories, s.versions,
 		acknowledged, faults, s.agreement.snapshotsReceived(), time.Since(began).Round(time.Second))
@@ -113,8 +115,8 @@ func simHistory(t *testing.T, s *sim, gates []*simGate, seed uint64) (h *hist.Hi
 	return r.History(), faults
 }
 
-// awaitUnstaged waits until no object is staged, whichever gateway held the mover during the
-// faults.
+// awaitUnstaged waits until no object is staged, regardless of which gateway ran the mover during
+// the faults.
 func (s *sim) awaitUnstaged(g *simGate) {
 	for deadline := time.Now().Add(simCatchUp); ; harness.Pause(s.t.Context(), simWorkers) {
 		a, err := g.meta.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
@@ -126,8 +128,8 @@ func (s *sim) awaitUnstaged(g *simGate) {
 	}
 }
 
-// awaitReadable waits until a key can be read: what metadata points to is there, whatever crashed
-// (I1, I7).
+// awaitReadable waits until a key can be read. The data that the metadata references must exist,
+// whichever nodes have crashed (I1, I7).
 func (s *sim) awaitReadable(st hist.Store, key string) {
 	var err error
 	for range simAttempts {

@@ -22,8 +22,9 @@ import (
 
 const simVault = object.Bucket("vault")
 
-// TestSimulatedLocks: legal holds race with deletes of the same version and with lifecycle, while
-// nodes fall. A version whose hold was acknowledged stays, all others go.
+// TestSimulatedLocks races legal holds with deletes of the same version and with lifecycle expiry,
+// while nodes crash. A version whose hold was acknowledged must remain, and all others must be
+// deleted.
 //
 //ci:part simulated
 func TestSimulatedLocks(t *testing.T) {
@@ -42,7 +43,8 @@ func TestSimulatedLocks(t *testing.T) {
 		defer cancel()
 		var wg sync.WaitGroup
 		var mu sync.Mutex
-		held := map[version]bool{} // versions whose hold has no answer are left out
+		// held omits the versions whose legal hold request got no response.
+		held := map[version]bool{}
 		for i := range simClients {
 			wg.Go(func() {
 				for n := 0; ctx.Err() == nil; n++ {
@@ -85,8 +87,8 @@ func (v version) ask(action iam.Action) objects.Ask {
 	return ask
 }
 
-// holdOrRemove writes a version, and has one gateway hold it while another one removes it. known:
-// the hold was answered.
+// holdOrRemove writes a version, and then races a legal hold against a delete of that version, each
+// through a random gateway. known reports whether the hold got a definite response.
 func (s *sim) holdOrRemove(ctx context.Context, gates []*simGate, key string) (v version, held, known bool) {
 	v.key = object.Key(key)
 	writer, holder, remover := gates[s.random(simNodes)], gates[s.random(simNodes)], gates[s.random(simNodes)]
@@ -104,7 +106,8 @@ func (s *sim) holdOrRemove(ctx context.Context, gates []*simGate, key string) (v
 	wg.Go(func() {
 		harness.Pause(ctx, s.aroundExpiry())
 		if p, err := remover.objs.Allow(ctx, v.ask(iam.DeleteObject)); err == nil {
-			_, _ = remover.objs.Delete(ctx, p, []*metapb.DeleteKey{{Key: key, Version: v.id}}) // what it did is seen at the end
+			// The test checks the effect of this delete at its end.
+			_, _ = remover.objs.Delete(ctx, p, []*metapb.DeleteKey{{Key: key, Version: v.id}})
 		}
 	})
 	harness.Pause(ctx, s.aroundExpiry())
@@ -116,8 +119,8 @@ func (s *sim) holdOrRemove(ctx context.Context, gates []*simGate, key string) (v
 	return v, err == nil, err == nil || errs.Is(err, errs.NoSuchVersion)
 }
 
-// aroundExpiry is a time from a moment to well after lifecycle removed a version: as
-// many are short as long.
+// aroundExpiry returns a random delay. Half of the delays are very short, and the others reach well
+// past the time at which the lifecycle rule deletes a version.
 func (s *sim) aroundExpiry() time.Duration {
 	if s.random(2) == 0 {
 		return time.Duration(s.random(int(50 * time.Millisecond)))

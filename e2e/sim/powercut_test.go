@@ -32,13 +32,13 @@ import (
 
 var powercutPoints = flag.Int("powercut.points", 25, "at how many points the power-cut test clones the disk, each with every survival rule")
 
-// rig is coordinator, volume and gateway on one file system, as in `minikv serve`.
+// rig is a coordinator, a volume and a gateway on one file system, as in minikv serve.
 type rig struct {
 	coord *coordinator.Coordinator
 	vol   *volume.Server
 	meta  *metaclient.Client
 	gate  *gateway.Gateway
-	objs  *objects.Objects // of gate
+	objs  *objects.Objects // the same as gate.Objects
 }
 
 func (r *rig) Volume(n uint32) (objects.Volume, bool) { return r.vol, n == 1 }
@@ -48,7 +48,7 @@ func (r *rig) Delete(ctx context.Context, _ uint32, ids ...object.BlobID) error 
 	return r.vol.Delete(ctx, ids...)
 }
 
-// openRig opens everything on fs. After an error the rig is closed.
+// openRig opens a rig on fs. If it fails, it closes the parts that it has opened.
 func openRig(ctx context.Context, fs vfs.FS) (r *rig, err error) {
 	r = &rig{}
 	defer func() {
@@ -79,8 +79,8 @@ func openRig(ctx context.Context, fs vfs.FS) (r *rig, err error) {
 	}
 	r.gate, err = gateway.Open(ctx, gateway.Options{
 		Accounts: simAccounts(), Connect: gateway.Connected(r.meta, r),
-		BodyBudgetBytes: 16 << 20, InlineMax: 1 << 9, // a sixth of the values
-		Staging: objects.Staging{NewStores: true, Max: 2 << 10}, // half of them
+		BodyBudgetBytes: 16 << 20, InlineMax: 1 << 9, // about a sixth of the values are inline
+		Staging: objects.Staging{NewStores: true, Max: 2 << 10}, // about half of the values are staged
 		Node:    "g", WorkerInterval: 2 * time.Millisecond,
 	})
 	if err != nil {
@@ -107,8 +107,8 @@ func (r *rig) close() error {
 	return errors.Join(all...)
 }
 
-// ledger knows for each key the last acknowledged and the last begun operation. Every key has one
-// writer.
+// ledger records, for each key, the numbers of the last acknowledged and the last started
+// operation. Every key has one writer.
 type ledger struct {
 	mu           sync.Mutex
 	acked, begun map[object.Key]uint64
@@ -124,7 +124,8 @@ func (l *ledger) copyOf(m map[object.Key]uint64) map[object.Key]uint64 {
 	return out
 }
 
-// powercut is a clone of the disk and what was known around the moment it was taken.
+// powercut is a crash clone of the disk, with the operations that were acknowledged before it was
+// taken and those that were started by then.
 type powercut struct {
 	name         string
 	fs           *vfs.Mem
@@ -133,10 +134,10 @@ type powercut struct {
 
 const powercutBucket = object.Bucket("cuts")
 
-// TestPowerCuts: one crash clone under volume, Raft log, snapshots and Pebble together, at many
-// points of a run and with each survival rule. Every acknowledged write is there, byte for
-// byte; what was not acknowledged is there whole or not at all (I1, I3, I7, I9), and the
-// listing tells the same.
+// TestPowerCuts simulates power cuts that hit the volume, the Raft log, the snapshots and Pebble
+// together. It does so at many points of a run, and with several rules for which unsynced data
+// survives. Every acknowledged write must be intact, and every other write must be complete or
+// absent (I1, I3, I7, I9). Listings must agree with reads.
 //
 //ci:part powercuts
 func TestPowerCuts(t *testing.T) {
@@ -160,8 +161,7 @@ func TestPowerCuts(t *testing.T) {
 	wg.Wait()
 }
 
-// recordCuts runs writers and clones the disk at points spread over the operations on the file
-// system.
+// recordCuts runs writers, and clones the disk after random file system operations.
 func recordCuts(t *testing.T) []*powercut {
 	t.Helper()
 	mem := vfs.NewMem()
@@ -199,7 +199,8 @@ func recordCuts(t *testing.T) []*powercut {
 		wg.Go(func() {
 			for n := uint64(1); ; n++ {
 				select {
-				case <-full: // the clones can be complete before anything is staged
+				// All clones may be taken before anything is staged, so keep writing until the mover has run.
+				case <-full:
 					if a, err := r.workers(ctx); err == nil && len(a.Workers) > 0 {
 						return
 					}
@@ -218,8 +219,8 @@ func recordCuts(t *testing.T) []*powercut {
 	return cuts
 }
 
-// write does the key's next operation: every fourth deletes, the others put a value that
-// names key and number.
+// write runs the next operation on key. Every fourth operation is a delete, and the others put a
+// value that is derived from the key and the operation's number.
 func (r *rig) write(ctx context.Context, l *ledger, b *metapb.BucketRow, key object.Key) error {
 	l.mu.Lock()
 	l.begun[key]++
@@ -247,7 +248,8 @@ func (r *rig) write(ctx context.Context, l *ledger, b *metapb.BucketRow, key obj
 	return err
 }
 
-// cutValue begins with its number; one in nine takes several blobs.
+// cutValue returns the value of operation n on key. The value begins with n, and one in nine values
+// spans several blobs.
 func cutValue(key object.Key, n uint64) []byte {
 	size := 8 + int(n*131%3000)
 	if n%9 == 2 {
@@ -268,7 +270,7 @@ func (c *powercut) check(ctx context.Context) (err error) {
 	listed := map[string]bool{}
 	page, err := r.objs.List(ctx, ownerAsks(iam.ListBucket, powercutBucket, ""), &metapb.ListObjectsQuery{Limit: 1000})
 	if err != nil {
-		if len(c.acked) == 0 { // the bucket itself was not acknowledged yet
+		if len(c.acked) == 0 { // the cut may have come before the bucket was created
 			return nil
 		}
 		return fmt.Errorf("list: %w", err)
@@ -286,7 +288,8 @@ func (c *powercut) check(ctx context.Context) (err error) {
 				return fmt.Errorf("%s (acknowledged %d, begun %d): %w", key, c.acked[key], begun, err)
 			}
 		}
-		if a.StagedObjects == 0 { // so all were read once more after their move
+		// Repeat until nothing is staged, so that every object is also read after its move.
+		if a.StagedObjects == 0 {
 			return nil
 		}
 		harness.Pause(ctx, time.Millisecond)
@@ -311,7 +314,7 @@ func (c *powercut) checkKey(ctx context.Context, r *rig, key object.Key, acked, 
 	if obj.Row == nil {
 		for n := acked; n <= begun; n++ {
 			if n%4 == 0 {
-				return nil // never written, or deleted
+				return nil // the key was never written, or was deleted
 			}
 		}
 		return errors.New("it is gone")

@@ -20,15 +20,18 @@ import (
 	"minikv/proto/metapb"
 )
 
-// recreatedBucket is deleted and made again all the time.
+// recreatedBucket is the bucket that the test deletes and creates repeatedly.
 const recreatedBucket = object.Bucket("reborn")
 
-// bucketTracker is what one keeper knows of a bucket that it alone deletes and makes.
+// bucketTracker records the creations and deletions of recreatedBucket, which a single goroutine
+// performs.
 type bucketTracker struct {
-	mu      sync.Mutex
-	steps   int             // begun and ended: odd while one is on its way
-	id      string          // after the last step; empty: there is none
-	deleted map[string]bool // ids whose deletion was acknowledged
+	mu sync.Mutex
+	// steps counts both the starts and the ends of creations and deletions, so it is odd while one is
+	// in flight.
+	steps   int
+	id      string          // the bucket's ID after the last step; empty if it does not exist
+	deleted map[string]bool // the IDs of the buckets whose deletion was acknowledged
 }
 
 func (r *bucketTracker) begin() {
@@ -47,7 +50,8 @@ func (r *bucketTracker) end(id string) {
 	r.id = id
 }
 
-// checkRead says what a read that ends now, and began with the given state, may not have seen.
+// checkRead returns an error if a read that ends now must not have seen the bucket ID id. steps and
+// deleted are the result of snapshot at the start of the read.
 func (r *bucketTracker) checkRead(steps int, deleted map[string]bool, id string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -70,9 +74,10 @@ func (r *bucketTracker) snapshot() (steps int, deleted map[string]bool) {
 	return r.steps, deleted
 }
 
-// TestSimulatedBucketsThatAreMadeAnew: a gateway deletes a bucket and makes it again while others
-// read, list and write. Whoever reads after that was acknowledged sees it (I2), and who writes by a
-// row of a moment ago never writes into a later bucket of the name.
+// TestSimulatedBucketsThatAreMadeAnew deletes and recreates a bucket through one gateway while
+// other gateways read, list and write. A read that starts after such a change was acknowledged must
+// see the change (I2). A write that was authorized with an outdated bucket row must never reach a
+// later bucket of the same name.
 //
 //ci:part simulated
 func TestSimulatedBucketsThatAreMadeAnew(t *testing.T) {
@@ -87,7 +92,7 @@ func TestSimulatedBucketsThatAreMadeAnew(t *testing.T) {
 		r := &bucketTracker{deleted: map[string]bool{}}
 		var wg sync.WaitGroup
 		var stale, written, reads int
-		var mu sync.Mutex // guards these
+		var mu sync.Mutex // guards the three counters
 		count := func(n *int) { mu.Lock(); *n++; mu.Unlock() }
 		for i, g := range gates[1:] {
 			wg.Go(func() {
@@ -121,8 +126,8 @@ func TestSimulatedBucketsThatAreMadeAnew(t *testing.T) {
 	})
 }
 
-// recreateRepeatedly deletes and makes the bucket until ctx ends. Before each deletion it looks who
-// has written into it.
+// recreateRepeatedly creates, empties and deletes the bucket until ctx is done. Before each
+// deletion, it checks that all objects were meant for this incarnation of the bucket.
 func (r *bucketTracker) recreateRepeatedly(ctx context.Context, t *testing.T, g *simGate) {
 	for ctx.Err() == nil {
 		r.begin()
@@ -136,7 +141,7 @@ func (r *bucketTracker) recreateRepeatedly(ctx context.Context, t *testing.T, g 
 			t.Error(err)
 			return
 		}
-		deleteBucket, _ := objects.Grant(row, ownerAsks(iam.DeleteBucket, recreatedBucket, "")) // allowed as well
+		deleteBucket, _ := objects.Grant(row, ownerAsks(iam.DeleteBucket, recreatedBucket, "")) // cannot fail if the previous Grant succeeded
 		for gone := false; !gone; {
 			harness.Pause(ctx, 100*time.Millisecond)
 			page, err := g.objs.List(ctx, ownerAsks(iam.ListBucket, recreatedBucket, ""), &metapb.ListObjectsQuery{Limit: 1000})
@@ -160,7 +165,7 @@ func (r *bucketTracker) recreateRepeatedly(ctx context.Context, t *testing.T, g 
 			if gone = err == nil; gone {
 				r.end("")
 			} else if errs.Is(err, errs.BucketNotEmpty) {
-				r.end(string(row.Id)) // someone wrote into it meanwhile
+				r.end(string(row.Id)) // a client wrote to the bucket after the listing
 			} else {
 				return
 			}
@@ -168,7 +173,8 @@ func (r *bucketTracker) recreateRepeatedly(ctx context.Context, t *testing.T, g 
 	}
 }
 
-// read looks at the bucket in one of three ways, and whether that can be.
+// read fetches the bucket's row through one of three operations, and checks that the result is not
+// stale.
 func (r *bucketTracker) read(ctx context.Context, g *simGate) error {
 	steps, deleted := r.snapshot()
 	var row *metapb.BucketRow
@@ -193,7 +199,8 @@ func (r *bucketTracker) read(ctx context.Context, g *simGate) error {
 	return r.checkRead(steps, deleted, string(row.GetId()))
 }
 
-// writeByRow writes a key that names the bucket which the gateway remembers, and does not ask
+// writeByRow writes an object whose key begins with the ID of the bucket row that the gateway has
+// cached. If that row is stale, the write fails with errs.StaleBucket instead of being authorized
 // again.
 func writeByRow(ctx context.Context, g *simGate, key string) error {
 	ask := ownerAsks(iam.PutObject, recreatedBucket, "")

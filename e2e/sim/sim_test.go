@@ -17,53 +17,59 @@ import (
 	"minikv/internal/vfs"
 )
 
-// sim is a cluster in this process: coordinators with Raft in memory, volumes and gateways, each on
-// a disk of its own in memory. Messages between them come late, or never, or their answers do; a
-// node that crashes comes back on what its disk kept. It runs in a bubble of testing/synctest,
-// where time passes only while everyone waits.
+// sim is a cluster in this process: coordinators with an in-memory Raft transport, volumes and
+// gateways. Each coordinator and volume has its own in-memory disk. Requests and responses between
+// nodes can be delayed or lost, and a crashed node restarts with the data that its disk has kept. A
+// sim runs in a testing/synctest bubble, where time advances only while all goroutines are blocked.
 type sim struct {
 	t         *testing.T
-	wg        sync.WaitGroup // closing what has crashed
+	wg        sync.WaitGroup // waits for crashed nodes to finish closing
 	agreement *agreementChecker
 
-	inlineMax     int             // of the gateways: 0 in three of four clusters
-	staging       objects.Staging // of the gateways: on where inlineMax is 0, in two of three such clusters
-	snapshotBytes uint64          // of log between two snapshots
-	day           time.Duration   // for lifecycle rules; 0: 24 h
-	softDelete    time.Duration   // the default period; 0: off
-	versions      bool            // in the bucket of histories
-	encrypt       bool            // all objects, in half of the clusters
-	trailing      uint64          // entries that stay behind one: few, so that snapshots travel
-	blob          int             // the blob size
-	coded         *simStripes     // nil: there is no erasure-coded pool
-	coords        map[string]*simCoord
-	vols          map[uint32]*simVol
-	gates         []*simGate
+	inlineMax int // the gateways' inline limit; 0 in three of four clusters
+	// staging configures the gateways. It is on in two of three clusters whose inlineMax is 0.
+	staging       objects.Staging
+	snapshotBytes uint64        // bytes of Raft log between two snapshots
+	day           time.Duration // the length of a day for lifecycle rules; 0 means 24 hours
+	softDelete    time.Duration // the default soft delete period; 0 turns it off
+	versions      bool          // whether simBucket has versioning
+	encrypt       bool          // whether the gateways encrypt all objects
+	// trailing is the number of Raft log entries that are kept after a snapshot. It is small, so that
+	// the leader has to send snapshots.
+	trailing uint64
+	blob     int         // the blob size
+	coded    *simStripes // nil if there is no erasure-coded pool
+	coords   map[string]*simCoord
+	vols     map[uint32]*simVol
+	gates    []*simGate
 
-	mu              sync.Mutex // guards what follows
-	rng             *rand.Rand
-	cut             map[link]bool
-	dropResponse    map[link]bool  // the next answer to entries is lost
-	loss            int            // percent of messages that are lost
-	life            map[string]int // odd: the node is down; a crash makes another life
-	stallNextLeader bool           // the disk of the coordinator that leads next
-	slow            bool           // disks of coordinators
+	mu           sync.Mutex // guards the fields below
+	rng          *rand.Rand
+	cut          map[link]bool
+	dropResponse map[link]bool // links whose next AppendEntries response is dropped
+	loss         int           // the percentage of messages that are lost
+	// life counts the crashes and restarts of each node, so it is odd while the node is down. Each
+	// even value identifies one "life", from a start to the next crash.
+	life            map[string]int
+	stallNextLeader bool // whether the next leader's first append is delayed
+	slow            bool // whether the coordinators' disks are slow
 }
 
 type link struct{ from, to string }
 
 const (
 	simNodes    = 3
-	simDelayMax = 3 * time.Millisecond   // the latest that a message comes
-	simTimeout  = 300 * time.Millisecond // who waits for a lost one gives up
-	simQuiet    = time.Minute            // after which no question is on its way any more
+	simDelayMax = 3 * time.Millisecond   // the longest delay of a message
+	simTimeout  = 300 * time.Millisecond // how long a sender waits before it gives up on a lost message
+	simQuiet    = time.Minute            // long enough for all requests in flight to end
 	simShards   = 8
 	simBlob     = 64 << 10
 )
 
 var errLost = errs.E("sim", errs.Unavailable, "the message was lost")
 
-// coordinators are named c1 to c3, volumes v1 to v3, gateways g1 to g3.
+// simName returns the name of node i of a role. Coordinators are named c1 to c3, volumes v1 to v3,
+// and gateways g1 to g3.
 func simName(letter string, i int) string { return fmt.Sprint(letter, i+1) }
 
 // openSim starts a cluster and waits until it serves.
@@ -74,7 +80,9 @@ func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 		coords: map[string]*simCoord{}, vols: map[uint32]*simVol{}, inlineMax: []int{0, 0, 0, object.InlineMax}[rng.IntN(4)],
 		snapshotBytes: uint64(2<<10 + rng.IntN(30<<10)), trailing: uint64(1 + rng.IntN(20)), blob: simBlob,
 	}
-	if s.inlineMax == 0 && seed%3 > 0 { // a fifth of the small values stays inline, and the backlog is reached
+	// With these limits, about a fifth of the small values stay inline, and the staging backlog fills
+	// up.
+	if s.inlineMax == 0 && seed%3 > 0 {
 		s.staging = objects.Staging{NewStores: true, Max: object.InlineMax, InlineMax: 128, BacklogBytes: 16 << 10}
 	}
 	for _, f := range change {
@@ -101,7 +109,7 @@ func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 	return s
 }
 
-// close ends everything; the bubble waits for it.
+// close stops all nodes and lets their goroutines end, because the synctest bubble waits for them.
 func (s *sim) close() {
 	for _, g := range slices.Backward(s.gates) {
 		g.close()
@@ -116,14 +124,15 @@ func (s *sim) close() {
 	harness.Pause(context.Background(), simQuiet)
 }
 
-// random is below n.
+// random returns a random number in [0, n).
 func (s *sim) random(n int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.rng.IntN(n)
 }
 
-// delivers says whether a message arrives at a running node, and in which life of it.
+// delivers reports whether a message between two nodes arrives, and returns the receiver's life
+// number.
 func (s *sim) delivers(from, to string) (life int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,8 +140,9 @@ func (s *sim) delivers(from, to string) (life int, ok bool) {
 	return life, life%2 == 0 && s.life[from]%2 == 0 && !s.cut[link{from, to}] && s.rng.IntN(100) >= s.loss
 }
 
-// call has a node do something for another one. sent says that it may have been done. Its answer
-// counts only if it is alive still: what a crash took back was never said.
+// call simulates an RPC between two nodes, with do as the handler. sent reports whether the handler
+// ran. The response is dropped if the receiver has crashed since the request arrived, because the
+// crash may have undone the handler's work.
 func (s *sim) call(ctx context.Context, from, to string, do func() error) (sent bool, err error) {
 	s.delay(ctx)
 	life, ok := s.delivers(from, to)
@@ -162,8 +172,8 @@ func (s *sim) timeOut(ctx context.Context) error {
 	return errLost
 }
 
-// markDown ends a node's life before its disk is looked at: what it does afterwards no one
-// hears. false: it is down.
+// markDown ends a node's current life, so that its further messages are dropped. It must be called
+// before the node's disk is cloned. It returns false if the node is already down.
 func (s *sim) markDown(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

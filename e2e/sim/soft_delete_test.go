@@ -28,8 +28,9 @@ type simActor string
 
 func (a simActor) Actor() string { return string(a) }
 
-// TestSimulatedRestores: while nodes fall and the leader trims, each client wrecks keys of its own,
-// reads them as they were (I20), and restores them while another caller writes one of them (I21).
+// TestSimulatedRestores runs while nodes crash and the leader trims the soft delete history. Each
+// client overwrites and deletes its own keys, reads their earlier state through an alias (I20), and
+// restores them while another caller writes one of them (I21).
 //
 //ci:part simulated
 func TestSimulatedRestores(t *testing.T) {
@@ -64,8 +65,8 @@ func TestSimulatedRestores(t *testing.T) {
 	})
 }
 
-// restoreRound is one round of a client. It gives up when a write has no answer, and may happen
-// yet.
+// restoreRound is one client's cycle of writing, damaging and restoring a prefix. The round is
+// abandoned if a write gets no response, because that write may still take effect.
 type restoreRound struct {
 	s      *sim
 	gates  []*simGate
@@ -116,7 +117,7 @@ func (w *restoreRound) read(ctx context.Context, bucket object.Bucket) (map[stri
 	return all, nil
 }
 
-// run reports whether it has compared the result of a restore.
+// run executes the round, and reports whether it got as far as checking the result of the restore.
 func (w *restoreRound) run(ctx context.Context) bool {
 	if !w.change(ctx, "good", "a", false) || !w.change(ctx, "good", "b", false) || !w.change(ctx, "good", "shared", false) {
 		return false
@@ -141,7 +142,8 @@ func (w *restoreRound) run(ctx context.Context) bool {
 	r, err := w.gate().meta.Do(ctx, &metapb.Command{Op: &metapb.Command_StartRestore{StartRestore: &metapb.StartRestore{
 		Bucket: simBucket, BucketId: a.GetMoment().Bucket.Id, Spec: &metapb.RestoreSpec{Prefix: w.prefix, To: a.GetMoment().At.Stamp, AccessKey: "bad"},
 	}}})
-	harness.Pause(ctx, time.Duration(w.s.random(int(300*time.Millisecond)))) // the write races the job
+	// Sleep briefly, so that the next write races with the restore job.
+	harness.Pause(ctx, time.Duration(w.s.random(int(300*time.Millisecond))))
 	if err != nil || !w.change(ctx, "good", "shared", false) {
 		return false
 	}

@@ -15,14 +15,17 @@ import (
 )
 
 const (
-	historiesPerRun = 5               // histories without for one with a folder that is put back
-	simElections    = 3               // at most, before and after that
-	simNoted        = 3 * time.Second // in which coordinators note what was decided
+	// historiesPerRun divides -sim.histories to give the number of runs of the tests that roll back or
+	// damage a directory.
+	historiesPerRun = 5
+	simElections    = 3               // the most restarts in one call of forceElections
+	simNoted        = 3 * time.Second // long enough for coordinators to save which entries are committed
 )
 
-// TestSimulatedFolderPutBack: while one coordinator is away, another one's folder is put back from
-// a copy, and these two may go on without the third. An acknowledged write is there, or it was
-// acknowledged since the copy and a coordinator says that such are lost. States are never mixed.
+// TestSimulatedFolderPutBack rolls one coordinator's directory back to an older copy while a second
+// coordinator is down. These two may then continue without the third. Each acknowledged write must
+// survive, unless it was acknowledged after the copy and a coordinator reports that writes were
+// lost. The two diverged logs must never be mixed.
 //
 //ci:part simulated
 func TestSimulatedFolderPutBack(t *testing.T) {
@@ -62,7 +65,7 @@ func simPutBack(t *testing.T, seed uint64) (lossReported bool) {
 	w.write("lost", 1+s.random(12))
 	harness.Pause(t.Context(), simNoted)
 
-	// Nobody applies anything of the one history where others apply the other.
+	// The logs may diverge after the rollback, so start a new agreement check.
 	s.agreement = newAgreementChecker(t)
 	back.crash()
 	full.crash()
@@ -94,14 +97,14 @@ func simPutBack(t *testing.T, seed uint64) (lossReported bool) {
 	return lossReported
 }
 
-// simWriter remembers what was acknowledged.
+// simWriter writes objects and records the keys that were acknowledged.
 type simWriter struct {
 	s     *sim
 	st    simStore
 	acked []string
 }
 
-// write goes on until so many writes are acknowledged.
+// write puts new keys until n writes have been acknowledged.
 func (w *simWriter) write(name string, n int) {
 	w.s.t.Helper()
 	for try, done := 0, 0; done < n; try++ {
@@ -143,7 +146,8 @@ func (s *sim) shuffled() (all []*simCoord) {
 	return all
 }
 
-// forceElections has some of them crash and come back a few times, which makes new terms.
+// forceElections crashes and restarts some of the given coordinators a few times, which starts new
+// Raft terms.
 func (s *sim) forceElections(among ...*simCoord) {
 	for range s.random(simElections + 1) {
 		c := among[s.random(len(among))]
@@ -154,7 +158,7 @@ func (s *sim) forceElections(among ...*simCoord) {
 	}
 }
 
-// copy is a snapshot of the disk of a running coordinator.
+// copy returns a crash clone of the disk of a running coordinator.
 func (c *simCoord) copy() *vfs.Mem {
 	c.mu.Lock()
 	defer c.mu.Unlock()

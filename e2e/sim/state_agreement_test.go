@@ -15,18 +15,19 @@ import (
 	"minikv/e2e/harness"
 )
 
-// agreementChecker is what Raft promises of all coordinators in all their lives: one index has one
-// entry, nobody leaves out what another one applied, nobody applies what others had nothing of, and
-// states at one index are equal. It sees what later writes hide from clients.
+// agreementChecker checks Raft's safety properties across all coordinators and all their restarts.
+// Each log index has one entry, no coordinator skips an entry that another has applied, and the
+// states at the same index are equal. It detects violations that later writes would hide from
+// clients.
 type agreementChecker struct {
 	t *testing.T
 
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields below
 	entries    map[uint64]simEntry
 	runs       []*appliedRange
 	hashes     map[uint64]simHash
 	violations int
-	snapshots  int // that travelled
+	snapshots  int // the snapshots that coordinators have received from a leader
 }
 
 type simEntry struct {
@@ -40,33 +41,37 @@ type simHash struct {
 	by  string
 }
 
-// appliedRange is consecutive entries as one life of a coordinator got them, without those that the
-// state machine never sees.
+// appliedRange is a range of consecutive log indexes that one coordinator has applied between
+// restarts or snapshots. Raft's internal entries, which the state machine never sees, leave gaps in
+// the range.
 type appliedRange struct {
 	by         string
-	from, last uint64 // behind from, up to last
-	fresh      bool   // Raft may give again what the state has
+	from, last uint64 // the range excludes from and includes last
+	// fresh is set until the first entry arrives. Raft may begin with entries that the state already
+	// includes.
+	fresh bool
 }
 
 func newAgreementChecker(t *testing.T) *agreementChecker {
 	return &agreementChecker{t: t, entries: map[uint64]simEntry{}, hashes: map[uint64]simHash{}}
 }
 
-// simWitness hears one life of a coordinator.
+// simWitness reports the entries of one coordinator, from its start to its crash, to an
+// agreementChecker.
 type simWitness struct {
 	*agreementChecker
 	name    string
-	alive   func() bool // what a dead one does nobody hears
+	alive   func() bool // after a crash, the coordinator's entries are ignored
 	storing func([]*raft.Log)
 	run     *appliedRange
 }
 
 var _ consensus.Witness = (*simWitness)(nil)
 
-// Storing is consensus.Witness's.
+// Storing implements consensus.Witness.
 func (w *simWitness) Storing(logs []*raft.Log) { w.storing(logs) }
 
-// Stands is consensus.Witness's.
+// Stands implements consensus.Witness.
 func (w *simWitness) Stands(index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,7 +82,7 @@ func (w *simWitness) Stands(index uint64) {
 	w.runs = append(w.runs, w.run)
 }
 
-// Applying is consensus.Witness's.
+// Applying implements consensus.Witness.
 func (w *simWitness) Applying(l *raft.Log) {
 	if !w.alive() {
 		return
@@ -110,21 +115,23 @@ func (w *simWitness) Applying(l *raft.Log) {
 	}
 }
 
-// snapshotsReceived is how many snapshots coordinators got from others.
+// snapshotsReceived returns how many snapshots the coordinators have received from a leader.
 func (a *agreementChecker) snapshotsReceived() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.snapshots
 }
 
-// reportViolation tells of the first few. The lock is held.
+// reportViolation fails the test, and logs only the first three violations. The caller must hold
+// a.mu.
 func (a *agreementChecker) reportViolation(format string, args ...any) {
 	if a.violations++; a.violations <= 3 {
 		a.t.Errorf("coordinators disagree: "+format, args...)
 	}
 }
 
-// hash compares the state of a coordinator at an entry with all that were seen there.
+// hash compares a coordinator's state hash at a log index with the hash that was recorded earlier
+// for that index.
 func (a *agreementChecker) hash(by string, index uint64, sum [32]byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -134,7 +141,8 @@ func (a *agreementChecker) hash(by string, index uint64, sum [32]byte) {
 	a.hashes[index] = simHash{sum, by}
 }
 
-// awaitAgreement waits until all coordinators stand at one entry, and compares what they hold.
+// awaitAgreement waits until all coordinators have applied the same log index, and compares their
+// states.
 func (s *sim) awaitAgreement() {
 	at := make([]uint64, simNodes)
 	for late := time.Now().Add(simCatchUp); time.Now().Before(late); harness.Pause(context.Background(), 25*time.Millisecond) {
@@ -148,7 +156,8 @@ func (s *sim) awaitAgreement() {
 	s.t.Errorf("after %v without faults the coordinators stand at entries %d", simCatchUp, at)
 }
 
-// hash gives the entry at which the coordinator's state was looked at; 0 if it changed meanwhile.
+// hash passes a coordinator's state hash to the agreement checker, and returns the log index of
+// that state. It returns 0 if the coordinator is down or its state changed during the hashing.
 func (s *sim) hash(c *simCoord) uint64 {
 	coord := c.current()
 	if coord == nil {

@@ -13,10 +13,10 @@ import (
 	hist "minikv/e2e/history"
 )
 
-// TestSimulatedStripes is TestSimulated on three nodes with three volumes each and a 4+2 pool. In
-// each history a disk is also wiped, or lost and replaced. The last one begins with the loss of two
-// replicas of a shard. Every published stripe was complete (I23), and repair and rebuilds make the
-// store whole again.
+// TestSimulatedStripes is like TestSimulated, on three nodes with three volumes each and a 4+2
+// pool. In each history, a disk is also wiped, or lost and replaced. The last history begins with
+// the loss of two replicas of a shard. Every published stripe must have been complete (I23), and
+// repair and rebuilds must restore full redundancy.
 //
 //ci:part pools
 func TestSimulatedStripes(t *testing.T) {

@@ -27,7 +27,7 @@ import (
 
 const (
 	codedVolumes   = 9
-	codedHistories = 4 // of one cluster; each loses a disk, and the last one two
+	codedHistories = 4 // per cluster; each loses one disk, and the last loses two
 	codedRepairMax = 10 * time.Minute
 )
 
@@ -42,14 +42,16 @@ func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 	defer s.close()
 	gates := s.openGates()
 	operator, last := &simMeta{s: s, from: "operator"}, uint32(codedVolumes)
-	var large []int // acknowledged
+	var large []int // the numbers of the large objects whose put was acknowledged
 	for i := range codedHistories {
 		in := slices.DeleteFunc(s.layout(operator).Volumes, func(v *metapb.VolumeRow) bool { return v.State != meta.VolumeIn })
 		lost := in[s.random(len(in))]
 		var failure sync.WaitGroup
 		majority := s.layout(operator).Shards[0].Members[:2]
 		twice := i == codedHistories-1
-		if twice { // before the writes, because those that only these two confirm would be lost
+		// Lose both volumes before the writes begin, because a write that only these two had confirmed
+		// would be lost.
+		if twice {
 			s.vols[majority[0]].lost.Store(true)
 			s.vols[majority[1]].lost.Store(true)
 		}
@@ -71,7 +73,8 @@ func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 			}
 		})
 		ctx, stop := context.WithCancel(t.Context())
-		failure.Go(func() { // the values of histories are mostly too small for stripes
+		// Also write large objects, because most values of a history are too small for stripes.
+		failure.Go(func() {
 			for ; ctx.Err() == nil; harness.Pause(ctx, 100*time.Millisecond) {
 				if n := s.random(1 << 30); (simStore{gates[n%len(gates)]}).Put(t.Context(), fmt.Sprint("large/", n), largeBody(n), hist.Condition{}) == nil {
 					large = append(large, n)
@@ -99,10 +102,10 @@ func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 
 func largeBody(n int) []byte { return harness.Noise(uint64(n), 4*simBlob+n%(5*simBlob)) }
 
-// simStripes watches the pieces of a cluster with an erasure-coded pool.
+// simStripes tracks the pieces that are written in a cluster with an erasure-coded pool.
 type simStripes struct {
 	mu                 sync.Mutex
-	acked              map[object.BlobID][]uint32 // volumes that have confirmed a piece as durable
+	acked              map[object.BlobID][]uint32 // the volumes that have confirmed each piece as durable
 	published, rebuilt int
 }
 
@@ -112,8 +115,8 @@ func (x *simStripes) confirm(id object.BlobID, volume uint32) {
 	x.acked[id] = append(x.acked[id], volume)
 }
 
-// check requires of a published run that all pieces of each stripe were durable on different
-// volumes.
+// check verifies for a published run that all pieces of each stripe were durable on different
+// volumes (I23).
 func (x *simStripes) check(t *testing.T, w *metapb.Written) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -134,7 +137,8 @@ func (x *simStripes) check(t *testing.T, w *metapb.Written) {
 	}
 }
 
-// configure gives a coordinator the pool, and the means to move and repair.
+// configure gives a coordinator the 4+2 pool, and the volume clients that it needs for shard moves
+// and repair.
 func (x *simStripes) configure(s *sim, name string, cfg *coordinator.Config) {
 	cfg.Code, cfg.Moves, cfg.Care, cfg.CompareEvery = "4+2", simMoves{simRepairVolumes{s, name}}, simRepairVolumes{s, name}, 20*time.Second
 	cfg.Volumes = nil
@@ -147,7 +151,8 @@ func (x *simStripes) configure(s *sim, name string, cfg *coordinator.Config) {
 
 func simVolumeID(number uint32) []byte { return append(make([]byte, 15), byte(number)) }
 
-// wipe makes a volume forget all its blobs, as if its segments were lost. Nobody is told.
+// wipe removes all blobs from a volume, as if its segments were lost. The coordinators are not
+// notified.
 func (v *simVol) wipe() {
 	for ; ; harness.Pause(context.Background(), simTimeout) {
 		if vol := v.current(); vol != nil {
@@ -162,7 +167,8 @@ func (v *simVol) wipe() {
 	}
 }
 
-// replace loses a volume for good, gives it a state, and puts a new one into its node.
+// replace makes a volume permanently unreachable, registers a new volume on the same node, and sets
+// the lost volume's state.
 func (s *sim) replace(operator *simMeta, lost *metapb.VolumeRow, number, state uint32) {
 	s.vols[lost.Number].lost.Store(true)
 	commands := []*metapb.Command{
@@ -189,8 +195,8 @@ func (s *sim) layout(operator *simMeta) *metapb.Layout {
 	}
 }
 
-// awaitRepaired waits until every piece and replica is on a volume that is in, and has the right
-// bytes.
+// awaitRepaired waits until no shard is on a lost volume and a deep verify finds every piece and
+// replica intact.
 func (s *sim) awaitRepaired(operator *simMeta) {
 	verifier := repair.Verifier{Metadata: operator, Volumes: simRepairVolumes{s, "operator"}, Clock: upkeep.RealClock{}}
 	for deadline := time.Now().Add(codedRepairMax); ; harness.Pause(s.t.Context(), 5*time.Second) {
@@ -213,13 +219,14 @@ func (s *sim) awaitRepaired(operator *simMeta) {
 	}
 }
 
-// simRepairVolumes is the volumes as repair sees them.
+// simRepairVolumes gives package repair access to the simulated volumes.
 type simRepairVolumes struct {
 	s    *sim
 	from string
 }
 
-// askVolume calls a volume, and returns its answer only if that arrives.
+// askVolume calls do on a volume through the simulated network. The result is valid only if err is
+// nil.
 func askVolume[T any](ctx context.Context, c simRepairVolumes, number uint32, do func(*volume.Server) (T, error)) (got T, err error) {
 	err = c.s.vols[number].call(ctx, c.from, func(v *volume.Server) (err error) {
 		got, err = do(v)
@@ -266,7 +273,7 @@ func (c simRepairVolumes) Digests(ctx context.Context, at *metapb.VolumeRow, sha
 	return askVolume(ctx, c, at.Number, func(v *volume.Server) ([]object.ShardDigest, error) { return v.ShardDigests(int(shards)) })
 }
 
-// simMoves is the volumes as the mover sees them.
+// simMoves gives the leader's shard moves access to the simulated volumes.
 type simMoves struct{ c simRepairVolumes }
 
 func (m simMoves) Fence(ctx context.Context, number, shard, shards uint32, epoch uint64) error {

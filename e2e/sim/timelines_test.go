@@ -20,9 +20,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestSimulatedTimelines: elections, power cuts and snapshots that travel never look like a
-// rollback (I34). Meanwhile the coordinators rewrite their files as in an erasure, which must lose
-// no acknowledged write (I1).
+// TestSimulatedTimelines checks that elections, power cuts and Raft snapshot transfers are never
+// mistaken for a rollback of the store (I34). At the same time, the coordinators rewrite their
+// files as they do to erase deleted data, which must lose no acknowledged write (I1).
 //
 //ci:part simulated
 func TestSimulatedTimelines(t *testing.T) {
@@ -53,7 +53,7 @@ func TestSimulatedTimelines(t *testing.T) {
 						acked = append(acked, key)
 					}
 				}
-				_ = locate(faulty) // there may be no leader
+				_ = locate(faulty) // fails while there is no leader
 				harness.Pause(faulty, 50*time.Millisecond)
 			}
 		})

@@ -11,16 +11,16 @@ import (
 	"minikv/volume/store"
 )
 
-// simVol is a volume.
+// simVol is a volume with an in-memory disk, which can crash and restart.
 type simVol struct {
 	s      *sim
 	name   string
 	number uint32
-	lost   atomic.Bool // for good
+	lost   atomic.Bool // if set, the volume is permanently unreachable
 
-	mu  sync.Mutex // guards what follows
+	mu  sync.Mutex // guards the fields below
 	fs  *vfs.Mem
-	vol *volume.Server // nil: down
+	vol *volume.Server // nil while the volume is down
 }
 
 func (v *simVol) current() *volume.Server {
@@ -65,7 +65,7 @@ func (v *simVol) restart() {
 	v.open()
 }
 
-// call calls the volume from another node.
+// call runs do on the volume as an RPC from the node named from.
 func (v *simVol) call(ctx context.Context, from string, do func(*volume.Server) error) error {
 	_, err := v.s.call(ctx, from, v.name, func() error {
 		vol := v.current()
