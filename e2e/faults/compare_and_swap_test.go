@@ -23,11 +23,12 @@ var casDuration = flag.Duration("cas.duration", 5*time.Second, "how long writers
 
 const casWriters, casWins = 50, 20
 
-// generations is who replaced what, as far as anyone was told or saw.
+// generations records the compare-and-swap attempts on one key, and which of them are known to have
+// succeeded.
 type generations struct {
 	mu       sync.Mutex
-	replaced map[string]string // by the ETag of an attempt: the one that it was to replace
-	done     map[string]bool   // ETags that were acknowledged, or read
+	replaced map[string]string // maps the ETag of each attempt to the ETag in its If-Match
+	done     map[string]bool   // the ETags that were acknowledged or read
 	wins     int
 }
 
@@ -50,15 +51,15 @@ func (g *generations) won(etag string) {
 	g.wins++
 }
 
-// enough says that there were generations to judge by.
+// enough reports whether enough swaps have succeeded for the test to be meaningful.
 func (g *generations) enough() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.wins > casWins
 }
 
-// doubleReplacements names generations that two attempts replaced, whether or not their writers
-// were told.
+// doubleReplacements describes each generation that two attempts have replaced, whether or not
+// those attempts were acknowledged.
 func (g *generations) doubleReplacements() (all []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -66,7 +67,7 @@ func (g *generations) doubleReplacements() (all []string) {
 	for etag := range g.done {
 		old, ok := g.replaced[etag]
 		if !ok {
-			continue // the first
+			continue // the initial generation replaced nothing
 		}
 		if other := by[old]; other != "" {
 			all = append(all, fmt.Sprintf("both %s and %s replaced %s", other, etag, old))
@@ -76,13 +77,13 @@ func (g *generations) doubleReplacements() (all []string) {
 	return all
 }
 
-// TestClusterCAS: fifty writers on three gateways each try to write the next generation if the
-// present one is still there, while the leader is killed again and again; each generation is
-// replaced by exactly one attempt.
+// TestClusterCAS runs fifty writers on three gateways while the leader is killed repeatedly. Each
+// writer replaces the current generation of one key with If-Match. No generation may be replaced by
+// more than one attempt.
 //
 //ci:part faults
 func TestClusterCAS(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	t.Parallel() // the test mostly waits
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 3})
 	gateways := f.Gateways()
 	bucket, key := gateways[0].Bucket(t), "generation"
@@ -114,7 +115,7 @@ func TestClusterCAS(t *testing.T) {
 	t.Logf("%d generations were acknowledged, %d kills", g.wins, kills.Load())
 }
 
-// swap reads the generation and replaces it by another, once.
+// swap reads the ETag of the current generation, and makes one attempt to replace that generation.
 func swap(ctx context.Context, c *s3.Client, g *generations, bucket, key, body string) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()

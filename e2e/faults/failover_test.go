@@ -23,20 +23,26 @@ var (
 )
 
 const (
-	failoverMax     = 5 * time.Second // I13
-	failoverSlow    = 3 * time.Second // the nodes' logs are shown
-	failoverRetries = 8               // how often in all a time is taken anew because the machine stood still during it
-	failoverMany    = 4               // times of which more than half are within failoverMax, whatever the machine does
-	failoverGrace   = 5 * time.Second // added when it did again and again: as much as it stood still, and one more election
+	failoverMax  = 5 * time.Second // the limit that I13 promises
+	failoverSlow = 3 * time.Second // a slower failover prints the nodes' logs
+	// failoverRetries is how many measurements of each kind may be repeated because the test machine
+	// stalled.
+	failoverRetries = 8
+	// With at least failoverMany measurements, their median must be within failoverMax even if the
+	// test machine stalled.
+	failoverMany = 4
+	// Once the retries are used up, a stalled measurement may exceed failoverMax by the stall plus
+	// failoverGrace, which allows for one more election.
+	failoverGrace = 5 * time.Second
 )
 
-// TestFailover: after each loss of the leader writes and reads are answered within 5 s, and the
-// distribution is told (I13). Where the machine stood still during one that took longer, it is no
-// measurement, and there is another.
+// TestFailover checks that writes and reads succeed again within 5 s after each loss of the leader
+// (I13), and logs the distribution of those times. A slower measurement is repeated if the test
+// machine stalled during it.
 //
 //ci:part faults
 func TestFailover(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	t.Parallel() // the test mostly waits
 	cuts := *failoverCuts
 	if cuts < 0 {
 		cuts = *failoverKills / 4
@@ -74,7 +80,7 @@ func TestFailover(t *testing.T) {
 		}
 		t.Logf("%s: service resumed after: %s", way.name, distribution(resumed))
 		t.Logf("%s: the longest request took: %s", way.name, distribution(longest))
-		for _, took := range resumed { // sorted
+		for _, took := range resumed { // distribution has sorted the slice
 			require.True(t, took <= failoverMax || slices.Contains(excused, took), "%s: %v", way.name, resumed)
 		}
 		if len(resumed) >= failoverMany {
@@ -85,17 +91,19 @@ func TestFailover(t *testing.T) {
 }
 
 const (
-	failoverProbe  = 50 * time.Millisecond // between two requests
-	failoverProbes = 400                   // at most: 20 s
+	failoverProbe  = 50 * time.Millisecond // the interval between two probe requests
+	failoverProbes = 400                   // the most probes per failover, which take 20 s
 )
 
-// failover tells when the first request was answered that began after the leader was lost, and
-// how long the longest took that was under way until then, and how long the machine stood still
-// meanwhile. Requests follow one another without waiting for answers, a write and a read of
-// what it wrote in turn.
+// failover takes the leader down with lose, measures the outage, and brings the node back with
+// back. It starts a probe, which is a write and a read of the same key, at each interval without
+// waiting for earlier probes. resumed is the time until the first probe succeeded, longest is the
+// duration of the slowest successful probe, and stalled is how long the test machine stalled during
+// the measurement.
 func (r *faultRun) failover(lose, back func(*harness.Node)) (resumed, longest, stalled time.Duration) {
 	leader, gateway := r.f.Leader(), r.f.Gateways()[0]
-	require.NoError(r.t, r.store(r.t.Context(), r.newKey(), content{1, 1000})) // it works, and the gateway knows the leader
+	// Check that the cluster works, and make sure that the gateway knows the leader.
+	require.NoError(r.t, r.store(r.t.Context(), r.newKey(), content{1, 1000}))
 	client := r.clients[gateway]
 	type answer struct{ began, took time.Duration }
 	answers := make(chan answer, failoverProbes)
@@ -145,7 +153,7 @@ func (r *faultRun) failover(lose, back func(*harness.Node)) (resumed, longest, s
 	return resumed, longest, stalled
 }
 
-// distribution is least, median, 90 % and most of some times.
+// distribution sorts the durations, and formats their minimum, median, 90th percentile and maximum.
 func distribution(all []time.Duration) string {
 	slices.Sort(all)
 	at := func(share float64) time.Duration {
@@ -154,7 +162,7 @@ func distribution(all []time.Duration) string {
 	return fmt.Sprintf("%d times: min %v, median %v, 90 %% %v, max %v", len(all), at(0), at(0.5), at(0.9), at(1))
 }
 
-// logLengths is how much each node has logged.
+// logLengths returns the current length of each node's log.
 func (r *faultRun) logLengths() map[string]int {
 	lengths := map[string]int{}
 	for name, n := range r.f.Nodes {
@@ -163,7 +171,8 @@ func (r *faultRun) logLengths() map[string]int {
 	return lengths
 }
 
-// printLogs shows what coordinators and gateways have logged since, but for requests.
+// printLogs prints what the coordinators and gateways have logged after the offsets in since,
+// except for the lines about requests.
 func (r *faultRun) printLogs(since map[string]int) {
 	for _, n := range append(r.f.Coordinators(), r.f.Gateways()...) {
 		for line := range strings.Lines(n.Log()[since[n.Name]:]) {

@@ -16,7 +16,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// fillDisks restarts nodes together, with a reserve that is larger than their disks.
+// fillDisks makes the nodes' disks count as full, by restarting the nodes together with a reserve
+// that is larger than their disks.
 func fillDisks(t *testing.T, nodes ...*harness.Node) {
 	t.Helper()
 	for _, n := range nodes {
@@ -31,7 +32,8 @@ func fillDisks(t *testing.T, nodes ...*harness.Node) {
 	}
 }
 
-// TestFullDiskAllowsRevokingAndExpiry (I11).
+// TestFullDiskAllowsRevokingAndExpiry checks that revoking access, object lock and lifecycle expiry
+// keep working on a full disk (I11).
 //
 //ci:part limits
 func TestFullDiskAllowsRevokingAndExpiry(t *testing.T) {
@@ -48,7 +50,8 @@ func TestFullDiskAllowsRevokingAndExpiry(t *testing.T) {
 		require.Zero(t, r.Code, "%v: %s", args, r.Err)
 		return strings.Fields(r.Out)
 	}
-	words := run("user", "add", "bob", "--policy", "readwrite") // ... access key ID secret key SECRET
+	// The output has the form "... access key ID secret key SECRET".
+	words := run("user", "add", "bob", "--policy", "readwrite")
 	at := slices.Index(words, "secret")
 	key, bob := words[at-1], n.AWSAs(words[at-1], words[at+2])
 	bucket, held, old := new("full"), new("held"), new("old/object")

@@ -13,8 +13,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestFullLeaderHandsOver (I11): no write gets 507 while a voter has room, and leadership stays
-// where it is when none has.
+// TestFullLeaderHandsOver checks that a leader with a full disk transfers leadership, so that no
+// write gets 507 while a voter has free space (I11). If no voter has space, the leader stays.
 func TestFullLeaderHandsOver(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, "--shards", "8", "--ballast.size", "1MiB")

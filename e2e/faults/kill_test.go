@@ -26,15 +26,15 @@ var killRounds = flag.Int("kill.rounds", 5, "how often the kill test kills the s
 
 const (
 	killWriters       = 6
-	killKeysPerWriter = 8 // every writer rewrites its own keys
+	killKeysPerWriter = 8 // each writer overwrites only its own keys
 )
 
-// history is what one writer knows of one key: the last acknowledged value and what
-// may have come after it.
+// history records, for each key, the last acknowledged value and the later writes that got no
+// response.
 type history struct {
 	mu      sync.Mutex
-	acked   map[string]uint64          // key -> seed of the value, 0: absent
-	unknown map[string]map[uint64]bool // key -> seeds that may have taken effect since
+	acked   map[string]uint64          // the seed of each key's value; 0 means absent
+	unknown map[string]map[uint64]bool // the seeds that may have replaced the acknowledged value
 }
 
 func (h *history) begin(key string, seed uint64) {
@@ -53,15 +53,16 @@ func (h *history) acknowledge(key string, seed uint64) {
 	h.unknown[key] = map[uint64]bool{}
 }
 
-// TestKill: several writers, kill -9 at random moments, restart; every acknowledged object is
-// byte-identical (I1), an unanswered write took effect whole or not at all (I3), every
-// listing is complete (I4).
+// TestKill kills the server with SIGKILL at random times while several writers run, and restarts
+// it. Every acknowledged object must be intact (I1), a write without a response must have taken
+// effect completely or not at all (I3), and listings must be complete (I4).
 //
 //ci:part limits
 //ci:part tiers
 func TestKill(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Args: []string{"--inline.max", "1KiB"}}) // a fifth of the values; three fifths are staged
+	// A fifth of the values are then inline, and three fifths are staged.
+	n := harness.Start(t, harness.Options{Args: []string{"--inline.max", "1KiB"}})
 	bucket := n.Bucket(t)
 	h := &history{acked: map[string]uint64{}, unknown: map[string]map[uint64]bool{}}
 	var seed uint64
@@ -87,8 +88,8 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// killWriter writes, overwrites, copies, completes and deletes its own keys until the server is
-// gone. It gives the number of acknowledged operations.
+// killWriter puts, uploads in parts and deletes its own keys until a request fails. It returns the
+// number of acknowledged operations.
 func killWriter(ctx context.Context, n *harness.Node, bucket string, h *history, w int, seed uint64) int {
 	c := n.AWS()
 	acked := 0
@@ -123,7 +124,7 @@ func killWriter(ctx context.Context, n *harness.Node, bucket string, h *history,
 	return acked
 }
 
-// killValue has a size that depends on the seed: mostly small, sometimes several blobs.
+// killValue returns the value for a seed. Most values are small, and some have up to several blobs.
 func killValue(seed uint64) []byte {
 	size := int(seed % 5000)
 	if seed%37 == 0 {

@@ -26,14 +26,14 @@ var (
 	faultSeed      = flag.Uint64("fault.seed", 0, "seed of the first history; 0: a random one")
 )
 
-// TestClusterLinearizable: clients of three gateways read, write, compare and swap, delete, copy,
-// list and send batches while nodes are killed, frozen and cut off, one way or both, and with
-// -fault.machines their clocks jump and their disks are slow; what they saw could have come from
-// one atomic store (I2 to I5, I13, I14).
+// TestClusterLinearizable checks that the history of the clients of three gateways is linearizable
+// (I2 to I5, I13, I14). The clients read, write, compare and swap, delete, copy, list and send
+// batches, while nodes are killed, frozen, and cut off in one or both directions. With
+// -fault.machines, clocks also jump and disks are slow.
 //
 //ci:part histories
 func TestClusterLinearizable(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	t.Parallel() // the test mostly waits
 	seed := *faultSeed
 	if seed == 0 {
 		seed = rand.Uint64()
@@ -42,7 +42,8 @@ func TestClusterLinearizable(t *testing.T) {
 	for c := range clusters {
 		t.Run(fmt.Sprint("cluster", c), func(t *testing.T) {
 			t.Parallel()
-			// With 128B, most values are staged and moved during the histories; with 0, none is.
+			// With --inline.max 128B, most values are staged and moved during the histories. With 0, none
+			// are.
 			f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: append(slices.Concat(faultArgs, softDeleteArgs), "--inline.max", []string{"128B", "0"}[c%2]), Faults: *faultMachines})
 			for i := c; i < *faultHistories; i += clusters {
 				weights := hist.Weights{}
@@ -55,10 +56,12 @@ func TestClusterLinearizable(t *testing.T) {
 	}
 }
 
-// clusterTimeout is how long a client waits; afterwards its operation may have happened.
+// clusterTimeout is how long a client waits for a response. After that, the outcome of its
+// operation is unknown.
 const clusterTimeout = 3 * time.Second
 
-// clusterAcknowledgedMin operations are the fewest of a history that says anything.
+// clusterAcknowledgedMin is the number of acknowledged operations that a history must exceed to be
+// meaningful.
 const clusterAcknowledgedMin = 20
 
 func clusterHistory(t *testing.T, f *harness.Fleet, seed uint64, weights hist.Weights) {
@@ -98,7 +101,7 @@ func clusterHistory(t *testing.T, f *harness.Fleet, seed uint64, weights hist.We
 		seed, len(h.Entries), h.Acknowledged(), faults, time.Since(began).Round(time.Millisecond), h.Stats())
 }
 
-// awaitService waits until every gateway answers.
+// awaitService waits until every gateway accepts a write.
 func awaitService(t *testing.T, f *harness.Fleet) {
 	t.Helper()
 	for _, g := range f.Gateways() {
@@ -111,7 +114,7 @@ func awaitService(t *testing.T, f *harness.Fleet) {
 	}
 }
 
-// nemesis brings one fault after the other.
+// nemesis injects one random fault after another into a cluster.
 type nemesis struct {
 	t   *testing.T
 	f   *harness.Fleet
@@ -122,16 +125,17 @@ func newNemesis(t *testing.T, f *harness.Fleet, seed uint64) *nemesis {
 	return &nemesis{t, f, rand.New(rand.NewPCG(seed, 1))}
 }
 
-// Lengths are around the election timeout of 1 s, those of a freeze around what another leader
-// needs to be elected and to write: who wakes up may think that nothing has happened.
+// Faults last for about the election timeout of 1 s. Freezes last about as long as a new leader
+// needs to be elected and to accept a write, so that a thawed leader can wrongly believe that it
+// still leads.
 const (
 	faultLengthMin, faultLengthMax   = 200 * time.Millisecond, 2500 * time.Millisecond
 	freezeLengthMin, freezeLengthMax = 1500 * time.Millisecond, 4 * time.Second
 	calmLengthMin, calmLengthMax     = 300 * time.Millisecond, 2 * time.Second
 )
 
-// run returns when ctx has ended, with all faults undone. Processes that it killed are running, and
-// ready perhaps later.
+// run injects faults until ctx is done, and returns their number. By then all faults are undone,
+// and the killed processes are running again, but may not be ready yet.
 func (n *nemesis) run(ctx context.Context) (faults int) {
 	for ctx.Err() == nil {
 		harness.Pause(ctx, n.between(calmLengthMin, calmLengthMax))
@@ -155,7 +159,7 @@ func (n *nemesis) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(n.rng.Int64N(int64(most-least)))
 }
 
-// victim is the leader as often as not.
+// victim chooses the leader half of the time, and otherwise a random coordinator.
 func (n *nemesis) victim() *harness.Node {
 	if n.rng.IntN(2) == 0 {
 		if l, err := n.f.FindLeader(); err == nil {
@@ -166,7 +170,7 @@ func (n *nemesis) victim() *harness.Node {
 	return all[n.rng.IntN(len(all))]
 }
 
-// other is a node beside x.
+// other returns a random coordinator other than x.
 func (n *nemesis) other(x *harness.Node) *harness.Node {
 	all := n.f.Coordinators()
 	for {
@@ -176,7 +180,7 @@ func (n *nemesis) other(x *harness.Node) *harness.Node {
 	}
 }
 
-// fault begins one and tells how to undo it.
+// fault injects a random fault, and returns its description and a function that undoes it.
 func (n *nemesis) fault() (name string, undo func()) {
 	x := n.victim()
 	y := n.other(x)
@@ -226,7 +230,8 @@ func (n *nemesis) fault() (name string, undo func()) {
 	return n.machine(x)
 }
 
-// machine is a fault of a clock or a disk.
+// machine injects a clock jump or a slow disk, and returns its description and a function that
+// undoes it.
 func (n *nemesis) machine(x *harness.Node) (name string, undo func()) {
 	jumps := []time.Duration{72 * time.Hour, -72 * time.Hour, 20 * time.Minute, -20 * time.Minute, 5 * time.Minute}
 	switch jump := jumps[n.rng.IntN(len(jumps))]; n.rng.IntN(4) {

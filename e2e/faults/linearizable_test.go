@@ -26,18 +26,19 @@ var (
 const (
 	linearizableClients = 6
 	linearizableKeys    = 5
-	// unknownMax writes without an answer are as many as a history of real processes seldom has, and
-	// can surely be checked in time.
+	// unknownMax limits the writes without a response in one history. Histories of real processes
+	// seldom reach it, and it is low enough for the check to finish in time.
 	unknownMax = 16
-	// linearizableAcknowledgedMin operations are the fewest of a history that says anything.
+	// linearizableAcknowledgedMin is the number of acknowledged operations that a history must exceed
+	// to be meaningful.
 	linearizableAcknowledgedMin = 100
-	// linearizablePause keeps a history at a length that can be checked within the time.
+	// linearizablePause keeps a history short enough to be checked in time.
 	linearizablePause = 4 * time.Millisecond
 )
 
-// TestLinearizable: concurrent reads, writes, conditional writes, deletes, copies, listings and
-// batches while the server is killed with SIGKILL and started again; what the clients saw could
-// have come from one atomic store (I2 to I5).
+// TestLinearizable checks that a history of concurrent reads, writes, conditional writes, deletes,
+// copies, listings and batches is linearizable while the server is killed with SIGKILL and
+// restarted (I2 to I5).
 //
 //ci:part histories
 func TestLinearizable(t *testing.T) {
@@ -56,7 +57,8 @@ func TestLinearizable(t *testing.T) {
 	}
 }
 
-// oneHistory uses keys of its own, so that none is there at first.
+// oneHistory records and checks one history. It uses its own key prefix, so that none of its keys
+// exists at the start.
 func oneHistory(t *testing.T, n *harness.Node, seed uint64, weights hist.Weights) {
 	w := hist.Workload{
 		Seed: seed, Weights: weights, Prefix: fmt.Sprintf("linearizable/%x/", seed), SizeMax: 300_000, Pause: linearizablePause,
@@ -84,13 +86,14 @@ func oneHistory(t *testing.T, n *harness.Node, seed uint64, weights hist.Weights
 	h := r.History()
 	require.Greater(t, h.Acknowledged(), linearizableAcknowledgedMin, "too little happened: %v", h.Stats())
 	start := time.Now()
-	err := hist.Check(h, 4*time.Minute) // on a busy machine
+	err := hist.Check(h, 4*time.Minute) // a generous limit, for busy machines
 	require.NoError(t, err, "seed %d", seed)
 	t.Logf("seed %d: %d operations, %d acknowledged, %d kills, checked in %v; done, absent, precondition, refused after unknown: %v",
 		seed, len(h.Entries), h.Acknowledged(), kills, time.Since(start).Round(time.Millisecond), h.Stats())
 }
 
-// killRepeatedly restarts the server a few times until ctx ends; it is running then.
+// killRepeatedly kills and restarts the server at random intervals until ctx is done. The server is
+// running when it returns.
 func killRepeatedly(ctx context.Context, n *harness.Node) (kills int) {
 	for {
 		timer := time.NewTimer(*linearizableDuration/8 + rand.N(*linearizableDuration/4))
@@ -105,11 +108,12 @@ func killRepeatedly(ctx context.Context, n *harness.Node) (kills int) {
 	}
 }
 
-// extensionMax is how much longer than asked for something may last.
+// extensionMax is how far runUntilEnough may extend the requested duration.
 const extensionMax = time.Minute
 
-// runUntilEnough ends after d, and later where not enough has happened by then: on a busy machine
-// faults may take nearly all of a short time.
+// runUntilEnough returns a context that is canceled after d, or later if enough still returns false
+// by then. The extension is needed because faults can take up nearly all of a short run on a busy
+// machine.
 func runUntilEnough(parent context.Context, d time.Duration, enough func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(parent, d+extensionMax)
 	go func() {
@@ -121,10 +125,11 @@ func runUntilEnough(parent context.Context, d time.Duration, enough func() bool)
 	return ctx, cancel
 }
 
-// restBucket is the bucket that the REST port shows.
+// restBucket is the bucket that the REST API serves.
 const restBucket = "minikv"
 
-// storeAt returns a client of a gateway. clocks says that the gateway's clock may be wrong.
+// storeAt returns a history.Store for a gateway. clocks says whether the gateway's clock may be
+// wrong.
 func storeAt(t *testing.T, n *harness.Node, clocks bool) *s3store.Store {
 	return &s3store.Store{
 		S3: n.AWS(), HTTP: n.HTTPClient(), REST: n.REST, Bucket: restBucket,

@@ -31,8 +31,8 @@ import (
 	"minikv/sigv4"
 )
 
-// memoryCgroup makes a cgroup limited to bytes and gives its folder; "" when this
-// machine has none to give.
+// memoryCgroup creates a cgroup with a memory limit in bytes, and returns its directory. It returns
+// "" if it cannot create a cgroup on this machine.
 func memoryCgroup(t *testing.T, limit int64) string {
 	t.Helper()
 	v1, v2 := "/sys/fs/cgroup/memory", "/sys/fs/cgroup"
@@ -53,7 +53,7 @@ func memoryCgroup(t *testing.T, limit int64) string {
 	return ""
 }
 
-// residentPeak is VmHWM of a process in bytes.
+// residentPeak returns the peak resident memory (VmHWM) of a process, in bytes.
 func residentPeak(t *testing.T, pid int) int64 {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -71,15 +71,16 @@ func residentPeak(t *testing.T, pid int) int64 {
 
 var memoryMiB = flag.Int("memory.mib", 16, "size of each of the 64 uploads of the memory test in MiB; CI takes 128")
 
-// TestMemoryOf64Uploads: 64 uploads of 128 MiB at once stay under 1 GiB resident. A cgroup enforces
-// it where there is one.
+// TestMemoryOf64Uploads checks that the server stays below 1 GiB of resident memory during 64
+// concurrent uploads of -memory.mib each. Where possible, a cgroup enforces the limit.
 //
 //ci:part limits
 func TestMemoryOf64Uploads(t *testing.T) {
 	const uploads, limit = 64, 1 << 30
 	size := int64(*memoryMiB) << 20
 	opts := harness.Options{}
-	// Page cache counts in a cgroup but is reclaimed; resident memory is what the limit bites on.
+	// A cgroup also counts the page cache, but the kernel reclaims that, so the limit effectively
+	// applies to resident memory.
 	if dir := memoryCgroup(t, limit); dir != "" {
 		opts.Wrap = func(cmd *exec.Cmd) {
 			script := fmt.Sprintf("echo $$ > %s/cgroup.procs && exec \"$0\" \"$@\"", dir)
@@ -97,8 +98,8 @@ func TestMemoryOf64Uploads(t *testing.T) {
 	answers := make(chan answer, uploads)
 	for i := range uploads {
 		go func() {
-			// Where the disk is slow, an upload may be told SlowDown after a long wait for memory:
-			// clients try again then.
+			// On a slow disk, an upload may get SlowDown after a long wait for memory. Real clients retry
+			// then, so this one does too.
 			c := n.AWS(func(o *s3.Options) {
 				o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts = 5 })
 			})
@@ -125,8 +126,8 @@ func TestMemoryOf64Uploads(t *testing.T) {
 	require.Equal(t, want.Sum(nil), got.Sum(nil))
 }
 
-// mountSmall mounts an ext4 file system of the size, backed by a file; skips where
-// that is not allowed.
+// mountSmall mounts a loop-backed ext4 file system of the given size, and returns its mount point.
+// It skips the test if it lacks the privileges.
 func mountSmall(t *testing.T, bytes int64) string {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -150,7 +151,8 @@ func mountSmall(t *testing.T, bytes int64) string {
 	return mnt
 }
 
-// TestFullDisk: I11 on a real small file system, through both ports, with a restart while full.
+// TestFullDisk checks I11 on a small real file system, through the S3 and REST APIs, and with a
+// restart while the disk is full.
 //
 //ci:part limits
 func TestFullDisk(t *testing.T) {
@@ -199,8 +201,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestFirstStartOnFullDisk: the error says where the room lacks and what helps, and the folder is
-// not half made: with room it starts.
+// A first start on a full disk must fail with an error that names the directory and the remedy. It
+// must not leave the directory half initialized, so a start succeeds once there is space.
 func TestFirstStartOnFullDisk(t *testing.T) {
 	t.Parallel()
 	mnt := mountSmall(t, 640<<20)
@@ -212,7 +214,7 @@ func TestFirstStartOnFullDisk(t *testing.T) {
 		_, err = f.Write(block)
 	}
 	require.ErrorIs(t, err, syscall.ENOSPC)
-	_ = f.Close() // it could not be written either
+	_ = f.Close() // the error is irrelevant, because the disk is full
 	data := filepath.Join(mnt, "data")
 	out := harness.ServeFails(t, nil, "--data", data, "--s3", "127.0.0.1:0", "--rest", "127.0.0.1:0", "--volume.reserve", "1MiB", "--ballast.size", "32MiB")
 	for _, part := range []string{"no space left on the disk of " + data, "--data", "ballast.size", "32 MiB"} {
@@ -223,8 +225,8 @@ func TestFirstStartOnFullDisk(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), n.AWS(), n.Bucket(t), "k", []byte("v")))
 }
 
-// TestOrphansAreCollected: bytes of clients that went away are collected once the horizon passes,
-// committed ones stay, also across restarts (I6).
+// TestOrphansAreCollected checks that the blobs of an interrupted upload are deleted once the
+// horizon has passed them, and that published objects remain, also across restarts (I6).
 func TestOrphansAreCollected(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Env: map[string]string{
@@ -251,7 +253,9 @@ func TestOrphansAreCollected(t *testing.T) {
 		}
 		return nil
 	})
-	n.Kill() // no abort is sent: only the horizon can collect
+	// The killed server sends no abort, so only garbage collection at the horizon can delete the
+	// blobs.
+	n.Kill()
 	cancel()
 	_ = pw.CloseWithError(io.ErrClosedPipe)
 	require.Error(t, <-done)
@@ -283,7 +287,7 @@ func TestOrphansAreCollected(t *testing.T) {
 	})
 }
 
-// liveBytes reads the volume's gauge of bytes that live blobs hold.
+// liveBytes returns the metric minikv_volume_bytes, the size of the volume's live blobs.
 func liveBytes(t *testing.T, n *harness.Node) int64 {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.REST+"/metrics", nil)
@@ -305,7 +309,8 @@ func liveBytes(t *testing.T, n *harness.Node) int64 {
 	return 0
 }
 
-// putStream sends a body that cannot be read twice, which the SDK refuses over http.
+// putStream sends a PUT whose body cannot be rewound. The AWS SDK refuses such bodies over plain
+// HTTP.
 func putStream(ctx context.Context, n *harness.Node, bucket, key string, body io.Reader, size int64) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, n.S3+"/"+bucket+"/"+key, body)
 	if err != nil {

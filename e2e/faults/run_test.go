@@ -20,13 +20,16 @@ import (
 )
 
 const (
-	faultResponseMax    = time.Minute     // a client that tries again is answered within
-	faultAttemptTimeout = 4 * time.Second // and gives up one attempt after, the first two; later ones have twice and four times as long
+	faultResponseMax = time.Minute // a client that retries must succeed within this time
+	// faultAttemptTimeout is the timeout of the first two attempts. The next two get twice as long,
+	// and later ones four times as long.
+	faultAttemptTimeout = 4 * time.Second
 	faultPause          = 50 * time.Millisecond
-	faultAvoid          = 10 * time.Second // a gateway that did not answer is asked last
+	faultAvoid          = 10 * time.Second // how long clients avoid a gateway that did not respond
 )
 
-// content is the bytes of an object, made of a seed; the zero value is no object.
+// content describes the data of an object, which is generated from a seed. The zero value means
+// that the object does not exist.
 type content struct {
 	seed uint64
 	size int
@@ -34,31 +37,36 @@ type content struct {
 
 func (c content) bytes() []byte { return harness.Noise(c.seed, c.size) }
 
-// faultRun is a running script.
+// faultRun is the state of a running script: its cluster, its clients, and the expected contents of
+// its bucket.
 type faultRun struct {
 	t       *testing.T
 	f       *harness.Fleet
 	bucket  string
 	clients map[*harness.Node]*s3.Client
-	gates   []*harness.Node // the gateways; loads take them from here while nodes join the fleet
-	stalls  *harness.Stalls
+	// gates lists the gateways. Background loads use this copy, because nodes may join the fleet while
+	// they run.
+	gates  []*harness.Node
+	stalls *harness.Stalls
 
-	mu           sync.Mutex // guards what follows: loads run beside steps
-	seq          uint64
-	objects      map[string][]content // what each key may be: one, unless an attempt was not answered
-	strays       map[string][]stray   // what attempts that were not answered may still do to each key
-	loadKeys     map[string]bool      // keys that belong to a client of a load
-	turn         int                  // whose gateway's it is
+	mu  sync.Mutex // guards the fields below, because loads run concurrently with steps
+	seq uint64
+	// objects lists the possible contents of each key. There are several only after a write that got
+	// no response.
+	objects      map[string][]content
+	strays       map[string][]stray // the writes without a response that may still take effect
+	loadKeys     map[string]bool    // the keys that are reserved for clients of a load
+	turn         int                // the round-robin position in gates
 	unresponsive map[*s3.Client]time.Time
 
 	puts         map[string]*halfPut
 	uploads      map[string]*openUpload
 	stutters     sync.WaitGroup
-	stopStutters context.CancelFunc // ends the stutters
+	stopStutters context.CancelFunc // ends all stutter steps
 	load         *faultLoad
-	lastTarget   *harness.Node // whose clock or disk was changed last
-	blobs        uint64        // at the step of that name
-	baselineP99  time.Duration // within which 99 of 100 operations of a load were answered, without a limit
+	lastTarget   *harness.Node // the node of the last clock or disk step, called "it" in scripts
+	blobs        uint64        // the count of the last blobs step
+	baselineP99  time.Duration // the 99th percentile latency of the last load that had no limit
 }
 
 func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
@@ -71,7 +79,7 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 	}
 	r.stalls = harness.WatchStalls(t)
 	p.Args = slices.Concat(faultArgs, p.Args)
-	if p.ReleaseCommit == "" { // the earlier releases have no soft delete
+	if p.ReleaseCommit == "" { // the pinned older releases have no soft delete
 		p.Args = slices.Concat(softDeleteArgs, p.Args)
 	}
 	r.f = harness.StartFleet(t, p)
@@ -90,14 +98,16 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 	return r
 }
 
-// faultArgs let collectors, epochs and the deletion queue work while a script runs.
+// faultArgs shortens the intervals of garbage collection, epochs and the deletion queue, so that
+// they all run during a script.
 var faultArgs = []string{"--queue.delay", "3s", "--collect.interval", "1s", "--epoch.interval", "5s"}
 
-// softDeleteArgs let deleted objects reach that queue. The releases do not know the flag.
+// softDeleteArgs shortens the soft delete period, so that deleted objects reach the deletion queue
+// during a script. The pinned older releases do not have this flag.
 var softDeleteArgs = []string{"--soft-delete.period", "2s"}
 
-// next is the gateway whose turn it is, as behind a load balancer: one that just did
-// not answer comes last.
+// next returns the client of the next gateway in round-robin order. Like a load balancer, it skips
+// gateways that have recently failed to respond.
 func (r *faultRun) next() *s3.Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,7 +121,8 @@ func (r *faultRun) next() *s3.Client {
 	return c
 }
 
-// recordResponse remembers whether a gateway answered at all.
+// recordResponse records whether a gateway responded. One that rejects signatures because of its
+// clock counts as unresponsive.
 func (r *faultRun) recordResponse(c *s3.Client, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -121,8 +132,8 @@ func (r *faultRun) recordResponse(c *s3.Client, err error) {
 	}
 }
 
-// retry tries an operation at one gateway after the other until it is answered. Refusals of the
-// client's fault are final.
+// retry repeats an operation until it succeeds or gets a 4xx error other than RequestTimeTooSkewed.
+// It uses the gateway at, or one gateway after another if at is nil.
 func (r *faultRun) retry(ctx context.Context, at *harness.Node, do func(context.Context, *s3.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, faultResponseMax)
 	defer cancel()
@@ -157,7 +168,7 @@ func (r *faultRun) newContent() content {
 	size := rand.IntN(100_000)
 	switch rand.IntN(12) {
 	case 0:
-		size = 4<<20 + rand.IntN(3<<20) // more than a blob
+		size = 4<<20 + rand.IntN(3<<20) // more than one blob
 	case 1:
 		size = 0
 	case 2, 3, 4:
@@ -173,7 +184,8 @@ func (r *faultRun) newKey() string {
 	return fmt.Sprintf("k%06d", r.seq)
 }
 
-// mayContain adds a content that an unanswered attempt may have made; is says what it is now.
+// mayContain adds v to the possible contents of key. It is called before a write whose outcome may
+// remain unknown.
 func (r *faultRun) mayContain(key string, v content) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -183,6 +195,7 @@ func (r *faultRun) mayContain(key string, v content) {
 	r.objects[key] = append(r.objects[key], v)
 }
 
+// setContent records that key is known to have the content v.
 func (r *faultRun) setContent(key string, v content) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -206,7 +219,7 @@ func (r *faultRun) possible(key string) []content {
 	return slices.Clone(r.objects[key])
 }
 
-// store puts a key until it is answered.
+// store puts an object, and retries until the put is acknowledged.
 func (r *faultRun) store(ctx context.Context, key string, v content) error {
 	r.mayContain(key, v)
 	err := r.retry(ctx, nil, func(ctx context.Context, c *s3.Client) error {
@@ -232,7 +245,8 @@ func (r *faultRun) remove(ctx context.Context, key string) error {
 	return nil
 }
 
-// read finds out which of its possible contents a key has, and fails if it has none of them.
+// read gets an object and records which of its possible contents it has. It returns an error if the
+// object has none of them.
 func (r *faultRun) read(ctx context.Context, at *harness.Node, key string) error {
 	var body []byte
 	absent := false
@@ -262,8 +276,8 @@ func (r *faultRun) read(ctx context.Context, at *harness.Node, key string) error
 	return fmt.Errorf("get %s: absent: %v, %d bytes; possible: %v", key, absent, len(body), r.possible(key))
 }
 
-// check reads everything and compares a listing with it; again, if what was not answered may have
-// happened in between.
+// check reads all objects and compares a listing with them. After a failure it tries up to three
+// more times, if a write without a response may have taken effect during the check.
 func (r *faultRun) check(at *harness.Node) error {
 	err := r.checkOnce(at)
 	for range 3 {

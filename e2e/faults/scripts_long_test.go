@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestRollingUpgrades runs the scripts that upgrade a cluster from a release.
+// TestRollingUpgrades runs the scripts that upgrade a cluster from an earlier release.
 //
 //ci:part promise
 func TestRollingUpgrades(t *testing.T) {

@@ -22,70 +22,106 @@ import (
 
 var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not only those marked short")
 
-// TestFaults runs the scripts in testdata against real processes with proxies between them.
-// A line is a step; # begins a comment. The first step is
+// TestFaults runs the scripts in testdata against real processes with proxies between them. Each
+// line of a script is a step, and # begins a comment. The first step starts the cluster:
 //
-//	cluster nN cN vN gN [short]   N nodes with all roles, coordinators, volumes, gateways; further words are
-//	                              --KEY=VALUE for all, disk:NODE:MIB for a file system of its own (needs root)
+//	cluster WORD...
 //
-// and the others, where NODE is a name, or leader, follower (one that does not lead), followers,
-// all:
+// Each WORD is one of these:
 //
-//	put N, overwrite N, delete N  as a client that tries again until it is answered; every one must be, within a minute each
-//	big N, drop N                 puts of 4 MiB, and deletes of such
-//	fill                          puts of 4 MiB until one is answered 507, which must come
-//	full                          a put is answered 507 on both ports
-//	try N [at NODE]               puts without a second attempt: those that fail may have happened
-//	check [at NODE]               every object is one that was acknowledged last, or may have happened; the listing agrees
-//	resumes DURATION              a put is acknowledged within that time from now, or within a minute if the machine stood still
-//	refuses NODE                  reads and writes at that gateway are answered 503
-//	load N ... end load           N clients read and write; each operation succeeds, after retries
-//	begin put KEY MIB [at NODE]   a put whose body is half sent; finish KEY sends the rest and must succeed, finish KEY any may fail
-//	begin upload KEY PARTS        a multipart upload with its parts; complete KEY completes it, trying again until answered;
-//	                              complete KEY while STEP does the step at a random moment of it
-//	kill, freeze, stop NODE       SIGKILL, SIGSTOP, SIGTERM; start and thaw undo it for all
-//	wipe NODE PATH                removes a path below the data of a dead node
-//	isolate NODE                  no packet from or to it; cut A B both ways; cut A -> B one way; slow A DURATION; heal undoes all
-//	stutter NODE                  frozen nine tenths of the time until thaw: a very slow disk
-//	whole                         no replica is missing, all volumes are up, within 60 s
-//	missing                       replicas are missing
-//	join NODE                     a further volume; spread lets it have shards; drain NODE begins to empty one;
-//	                              moved waits until all moves are done, within 90 s
-//	replicate N                   every blob is to have N replicas; replicated waits until every shard has, within 90 s
-//	log NODE TEXT                 it has logged that, within two minutes; of the leader: one of the coordinators has, who leads may change
+//	nN, cN, vN, gN              N nodes with all roles, N coordinators, N volumes, N gateways
+//	short                       the script also runs without -fault.all
+//	--KEY=VALUE                 a flag for all nodes
+//	disk:NODE:MIB               the node gets its own file system of that size (needs root)
+//	release                     all nodes start with an older release: the last one
+//	first-release               like release, with harness.FirstRelease
+//	second-release              like release, with harness.SecondRelease
+//	faults                      the nodes run harness.FaultBinary
 //
-//	upgrade, downgrade NODE       stops it and starts this program on its data, or the last release
-//	raise NODE                    minikv format raise at that node; unraised NODE TEXT: it is refused with that reason
+// In the other steps, NODE is a node's name, or "leader", "follower", "followers" or "all". These
+// steps send requests:
 //
-//	tagged NODE                   the bucket gets tags at that gateway; untagged NODE TEXT: it is
-//	                              refused with 503 and that reason
-//	summed NODE, unsummed NODE TEXT   the same for objects with a checksum that the last release does not know, and with an ACL
-//	serves NODE                   another bucket is made, written and read at that gateway
+//	put N, overwrite N          write N new or existing keys; each must succeed within a minute
+//	delete N                    delete N keys, with the same retries
+//	big N, drop N               put or delete N objects of 4 MiB
+//	fill                        put objects of 4 MiB until one gets 507
+//	full                        check that a put gets 507 from the S3 and the REST API
+//	try N [at NODE]             send N puts without retries; a failed put may still take effect
+//	check [at NODE]             check that each object has its last acknowledged value or that
+//	                            of an unanswered write, and that the listing agrees
+//	resumes DURATION            check that a put succeeds within that time, or within a minute
+//	                            if the test machine stalled
+//	refuses NODE                check that reads and writes at that gateway get 503
+//	load N                      start N background clients, whose operations must all succeed
+//	end load                    stop these clients
+//	end load p99 DURATION       also check their 99th percentile latency; see checkPercentile
+//	reads N DURATION            read N objects in turn, and check the 90th percentile latency
+//	begin put KEY MIB [at NODE] send half of the body of a put
+//	finish KEY [any]            send the rest; the put must succeed, unless "any" is given
+//	begin upload KEY PARTS      create a multipart upload and upload its parts
+//	complete KEY [while STEP]   complete it with retries; STEP runs at a random time during that
 //
-// After the word release in the first step all nodes begin with the last release; after
-// first-release or second-release, "the last release" is that one.
+// These steps inject faults:
 //
-// After the word faults in the first step nodes run the binary of the fault suite (see
-// harness.FaultBinary), and there are also
+//	kill NODE, stop NODE        send SIGKILL or SIGTERM
+//	start                       restart all killed and stopped nodes
+//	freeze NODE                 send SIGSTOP
+//	stutter NODE                freeze the node 90% of the time, to imitate a very slow disk
+//	thaw                        undo freeze and stutter for all nodes
+//	wipe NODE PATH              remove a path in the data directory of a dead node
+//	isolate NODE                drop all packets from and to the node
+//	cut A B, cut A -> B         drop the packets between two nodes, in both directions or one
+//	slow NODE DURATION          delay all packets from and to the node
+//	heal                        undo isolate, cut and slow
 //
-//	clock NODE OFFSET             its wall clock is so far from the true one from now on, as +72h or 0s
-//	disk NODE PART KINDS LEAST MOST   operations on paths with PART wait so long (see package vfs, faults.go); disk NODE well
-//	it                            a NODE: the one of the last clock or disk step
-//	skewed NODE                   that gateway refuses signatures as too far from its time
-//	follows NODE                  waits until another coordinator leads
-//	blobs                         counts the blobs on all volumes; kept DURATION: none of them go for that long; collected: some do, within 60 s
-//	reads N DURATION              of N objects read one after the other nine tenths are read within that time each, and three times the load's
-//	exits NODE                    the process ends by itself, within a minute
-//	end load p99 DURATION         99 of 100 operations were answered within that time and three times what it took in the load before,
-//	                              and as long as the machine stood still meanwhile
+// These steps change or observe the cluster. Those that wait fail after two minutes.
+//
+//	whole                       wait until all nodes' volumes are up and no replica is missing
+//	missing                     wait until a replica is missing
+//	join NODE                   add a volume node
+//	spread                      start rebalancing, which gives a new volume its shards
+//	drain NODE                  start to drain the node's volume
+//	moved                       wait until all shard moves are done
+//	replicate N                 set the replication factor
+//	replicated                  wait until every shard has that many replicas
+//	log NODE TEXT               wait until the node has logged TEXT; for "leader", any coordinator
+//
+// These steps test upgrades:
+//
+//	upgrade NODE                restart the node with the current version
+//	downgrade NODE              restart the node with the older release
+//	raise NODE                  run minikv format raise at that node
+//	tagged NODE                 set bucket tags at that gateway
+//	summed NODE                 use a SHA-512 checksum, an ACL and versioning at that gateway
+//	sealed NODE                 put encrypted objects at that gateway
+//	unraised NODE TEXT          check that raise is refused with TEXT as the reason
+//	untagged NODE TEXT          check that tagged and renames get 503 with TEXT as the reason
+//	unsummed NODE TEXT          check the same for summed
+//	unsealed NODE TEXT          check the same for sealed
+//	unopened NODE               check that the gateway does not serve the encrypted objects
+//	serves NODE                 create, write and read another bucket at that gateway
+//
+// These steps are for clusters with the word "faults". NODE can then also be "it", which is the
+// node of the last clock or disk step.
+//
+//	clock NODE OFFSET           set the offset of the node's wall clock, such as +72h or 0s
+//	disk NODE PART KINDS LEAST MOST
+//	                            delay operations on paths that contain PART; see vfs/faults.go
+//	disk NODE well              remove that delay
+//	skewed NODE                 check that the gateway rejects requests as too far from its time
+//	follows NODE                wait until another coordinator is the leader
+//	exits NODE                  wait up to a minute for the process to exit with an error
+//	blobs                       count the blobs on all volumes
+//	kept DURATION               check that this count does not fall for that long
+//	collected                   wait up to two minutes for this count to fall
 //
 //ci:part faults
 func TestFaults(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	t.Parallel() // the test mostly waits
 	runScripts(t, "*", *faultAll)
 }
 
-// step is a line of a script.
+// step is one line of a script.
 type step struct {
 	line int
 	text string
@@ -107,7 +143,8 @@ func readScript(t *testing.T, file string) (steps []step) {
 	return steps
 }
 
-// runScripts runs the scripts whose names match a pattern: all, or those that are marked short.
+// runScripts runs the scripts whose names match pattern. Unless all is set, it skips those that are
+// not marked short.
 func runScripts(t *testing.T, pattern string, all bool) {
 	files, err := filepath.Glob("testdata/" + pattern + ".txt")
 	require.NoError(t, err)
@@ -124,7 +161,7 @@ func runScript(t *testing.T, file string, all bool) {
 	if !all && !slices.Contains(head, "short") {
 		t.Skip("slow: run .ci/run full faults")
 	}
-	t.Parallel() // most of a script is waiting
+	t.Parallel() // a script mostly waits
 	r := newFaultRun(t, planOf(t, head[1:]))
 	for _, s := range steps[1:] {
 		verb := faultVerbs[s.args[0]]
@@ -191,7 +228,7 @@ func planOf(t *testing.T, words []string) (p harness.Plan) {
 	return p
 }
 
-// targets finds the nodes that a word of a script means.
+// targets returns the nodes that a NODE argument of a script refers to.
 func (r *faultRun) targets(word string) ([]*harness.Node, error) {
 	coordinators := r.f.Coordinators()
 	switch word {
@@ -219,7 +256,7 @@ func (r *faultRun) targets(word string) ([]*harness.Node, error) {
 	return nil, fmt.Errorf("no node %q among %v", word, slices.Sorted(maps.Keys(r.f.Nodes)))
 }
 
-// each does something to the nodes that the first word means.
+// each calls do for each node that the single NODE argument in args refers to.
 func (r *faultRun) each(args []string, do func(*harness.Node)) error {
 	if len(args) != 1 {
 		return fmt.Errorf("one node expected: %v", args)
@@ -232,7 +269,7 @@ func (r *faultRun) each(args []string, do func(*harness.Node)) error {
 	return err
 }
 
-// at takes "at NODE" off the end of the words.
+// at removes a trailing "at NODE" from args, and returns that node, or nil if there is none.
 func (r *faultRun) at(args []string) ([]string, *harness.Node, error) {
 	if len(args) < 2 || args[len(args)-2] != "at" {
 		return args, nil, nil
@@ -244,7 +281,8 @@ func (r *faultRun) at(args []string) ([]string, *harness.Node, error) {
 	return args[:len(args)-2], nodes[0], nil
 }
 
-// logged of the leader is of any coordinator: who leads may have changed since.
+// logged implements the step "log NODE TEXT". For the leader, it accepts the log of any
+// coordinator, because leadership may have changed since the line was logged.
 func (r *faultRun) logged(args []string) error {
 	text := strings.Join(args[1:], " ")
 	if args[0] == "leader" {

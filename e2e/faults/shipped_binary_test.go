@@ -13,9 +13,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestTheShippedBinaryHasNoFaults: no clock of it can be made to jump and no disk to be
-// slow; only the fault suite's build has the switches for that, behind a build tag and in a
-// time package of its own.
+// TestTheShippedBinaryHasNoFaults checks that the released binary has no switches for clock jumps
+// or slow disks. Only the build for fault injection has them, through a build tag and a modified
+// time package.
 //
 //ci:part limits
 func TestTheShippedBinaryHasNoFaults(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// I11 with soft delete: on a full disk the oldest kept objects give way, but not all at once, and
-// all that was deleted can be written again.
+// On a full disk, soft delete must evict the oldest kept objects gradually, so that the space of
+// deleted objects can be written again (I11).
 //
 //ci:part undo
 func TestSoftDeleteFreesSpaceOnFullDisk(t *testing.T) {
@@ -59,7 +59,8 @@ func TestSoftDeleteFreesSpaceOnFullDisk(t *testing.T) {
 	require.Contains(t, n.Ask(t, "status").Out, "cut the soft delete period")
 }
 
-// Keys and small objects are kept in the metadata, which has its own limit: a tenth of the disk.
+// The keys and small objects that soft delete keeps are stored in the metadata, where they are
+// limited to a tenth of the disk.
 //
 //ci:part undo
 func TestSoftDeleteLimitsItsMetadata(t *testing.T) {

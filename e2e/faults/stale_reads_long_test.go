@@ -11,8 +11,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestThawedLeaderInMixedCluster does the same during a rolling upgrade. The first leader runs
-// release 2790657. The last one runs this program, and has a follower that does not.
+// TestThawedLeaderInMixedCluster is TestThawedLeaderServesNoStaleReads during a rolling upgrade.
+// The first frozen leader runs release 2790657. The last one runs the current version, and has a
+// follower of the old release.
 //
 //ci:part faults
 func TestThawedLeaderInMixedCluster(t *testing.T) {
@@ -27,8 +28,8 @@ func TestThawedLeaderInMixedCluster(t *testing.T) {
 	thawLeaders(t, r, old)
 }
 
-// TestThawedLeaderKeepsRunning suspends all nodes amid appends, for longer than an append may
-// hang. None may take that for a hanging disk and exit.
+// TestThawedLeaderKeepsRunning freezes all nodes in the middle of Raft log appends, for longer than
+// an append may take. No node may mistake the pause for a hung disk and exit.
 //
 //ci:part faults
 func TestThawedLeaderKeepsRunning(t *testing.T) {

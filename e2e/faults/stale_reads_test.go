@@ -21,19 +21,20 @@ var staleRounds = flag.Int("stale.rounds", 1, "how often a leader is frozen, ove
 
 const staleReaders, staleWriters = 48, 16
 
-// TestThawedLeaderServesNoStaleReads: a leader stands still while another one is elected and
-// writes. Requests wait at it when it goes on, before it can have noticed; each is answered with
-// what is there now, or not at all (I2, I14). Every other request goes to a follower, which may
-// forward it to the old leader along with its term.
+// TestThawedLeaderServesNoStaleReads freezes the leader while a new leader is elected and accepts a
+// write. Reads are already waiting when the old leader thaws, before it can know that it was
+// replaced. Each read must return the new value or fail (I2, I14). Half of the reads are spread
+// over all nodes, because a follower may forward a read to the old leader along with its term.
 //
 //ci:part faults
 func TestThawedLeaderServesNoStaleReads(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	t.Parallel() // the test mostly waits
 	thawLeaders(t, newFaultRun(t, harness.Plan{Nodes: 3}), nil)
 }
 
-// thawLeaders restarts the node old after its turn. An old release may exit when it thaws, because
-// it takes the suspension for a hanging disk.
+// thawLeaders runs -stale.rounds rounds of freezing the leader, overwriting a key, and checking the
+// reads after the thaw. If the frozen leader is the node old, it is restarted afterward, because an
+// old release may mistake the freeze for a hung disk and exit.
 func thawLeaders(t *testing.T, r *faultRun, old *harness.Node) {
 	key := "key"
 	require.NoError(t, r.store(t.Context(), key, content{1, 100}))
@@ -76,7 +77,7 @@ func thawLeaders(t *testing.T, r *faultRun, old *harness.Node) {
 				}
 			})
 		}
-		harness.Pause(t.Context(), 100*time.Millisecond) // the requests are on their way
+		harness.Pause(t.Context(), 100*time.Millisecond) // let the reads reach the frozen leader
 		leader.Thaw()
 		asked.Wait()
 		busy()
@@ -88,8 +89,8 @@ func thawLeaders(t *testing.T, r *faultRun, old *harness.Node) {
 	}
 }
 
-// busy keeps a node writing, so that its Raft is amid an append when it freezes and is
-// not the first to go on.
+// busy keeps sending writes to a node until end is called. Its Raft loop is then in the middle of
+// an append when the node is frozen, so that it does not resume ahead of the waiting reads.
 func (r *faultRun) busy(n *harness.Node) (end func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var writers, began sync.WaitGroup

@@ -14,23 +14,24 @@ import (
 	"minikv/e2e/harness"
 )
 
-// halfPut is a put whose body is being sent.
+// halfPut is a PUT that has sent half of its body and waits to send the rest.
 type halfPut struct {
 	v    content
-	rest chan struct{} // closed: send the rest
+	rest chan struct{} // closed to send the rest of the body
 	done chan error
 }
 
 var errTestEnded = errors.New("the test has ended")
 
-// pausingReader gives the first half of the body at once and the rest when it is told to.
+// pausingReader returns the first half of a body immediately, and the second half after rest is
+// closed.
 type pausingReader struct {
 	r        io.Reader
 	mid      int
 	read     int
 	rest     <-chan struct{}
 	end      <-chan struct{}
-	halfRead chan struct{} // closed when half was taken
+	halfRead chan struct{} // closed when the first half has been read
 }
 
 func (h *pausingReader) Read(p []byte) (int, error) {

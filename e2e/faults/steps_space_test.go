@@ -16,7 +16,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// Steps of scripts about full disks and moving shards.
+// This file implements the script steps for full disks and shard moves.
 
 const bigPrefix, bigSize = "zbig", 4 << 20
 
@@ -41,8 +41,8 @@ func (r *faultRun) dropBig() error {
 	return errors.New("no big object is left")
 }
 
-// fillMax bounds what is put until the disks must be full, fillUnanswered the puts of it that a
-// busy machine does not answer in time.
+// fillMax is the number of big objects after which the disks must be full. fillUnanswered is how
+// many of those puts may time out or fail with a 5xx, as happens on a busy machine.
 const fillMax, fillUnanswered = 600, 10
 
 func (r *faultRun) fill([]string) error {
@@ -71,7 +71,8 @@ func (r *faultRun) fill([]string) error {
 	return fmt.Errorf("%d objects of %d bytes fit", fillMax, bigSize)
 }
 
-// full asks both ports. A full volume gets back what failed writes left, so that some may fit yet.
+// full checks that both the S3 and the REST API respond to a put with 507. A few puts may still
+// succeed first, because a full volume reclaims the space of failed writes.
 func (r *faultRun) full([]string) error {
 	g := r.f.Gateways()[0]
 	key, v := r.newBig()
@@ -84,7 +85,7 @@ func (r *faultRun) full([]string) error {
 			return errors.New("one more fits")
 		}
 		st, code := harness.Status(err)
-		if st == http.StatusServiceUnavailable { // no one leads
+		if st == http.StatusServiceUnavailable { // there is no leader at the moment
 			return errors.New(code)
 		}
 		if st != http.StatusInsufficientStorage || code != "InsufficientStorage" {
@@ -156,7 +157,8 @@ func (r *faultRun) moved([]string) error {
 	return nil
 }
 
-// replicate asks for a number of replicas, whatever it takes: asked for twice it is the same.
+// replicate sets the replication factor. It retries until the call succeeds, which is safe because
+// the operation is idempotent.
 func (r *faultRun) replicate(args []string) error {
 	n, err := strconv.ParseUint(args[0], 10, 32)
 	if err != nil {

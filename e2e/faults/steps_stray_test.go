@@ -8,17 +8,18 @@ import (
 	"minikv/e2e/harness"
 )
 
-// stray is what an attempt that was not answered may do to a key, at most once, while anyone still
-// works on it: also after later attempts were answered (I3).
+// stray is a write attempt that got no response. It may take effect at most once for as long as a
+// gateway still processes it, even after later attempts were acknowledged (I3).
 type stray struct {
 	v  content
 	at time.Time
 }
 
-// strayMax is longer than a gateway tries a command whose client has gone.
+// strayMax is longer than the time for which a gateway retries a command after its client has
+// disconnected.
 const strayMax = 30 * time.Second
 
-// recordStray remembers an attempt by how it ended, and gives that back.
+// recordStray records a write attempt as a stray if err leaves its outcome unknown. It returns err.
 func (r *faultRun) recordStray(key string, v content, err error) error {
 	if st, _ := harness.Status(err); err != nil && (st == 0 || st >= 500) {
 		r.mu.Lock()
@@ -28,7 +29,7 @@ func (r *faultRun) recordStray(key string, v content, err error) error {
 	return err
 }
 
-// strayContents is what the key may become.
+// strayContents returns the contents that stray writes may still give the key.
 func (r *faultRun) strayContents(key string) (all []content) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,7 +50,8 @@ func (r *faultRun) hasStrays() bool {
 	return false
 }
 
-// claim gives the key to a client of a load: no one else writes it while what it wrote last counts.
+// claim reserves a key for one client of a load. Script steps do not write such keys, so that
+// client always knows the key's last value.
 func (r *faultRun) claim(key string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,7 +59,7 @@ func (r *faultRun) claim(key string) string {
 	return key
 }
 
-// unclaimedKeys are the keys that belong to no load.
+// unclaimedKeys returns the keys that no client of a load has reserved.
 func (r *faultRun) unclaimedKeys() (keys []string) {
 	for _, key := range r.keys() {
 		r.mu.Lock()

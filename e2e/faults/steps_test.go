@@ -25,6 +25,8 @@ import (
 	"minikv/e2e/harness"
 )
 
+// faultVerbs maps the first word of a script step to its implementation. TestFaults describes the
+// steps.
 var faultVerbs map[string]func(r *faultRun, args []string) error
 
 func init() {
@@ -105,7 +107,7 @@ func init() {
 	}
 }
 
-// times does something as often as the first word says.
+// times returns a step that calls do as many times as the step's first argument says.
 func times(do func(r *faultRun) error) func(*faultRun, []string) error {
 	return func(r *faultRun, args []string) error {
 		n, err := strconv.Atoi(args[0])
@@ -126,7 +128,7 @@ func (r *faultRun) withAt(args []string, do func(*harness.Node) error) error {
 	return do(at)
 }
 
-// try puts new objects and old ones, once each.
+// try sends puts without retries, alternating between new and existing keys.
 func (r *faultRun) try(args []string) error {
 	args, at, err := r.at(args)
 	if err != nil {
@@ -157,8 +159,8 @@ func (r *faultRun) try(args []string) error {
 	return err
 }
 
-// checkDeadline fails when something took longer than it may. A machine that stood still says
-// nothing of that: elections begin anew.
+// checkDeadline returns an error if more than within has passed since began. It makes an exception
+// if the test machine stalled during that time, because a stall causes new elections.
 func (r *faultRun) checkDeadline(began time.Time, within time.Duration) error {
 	took := time.Since(began)
 	if took <= within {
@@ -183,7 +185,8 @@ func (r *faultRun) resumes(args []string) error {
 	return r.checkDeadline(began, within)
 }
 
-// refuses asks all at once: a gateway looks for a leader for 10 s before it gives up.
+// refuses checks that gateways respond to a read and a write with 503. It sends all requests
+// concurrently, because a gateway looks for a leader for 10 s before it gives up.
 func (r *faultRun) refuses(args []string) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Minute)
 	defer cancel()
@@ -320,7 +323,9 @@ func (r *faultRun) whole([]string) error {
 		if err != nil {
 			return err
 		}
-		up := map[string]bool{} // a node whose disk was lost has an old volume, too
+		// A node counts as up if any of its volumes is, because a node that lost its disk still has the
+		// old volume listed.
+		up := map[string]bool{}
 		for _, v := range st.Volumes {
 			up[v.Node] = up[v.Node] || v.Up
 		}
@@ -354,7 +359,7 @@ func (r *faultRun) begin(args []string) error {
 	return r.beginUpload(args[1], n)
 }
 
-// openUpload is a multipart upload with all its parts.
+// openUpload is a multipart upload whose parts are all uploaded, but which is not yet completed.
 type openUpload struct {
 	id    string
 	parts []types.CompletedPart
@@ -389,7 +394,7 @@ func (r *faultRun) beginUpload(key string, parts int) error {
 	return err
 }
 
-// completeDelayMax is about how long a Complete takes.
+// completeDelayMax is roughly the duration of a CompleteMultipartUpload request.
 const completeDelayMax = 8 * time.Millisecond
 
 func (r *faultRun) complete(args []string) error {
@@ -420,7 +425,7 @@ func (r *faultRun) complete(args []string) error {
 	return nil
 }
 
-// faultLoad is clients at work beside the steps.
+// faultLoad is a group of clients that run in the background while the script continues.
 type faultLoad struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -428,7 +433,7 @@ type faultLoad struct {
 
 	began time.Time
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	failed []error
 	took   []time.Duration
 }
@@ -451,8 +456,8 @@ func (r *faultRun) beginLoad(args []string) error {
 	return nil
 }
 
-// runOperation does one operation on keys of this client alone, which is not cut off when the load
-// ends.
+// runOperation runs one random operation on the keys in own, which only this client uses. The end
+// of the load does not cancel the operation.
 func (l *faultLoad) runOperation(r *faultRun, own *[]string) {
 	began := time.Now()
 	ctx := r.t.Context()
@@ -484,7 +489,8 @@ func (l *faultLoad) runOperation(r *faultRun, own *[]string) {
 	}
 }
 
-// endLoad may name the time within which 99 of 100 operations were answered.
+// endLoad stops the load and returns its errors. With the arguments "load p99 DURATION", it also
+// checks the 99th percentile latency. Otherwise it records that latency as the baseline.
 func (r *faultRun) endLoad(args []string) error {
 	r.load.cancel()
 	r.load.wg.Wait()

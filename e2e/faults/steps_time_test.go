@@ -32,7 +32,7 @@ func (r *faultRun) setClock(args []string) error {
 	})
 }
 
-// follows waits until another coordinator leads.
+// follows waits until the node in args is no longer the leader.
 func (r *faultRun) follows(args []string) error {
 	return r.each(args, func(n *harness.Node) {
 		harness.Eventually(r.t, time.Minute, "another leader", func() error {
@@ -62,7 +62,8 @@ func (r *faultRun) setDisk(args []string) error {
 	})
 }
 
-// skewed asks with new clients, which know nothing of the gateway's time yet.
+// skewed checks that a gateway rejects requests with RequestTimeTooSkewed. It uses new clients,
+// because the SDK adapts to a server's clock once it has seen the skew.
 func (r *faultRun) skewed(args []string) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), faultResponseMax)
 	defer cancel()
@@ -80,8 +81,9 @@ func (r *faultRun) skewed(args []string) error {
 	return errors.Join(err, failed)
 }
 
-// sumBlobs is the number of blobs that the volumes told the leader of, once all did: one who has
-// just begun to lead was not told yet.
+// sumBlobs returns the total number of blobs that the volumes have reported to the leader. It
+// returns an error unless all volumes are up, because a new leader may not have received all
+// reports yet.
 func (r *faultRun) sumBlobs() (sum uint64, err error) {
 	for _, g := range r.f.Gateways() {
 		var st harness.ClusterStatus
@@ -99,7 +101,8 @@ func (r *faultRun) sumBlobs() (sum uint64, err error) {
 	return 0, err
 }
 
-// countBlobs waits until the number stays the same: volumes tell it with their heartbeats.
+// countBlobs waits until the total number of blobs is stable, and records it. The number lags,
+// because volumes report it with their heartbeats.
 func (r *faultRun) countBlobs([]string) error {
 	same, last := 0, uint64(0)
 	harness.Eventually(r.t, 3*time.Minute, "a steady number of blobs", func() error {
@@ -120,7 +123,8 @@ func (r *faultRun) countBlobs([]string) error {
 	return nil
 }
 
-// steadyPolls looks in a row, at least 20 ms apart, are longer than a heartbeat takes.
+// steadyPolls is the number of consecutive polls that must see the same blob count. At 20 ms or
+// more apart, they span more than a heartbeat interval.
 const steadyPolls = 75
 
 func (r *faultRun) kept(args []string) error {
@@ -128,7 +132,9 @@ func (r *faultRun) kept(args []string) error {
 	if err != nil {
 		return err
 	}
-	fewer := 0 // looks in a row: one who has just begun to lead was not told by all volumes yet
+	// fewer counts consecutive polls with too few blobs. One such poll proves nothing, because a new
+	// leader may not have received all reports yet.
+	fewer := 0
 	for end := time.Now().Add(d); fewer > 0 || time.Now().Before(end); harness.Pause(r.t.Context(), 100*time.Millisecond) {
 		n, err := r.sumBlobs()
 		if err != nil || n >= r.blobs {
@@ -142,8 +148,9 @@ func (r *faultRun) kept(args []string) error {
 	return nil
 }
 
-// keptPolls at least 100 ms apart are longer than a volume takes to be heard by a new leader. Blobs
-// that are collected do not come back.
+// keptPolls is the number of consecutive polls with too few blobs that fail the step "kept". At 100
+// ms or more apart, they span more than the time that a volume needs to report to a new leader. A
+// real loss is still detected, because deleted blobs never return.
 const keptPolls = 50
 
 func (r *faultRun) collected([]string) error {
@@ -181,9 +188,9 @@ func (r *faultRun) quickReads(args []string) error {
 	return r.checkPercentile(took, start, 0.9, args[1])
 }
 
-// checkPercentile fails when more than the rest of a share of the times are longer than a limit and
-// a few times what they usually are here: on a machine that is busy with other things, or has stood
-// still since they began, they are long without any fault.
+// checkPercentile returns an error if the given percentile (share) of the durations exceeds limit.
+// It adds three times the baseline latency and any stall since began to the limit, because a busy
+// test machine is slow even without an injected fault.
 func (r *faultRun) checkPercentile(all []time.Duration, began time.Time, share float64, limit string) error {
 	most, err := time.ParseDuration(limit)
 	if err != nil {
@@ -209,7 +216,7 @@ func (r *faultRun) exits(args []string) error {
 		if err := n.Wait(ctx); err == nil || ctx.Err() != nil {
 			failed = fmt.Errorf("%s: %v", n.Name, err)
 		}
-		n.Kill() // it is dead, and now known to be
+		n.Kill() // the process has exited; this marks the node as dead
 	})
 	return errors.Join(err, failed)
 }

@@ -19,8 +19,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// switchTo stops nodes as an operator would and starts the last release, or this
-// program, on their data.
+// switchTo stops nodes cleanly and restarts them on the same data. They then run the older release
+// if release is set, and the current version otherwise.
 func (r *faultRun) switchTo(args []string, release bool) (err error) {
 	targetErr := r.each(args, func(n *harness.Node) {
 		if stopped := n.Stop(); stopped != nil && err == nil {
@@ -35,7 +35,8 @@ func (r *faultRun) switchTo(args []string, release bool) (err error) {
 	return err
 }
 
-// raise raises the format level, which status must ask for until then and no longer afterwards.
+// raise raises the format level. It checks that minikv status advises the raise beforehand, and no
+// longer does so afterward.
 func (r *faultRun) raise(args []string) error {
 	n := r.f.Nodes[args[0]]
 	status := func(want string, asks bool) {
@@ -64,7 +65,7 @@ func (r *faultRun) unraised(args []string) error {
 	return nil
 }
 
-// tag gives the bucket a document, at the gateway that the first word names.
+// tag sets the bucket's tags, which are stored as a bucket document, through the named gateway.
 func (r *faultRun) tag(ctx context.Context, node string) error {
 	tags := &types.Tagging{TagSet: []types.Tag{{Key: aws.String("team"), Value: aws.String("blue")}}}
 	_, err := r.clients[r.f.Nodes[node]].PutBucketTagging(ctx, &s3.PutBucketTaggingInput{Bucket: &r.bucket, Tagging: tags})
@@ -75,13 +76,14 @@ func (r *faultRun) tagged(args []string) error {
 	return r.retry(r.t.Context(), r.f.Nodes[args[0]], func(ctx context.Context, _ *s3.Client) error { return r.tag(ctx, args[0]) })
 }
 
-// rename does it to an object that is not there.
+// rename tries to rename an object that does not exist, through the named gateway.
 func (r *faultRun) rename(ctx context.Context, node string) error {
 	_, err := r.clients[r.f.Nodes[node]].RenameObject(ctx, &s3.RenameObjectInput{Bucket: &r.bucket, Key: aws.String("new"), RenameSource: aws.String("none")})
 	return err
 }
 
-// untagged wants refusals that say the further words, of tags and of renames.
+// untagged checks that the gateway args[0] refuses bucket tags and renames, with a message that
+// contains the remaining words of args.
 func (r *faultRun) untagged(args []string) error {
 	return errors.Join(r.expectRefusal(args, r.tag), r.expectRefusal(args, r.rename))
 }
@@ -97,8 +99,8 @@ func (r *faultRun) expectRefusal(args []string, do func(ctx context.Context, nod
 	return nil
 }
 
-// putWithChecksum stores an object, in a bucket of its own, with a checksum that the last release
-// does not know.
+// putWithChecksum stores an object in the bucket "summed", with a checksum algorithm that the first
+// release does not support.
 func (r *faultRun) putWithChecksum(ctx context.Context, node string) error {
 	c, bucket := r.clients[r.f.Nodes[node]], "summed"
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
@@ -109,14 +111,14 @@ func (r *faultRun) putWithChecksum(ctx context.Context, node string) error {
 	return err
 }
 
-// putPublic stores an object that everybody may read, in the same bucket.
+// putPublic stores an object with a public-read ACL in the bucket "summed".
 func (r *faultRun) putPublic(ctx context.Context, node string) error {
 	_, err := r.clients[r.f.Nodes[node]].PutObject(ctx, &s3.PutObjectInput{Bucket: aws.String("summed"), Key: aws.String("open"),
 		Body: strings.NewReader("v"), ACL: types.ObjectCannedACLPublicRead})
 	return err
 }
 
-// enableVersioning lets the same bucket keep versions.
+// enableVersioning enables versioning on the bucket "summed".
 func (r *faultRun) enableVersioning(ctx context.Context, node string) error {
 	_, err := r.clients[r.f.Nodes[node]].PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{Bucket: aws.String("summed"),
 		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
@@ -140,7 +142,7 @@ func (r *faultRun) unsummed(args []string) error {
 	})
 }
 
-// serves makes and reads another bucket at a gateway.
+// serves checks that a gateway can create another bucket, and write and read an object in it.
 func (r *faultRun) serves(args []string) error {
 	return r.each(args, func(n *harness.Node) {
 		other := "other"
@@ -157,7 +159,8 @@ func (r *faultRun) serves(args []string) error {
 	})
 }
 
-// putEncrypted stores an object that is encrypted, in a bucket without documents.
+// putEncrypted stores a small and a large encrypted object in the bucket "sealed", which has no
+// bucket documents.
 func (r *faultRun) putEncrypted(ctx context.Context, node string) error {
 	c, bucket := r.clients[r.f.Nodes[node]], "sealed"
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
@@ -174,7 +177,7 @@ func (r *faultRun) sealed(args []string) error {
 	return r.retry(r.t.Context(), r.f.Nodes[args[0]], func(ctx context.Context, _ *s3.Client) error { return r.putEncrypted(ctx, args[0]) })
 }
 
-// unopened wants a gateway to send nothing of those objects.
+// unopened checks that a gateway does not serve the encrypted objects of putEncrypted.
 func (r *faultRun) unopened(args []string) error {
 	return r.each(args, func(n *harness.Node) {
 		for _, key := range []string{"20", "100000"} {
