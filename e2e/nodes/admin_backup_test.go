@@ -20,7 +20,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// download is an ops.Sink that keeps the bytes.
+// download is an ops.Sink that collects the downloaded bytes.
 type download struct{ bytes.Buffer }
 
 func (*download) Event([]byte) error { return errors.New("an event among bytes") }
@@ -49,7 +49,8 @@ func restore(t *testing.T, cluster *inproc.Cluster, from io.Reader) {
 	require.NoError(t, cluster.Open())
 }
 
-// backup restores the cluster from a backup, and ends the pauses that follow.
+// backup takes a backup and restores the cluster from it. It then resumes replication, expiry and
+// garbage collection, which a restore pauses.
 func (x *adminSuite) backup(t *testing.T) {
 	const bucket = "backed-up"
 	scope, objects := &ops.ReplicationScope{Bucket: bucket}, numbered("key", 2)
@@ -87,8 +88,9 @@ func (x *adminSuite) backup(t *testing.T) {
 	await(t, x.site, ops.Status, nil, func(st *ops.StatusAnswer) bool { return !st.ExpiryPaused && !st.CollectionPaused })
 }
 
-// A backup brings back an object whose data only one volume still has. The others refuse a blob
-// that they have deleted, so repair cannot help, and the status must not wait for it.
+// A restore brings back an object whose data only one volume still has. The other volumes refuse a
+// blob that they have deleted, so repair cannot copy it, and the status must report that instead of
+// waiting for the repair.
 func TestRestoredObjectThatMostVolumesHaveDeleted(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"
@@ -102,7 +104,9 @@ func TestRestoredObjectThatMostVolumesHaveDeleted(t *testing.T) {
 		}
 		return blobs
 	}
-	for key := range numbered("neighbor", 20) { // a volume forgets a deletion together with its segment
+	// These objects keep the segment in use, because a volume forgets a deletion once its segment is
+	// removed.
+	for key := range numbered("neighbor", 20) {
 		objects[key] = objects["key"]
 	}
 	createBucket(t, s.s3, bucket)

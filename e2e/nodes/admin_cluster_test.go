@@ -11,7 +11,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// bystander returns the node that neither leads nor gets the requests.
+// bystander returns the node that is neither the leader nor the target of the test's requests.
 func (x *adminSuite) bystander(t *testing.T) *inproc.Node {
 	t.Helper()
 	return only(t, filter(x.cluster.Nodes, func(n *inproc.Node) bool { return n != x.leader && n != x.node }))
@@ -51,7 +51,8 @@ func (x *adminSuite) nodes(t *testing.T) {
 	requireAllSizes(t, x.s3, "before")
 	requireState(do(t, x.site, ops.NodeAdd, q), "in")
 
-	// The four other volumes weigh as much as their capacity.
+	// The four other volumes keep their default weight, which is their capacity, so each of these two
+	// gets a quarter of the total.
 	weight := 2 * volumes(removed)[0].Capacity
 	for _, v := range volumes(do(t, x.site, ops.NodeWeight, &ops.NodeWeightRequest{Node: n.Name, Weight: &weight})) {
 		require.InDelta(t, 0.25, v.Weight, 0.001)
@@ -72,7 +73,7 @@ func (x *adminSuite) raft(t *testing.T) {
 }
 
 func (x *adminSuite) clock(t *testing.T) {
-	const jump = 10 * time.Minute // signatures allow 15
+	const jump = 10 * time.Minute // signatures tolerate a skew of 15 minutes
 	for _, n := range x.cluster.Nodes {
 		n.ClockOffset.Store(int64(jump))
 	}

@@ -62,7 +62,8 @@ func (x *adminSuite) logs(t *testing.T) {
 	}
 }
 
-// watch follows a stream, and calls provoke after each event until one satisfies found.
+// watch reads the events of a streaming operation until one satisfies found, and returns that
+// event. It calls provoke after every other event.
 func watch[E, Q any](t *testing.T, s *site, op ops.Op[Q, ops.None], q *Q, provoke func(), found func(E) bool) (event E) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
@@ -81,7 +82,7 @@ func watch[E, Q any](t *testing.T, s *site, op ops.Op[Q, ops.None], q *Q, provok
 	return event
 }
 
-// requests watches at one node the requests that another one serves.
+// requests checks that trace and top at one node show the requests that another node serves.
 func (x *adminSuite) requests(t *testing.T) {
 	elsewhere, requestFilter := x.leader.S3(x.client), ops.RequestFilter{Bucket: "watched", Operation: "PutObject"}
 	createBucket(t, elsewhere, "watched")
@@ -92,11 +93,12 @@ func (x *adminSuite) requests(t *testing.T) {
 	require.Equal(t, x.leader.Name, traced.Node)
 	require.Equal(t, "key", traced.Key)
 
-	// Without follow, a trace ends after the recent requests that failed.
+	// Without Follow, a trace returns the recent failed requests and then ends.
 	_, err := elsewhere.HeadBucket(t.Context(), &s3.HeadBucketInput{Bucket: aws.String("absent")})
 	require.Error(t, err)
 	var failed []ops.TraceEvent
-	eventually(t, func() error { // a request is recorded after its response
+	// Retry, because a request is recorded only after its response has been sent.
+	eventually(t, func() error {
 		_, events := doWithEvents[ops.TraceEvent](t, x.site, ops.Trace, &ops.TraceRequest{RequestFilter: ops.RequestFilter{Bucket: "absent"}})
 		if failed = filter(events, func(e ops.TraceEvent) bool { return e.Request != nil }); len(failed) == 0 {
 			return errors.New("the trace lacks the failed request")
@@ -106,7 +108,8 @@ func (x *adminSuite) requests(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, only(t, failed).Request.Status)
 
 	var top ops.TopEvent
-	eventually(t, func() error { // it counts only the requests of its interval
+	// Keep writing while top runs, because it counts only the requests within its interval.
+	eventually(t, func() error {
 		var events []ops.TopEvent
 		ended := make(chan error, 1)
 		go func() {

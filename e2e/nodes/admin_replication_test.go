@@ -76,7 +76,7 @@ func (x *adminSuite) standby(t *testing.T) {
 	x.awaitInSync(t, bucket)
 	x.other.requireContents(t, bucket, objects)
 
-	// The other store takes over while it is cut off, so it never gets one write.
+	// The other store is promoted while it is cut off, so it never receives the write of "unsent".
 	x.other.node.Host.Cut()
 	put(t, x.s3, bucket, "unsent", []byte("unsent"))
 	call(t, x.other.node, ops.ReplicatePromote, &ops.PromoteRequest{Bucket: bucket})

@@ -12,7 +12,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// repair opens the killed node again.
+// repair lists the missing replicas, restarts the killed node, and checks that a repair leaves none
+// missing.
 func (x *adminSuite) repair(t *testing.T) {
 	listed, events := doWithEvents[ops.RepairEvent](t, x.site, ops.Repair, &ops.RepairRequest{DryRun: true})
 	require.NotZero(t, listed.Missing)
@@ -46,8 +47,9 @@ func (x *adminSuite) format(t *testing.T) {
 	require.EqualValues(t, meta.Level, do(t, x.site, ops.Status, nil).Level)
 }
 
-// The bucket "compacted" has these objects. They are written before the kill, because compaction
-// leaves out the segment that a volume is writing to, and a start begins a new one.
+// These are the number and the size of the objects in the bucket "compacted". They are written
+// before a node is killed, because compaction skips the segment that a volume is writing to, and a
+// restart begins a new segment.
 const compactedObjects, compactedSize = 32, 64 << 10
 
 func (s *site) fillForCompaction(t *testing.T) {
@@ -67,7 +69,8 @@ func (x *adminSuite) compaction(t *testing.T) {
 	}
 	before, freed := used(), int64(0)
 	do(t, x.site, ops.UndoSet, &ops.UndoSetRequest{Bucket: bucket, Period: "off"})
-	x.remove(t, bucket, "0") // too little for a volume to compact by itself
+	// One deleted object is too little to trigger automatic compaction.
+	x.remove(t, bucket, "0")
 	await(t, x.site, ops.Compact, &ops.CompactRequest{Dead: 0.001}, func(a *ops.CompactAnswer) bool {
 		require.Len(t, a.Volumes, 6)
 		for _, v := range a.Volumes {
@@ -147,7 +150,7 @@ func (x *adminSuite) disks(t *testing.T) {
 	requireAllSizes(t, x.s3, "before")
 }
 
-// rebalance moves shards onto an empty volume.
+// rebalance moves shards onto the empty volume with the given number.
 func (x *adminSuite) rebalance(t *testing.T, empty uint32) {
 	shards := func() int {
 		return only(t, filter(do(t, x.site, ops.NodeList, nil).Volumes, func(v ops.NodeVolume) bool { return v.Volume == empty })).Shards

@@ -14,24 +14,24 @@ import (
 	"minikv/internal/ops"
 )
 
-// twoDisks are the flags of a node with two disks.
+// twoDisks holds the flags of a node with two disks.
 var twoDisks = []string{"--data=/d1", "--data=/d2", "--disks.shared"}
 
 // adminSuite is the state that the steps of TestEveryAdminOperation share.
 type adminSuite struct {
-	*site // a node that does not lead; its admin operations are recorded
+	*site // a follower, whose admin operations are recorded
 
 	cluster *inproc.Cluster
 	client  *http.Client
-	leader  *inproc.Node // at the beginning of the step
+	leader  *inproc.Node // the leader at the beginning of the current step
 	killed  *inproc.Node // the first leader
 	other   *site        // a second store, whose operations are not recorded
 	hook    *webhook
 
-	succeeded sync.Map // the names of operations
+	succeeded sync.Map // the names of the operations that have succeeded
 }
 
-// recorder notes the operations that succeed.
+// recorder is an ops.Caller that records the names of the operations that succeed.
 type recorder struct {
 	ops.Caller
 	succeeded *sync.Map
@@ -45,7 +45,7 @@ func (r recorder) Operate(ctx context.Context, op ops.Spec, request []byte, sink
 	return answer, err
 }
 
-// useFollower directs the following requests to a node that does not lead.
+// useFollower directs the following requests to a node that is not the leader.
 func (x *adminSuite) useFollower(t *testing.T) {
 	t.Helper()
 	var follower *inproc.Node
@@ -54,8 +54,9 @@ func (x *adminSuite) useFollower(t *testing.T) {
 	x.admin = recorder{x.rest, &x.succeeded}
 }
 
-// TestEveryAdminOperation kills the leader of three nodes, and then calls every operation over HTTP
-// at a follower. A new operation needs a call in one of the steps, with a check of its effect.
+// TestEveryAdminOperation kills the leader of a three-node cluster, and then calls every admin
+// operation over HTTP at a follower. A new operation needs a call in one of the steps, with a check
+// of its effect.
 //
 // The steps build on each other, so they cannot be selected with -run.
 func TestEveryAdminOperation(t *testing.T) {
@@ -91,7 +92,7 @@ func TestEveryAdminOperation(t *testing.T) {
 		{"remotes", x.remotes},
 		{"replication", x.replication},
 
-		// The killed node returns, since most of the other steps need all nodes.
+		// The repair step restarts the killed node, because most of the later steps need all nodes.
 		{"repair", x.repair},
 		{"standby", x.standby},
 		{"verify", x.verify},

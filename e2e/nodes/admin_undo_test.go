@@ -47,7 +47,7 @@ func (x *adminSuite) softDelete(t *testing.T) {
 	require.Equal(t, planned, x.awaitRestore(t, job.ID, "done").Counts)
 	x.requireContents(t, bucket, first)
 
-	// A quota holds the next job up until it is canceled.
+	// A quota blocks the next restore job, so that it is still running when it is canceled.
 	x.remove(t, bucket, "deleted")
 	x.limitObjects(t, bucket, 1)
 	job = only(t, do(t, x.site, ops.UndoRestore, restore).Jobs)
@@ -109,7 +109,8 @@ func (x *adminSuite) erasure(t *testing.T) {
 	require.Equal(t, "other", only(t, do(t, x.site, ops.UndoDeleted, &ops.DeletedRequest{Bucket: bucket}).Objects).Key)
 	require.NotEmpty(t, x.syncedWith(t, secret))
 	erased, steps := doWithEvents[ops.UndoEraseEvent](t, x.site, ops.UndoErase, &ops.UndoEraseRequest{Bucket: bucket, Prefix: "secret/"})
-	// Undecided counts the blobs of earlier writes that have failed, such as during an election.
+	// Undecided may be nonzero, because it counts the blobs of earlier writes that failed, for example
+	// during an election.
 	require.Equal(t, &ops.UndoEraseAnswer{Coordinators: 3, Volumes: 6, Undecided: erased.Undecided}, erased)
 	require.NotEmpty(t, steps)
 	require.Empty(t, x.syncedWith(t, secret))

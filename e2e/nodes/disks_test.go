@@ -16,8 +16,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Three nodes with two disks each hold a 4+2 code. A node is killed, and returns with an empty disk
-// in place of one of its own. Once that is rebuilt, the objects survive the loss of another node.
+// Three nodes with two disks each use a 4+2 erasure code. One node is killed, and restarts with one
+// of its disks replaced by an empty one. Once that disk is rebuilt, the objects must survive the
+// loss of another node.
 func TestDiskIsReplacedAfterAKill(t *testing.T) {
 	t.Parallel()
 	const lost = "/d2"
@@ -54,7 +55,8 @@ func TestDiskIsReplacedAfterAKill(t *testing.T) {
 	requireAllSizes(t, s.s3, "after")
 }
 
-// ring.key has no checksum, and two disks have no majority. The key ring shows which copy is right.
+// ring.key has no checksum, and two disks cannot form a majority. The node must find the intact
+// copy by checking which one unlocks the key ring.
 func TestStartSurvivesDamagedRingKeyOnOneOfTwoDisks(t *testing.T) {
 	t.Parallel()
 	network := new(memnet.Network)
@@ -74,7 +76,8 @@ func TestStartSurvivesDamagedRingKeyOnOneOfTwoDisks(t *testing.T) {
 	}
 }
 
-// The id only tells the node's directories from others, so a new one is as good.
+// The file node-id only distinguishes a node's directories from those of other nodes, so a new ID
+// works as well as the old one.
 func TestStartSurvivesDamagedNodeIDOnOneOfTwoDisks(t *testing.T) {
 	t.Parallel()
 	cluster := inproc.StartCluster(t, new(memnet.Network), 3, twoDisks...)
@@ -103,7 +106,8 @@ func TestAddingADiskWhoseVolumeDoesNotOpenFails(t *testing.T) {
 	require.NotZero(t, diskAt(t, do(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: "/d3"}), "local", "/d3").Free)
 }
 
-// Lost data lowers what a pool survives only while something needs that data.
+// Lost data reduces the failures that a pool survives only while an object or the soft delete
+// history still references that data.
 func TestPoolsAreWholeOnceLostDataIsPurged(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"
@@ -141,7 +145,8 @@ func TestPoolsAreWholeOnceLostDataIsPurged(t *testing.T) {
 	require.Zero(t, pool.Degraded)
 }
 
-// A running server needs no ring.key, so the status must tell before a restart locks the key ring.
+// A running server does not need ring.key, so the status must report a changed file before a
+// restart leaves the key ring locked.
 func TestStatusNamesAChangedRingKey(t *testing.T) {
 	t.Parallel()
 	const path = "/data/ring.key"

@@ -11,7 +11,8 @@ import (
 // TestMain fails if a node leaves a goroutine behind after Close.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(awaitKilledRunner{m}) }
 
-// awaitKilledRunner runs the tests, and waits for the nodes that they have killed.
+// awaitKilledRunner runs the tests, and then waits until the nodes that they have killed are
+// closed.
 type awaitKilledRunner struct{ *testing.M }
 
 func (m awaitKilledRunner) Run() int {

@@ -11,8 +11,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// The gateway that delivers is killed while events wait. The size of an object numbers the writes
-// of its key.
+// The gateway that delivers notifications is killed while events are pending. The size of each
+// object is the sequence number of its write, so the test can check the order of each key's events.
 func TestNotificationsSurviveLossOfSender(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"

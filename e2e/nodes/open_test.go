@@ -18,10 +18,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// waitMax only ends a test that hangs.
+// waitMax is the timeout of all waits. It only serves to end a test that hangs.
 const waitMax = 2 * time.Minute
 
-// call runs an operation as root, and requires its success.
+// call runs an admin operation as root directly on a node, without HTTP, and requires that it
+// succeeds.
 func call[Q, A any](t *testing.T, n *inproc.Node, op ops.Op[Q, A], q *Q) *A {
 	t.Helper()
 	return mustCall[any](t, n.Operations(), op, q, nil)
@@ -73,7 +74,7 @@ func get(t *testing.T, c *s3.Client, bucket, key string) []byte {
 	return body
 }
 
-// sizes are those of an inline, a small and a large object.
+// sizes lists the sizes of an inline, a small and a large object.
 var sizes = []int{100, 100 << 10, 5 << 20}
 
 func bodyOf(size int) []byte { return bytes.Repeat([]byte{byte(size), 1, 2, 3}, size/4) }
@@ -112,7 +113,8 @@ func TestSingleProcessSurvivesAPowerCut(t *testing.T) {
 	}
 }
 
-// A release that sends no heartbeats with one disk takes a volume with an address for down.
+// A store with one disk must not register an address for its volume. An older release sends no
+// heartbeats in that layout, and would consider a volume with an address to be down.
 func TestOneDiskNeverRegistersItsVolume(t *testing.T) {
 	t.Parallel()
 	network := new(memnet.Network)

@@ -13,7 +13,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// The gateway that sends is killed while changes wait, and another one sends them.
+// The gateway that runs the replication worker is killed while changes are pending. Another gateway
+// must send them.
 func TestReplicationSurvivesLossOfSender(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"
@@ -44,7 +45,8 @@ func TestReplicationSurvivesLossOfSender(t *testing.T) {
 	remote.requireContents(t, bucket, objects)
 }
 
-// A restore can put a delete marker back below the current version. That deletes nothing.
+// A restore can bring back a delete marker below the current version. Such a marker deletes
+// nothing, so it must not delete the remote object.
 func TestRestoredNoncurrentDeleteMarkerIsNotReplicated(t *testing.T) {
 	t.Parallel()
 	bucket, key := "bucket", "key"

@@ -34,8 +34,8 @@ func siteAt(n *inproc.Node, from *http.Client) *site {
 	return &site{node: n, s3: n.S3(from), rest: rest, admin: rest}
 }
 
-// unavailable reports whether an operation may succeed if it is repeated. On a busy machine, a
-// leader can miss its heartbeats and step down at any time.
+// unavailable reports whether err is temporary, so that the operation may succeed if it is
+// repeated. On a busy machine, a leader can miss its heartbeats and step down at any time.
 func unavailable(err error) bool {
 	if answer, ok := errors.AsType[*client.Error](err); ok {
 		return answer.Status == http.StatusServiceUnavailable
@@ -43,7 +43,8 @@ func unavailable(err error) bool {
 	return slices.ContainsFunc([]errs.Kind{errs.Unavailable, errs.NotLeader, errs.NotProposed, errs.Timeout}, func(k errs.Kind) bool { return errs.Is(err, k) })
 }
 
-// retryUnavailable repeats an attempt while the store is unavailable, and returns its last error.
+// retryUnavailable repeats attempt while the store is unavailable, and returns the result of the
+// last attempt.
 func retryUnavailable(t *testing.T, attempt func() error) (err error) {
 	t.Helper()
 	eventually(t, func() error {
@@ -55,7 +56,8 @@ func retryUnavailable(t *testing.T, attempt func() error) (err error) {
 	return err
 }
 
-// mustCall requires the success of an operation. If events is not nil, it gets those of a job.
+// mustCall runs an operation and requires that it succeeds. If events is not nil, it receives the
+// operation's progress events.
 func mustCall[E, Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, events *[]E) (a *A) {
 	t.Helper()
 	require.NoError(t, retryUnavailable(t, func() (err error) {
@@ -69,14 +71,15 @@ func mustCall[E, Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, e
 	return a
 }
 
-// do runs an operation over HTTP, and requires its success.
+// do runs an admin operation over HTTP, and requires that it succeeds.
 func do[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) *A {
 	t.Helper()
 	return mustCall[any](t, s.admin, op, q, nil)
 }
 
-// doOnce is do for an operation that a store refuses the second time. An attempt that got 503 may
-// have taken effect, so a conflict after it is accepted, and the caller must check the effect.
+// doOnce is like do, for an operation that the store refuses when it is repeated. An attempt that
+// got 503 may have taken effect, so a 409 on a retry is accepted, and the caller must check the
+// effect.
 func doOnce[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) {
 	t.Helper()
 	attempts := 0
@@ -90,7 +93,7 @@ func doOnce[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) {
 	}
 }
 
-// doWithEvents is do for a job whose events are of type E.
+// doWithEvents is like do, and also returns the operation's progress events, which are of type E.
 func doWithEvents[E, Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) (*A, []E) {
 	t.Helper()
 	var events []E
@@ -98,7 +101,7 @@ func doWithEvents[E, Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) (*A
 	return a, events
 }
 
-// collect returns a function that appends the events of a job to a list.
+// collect returns a callback that decodes each progress event and appends it to events.
 func collect[E any](events *[]E) func(json.RawMessage) error {
 	return func(text json.RawMessage) error {
 		var e E
@@ -112,7 +115,7 @@ func collect[E any](events *[]E) func(json.RawMessage) error {
 func requireRefused[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, why string) {
 	t.Helper()
 	var err error
-	_ = retryUnavailable(t, func() error { // err has the result
+	_ = retryUnavailable(t, func() error { // the result is kept in err
 		if _, err = ops.Call(t.Context(), s.admin, op, q, nil); err != nil && strings.Contains(err.Error(), why) {
 			return nil
 		}
@@ -138,7 +141,7 @@ func eventually(t *testing.T, check func() error) {
 	}
 }
 
-// await repeats an operation until its answer satisfies ok. Each call must succeed.
+// await repeats an operation until its response satisfies ok. Each call must succeed.
 func await[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, ok func(*A) bool) (a *A) {
 	t.Helper()
 	eventually(t, func() error {
@@ -146,13 +149,13 @@ func await[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, ok func(*A) b
 		if a = do(t, s, op, q); ok(a) {
 			return nil
 		}
-		text, _ := json.Marshal(a) // it was parsed from JSON
+		text, _ := json.Marshal(a) // cannot fail, because a was decoded from JSON
 		return fmt.Errorf("%s still answers %s", op.Name, text)
 	})
 	return a
 }
 
-// only returns the element of a list that must have exactly one.
+// only requires that list has exactly one element, and returns it.
 func only[T any](t *testing.T, list []T) T {
 	t.Helper()
 	require.Len(t, list, 1)
@@ -183,7 +186,7 @@ func running(c *inproc.Cluster) []*inproc.Node {
 	return filter(c.Nodes, func(n *inproc.Node) bool { return n.Node != nil })
 }
 
-// awaitLeader waits until a running node leads, and returns it and another running node.
+// awaitLeader waits until a running node is the leader, and returns it and another running node.
 func awaitLeader(t *testing.T, c *inproc.Cluster) (leader, follower *inproc.Node) {
 	t.Helper()
 	up := running(c)
@@ -194,7 +197,7 @@ func awaitLeader(t *testing.T, c *inproc.Cluster) (leader, follower *inproc.Node
 	return leader, filter(up, func(n *inproc.Node) bool { return n != leader })[0]
 }
 
-// kill cuts the power of a node, and returns a follower once the others have a leader.
+// kill cuts the power of a node, and returns a follower once the remaining nodes have a leader.
 func kill(t *testing.T, c *inproc.Cluster, n *inproc.Node) *inproc.Node {
 	t.Helper()
 	n.Kill()
@@ -202,7 +205,7 @@ func kill(t *testing.T, c *inproc.Cluster, n *inproc.Node) *inproc.Node {
 	return follower
 }
 
-// contents are the objects of a bucket, by key.
+// contents maps the keys of a bucket to the data of their objects.
 type contents map[string][]byte
 
 // numbered returns count small objects whose keys begin with prefix.
@@ -259,14 +262,15 @@ func (s *site) requireReadOnly(t *testing.T, bucket string) {
 	require.ErrorContains(t, err, "AccessDenied")
 }
 
-// limitObjects sets the quota of a bucket. 0 removes it.
+// limitObjects sets a bucket's quota on the number of objects. Zero removes the quota.
 func (s *site) limitObjects(t *testing.T, bucket string, objects int) {
 	t.Helper()
 	q := fmt.Appendf(nil, `{"BucketName":%q,"Objects":%d}`, bucket, objects)
 	require.NoError(t, s.rest.JSON(t.Context(), http.MethodPost, "/admin/v1/usage/PutQuota", nil, bytes.NewReader(q), int64(len(q)), new(struct{})))
 }
 
-// asRemote describes the site to another store, for the bucket of the same name.
+// asRemote returns the request with which another store adds this site's bucket of the same name as
+// a remote.
 func (s *site) asRemote(bucket string) *ops.RemoteAddRequest {
 	return &ops.RemoteAddRequest{
 		Bucket: bucket, SecretKey: inproc.RootSecret,
@@ -296,7 +300,7 @@ func (s *site) awaitRole(t *testing.T, bucket, role string) {
 	s.awaitReplication(t, bucket, func(r ops.Replication) bool { return r.Pair.Role == role })
 }
 
-// awaitRestore waits until a restore job has a state.
+// awaitRestore waits until a restore job has the given state.
 func (s *site) awaitRestore(t *testing.T, id, state string) ops.RestoreJob {
 	t.Helper()
 	return await(t, s, ops.UndoJobs, &ops.RestoreJobsRequest{IDs: []string{id}}, func(a *ops.RestoreJobs) bool {
@@ -304,7 +308,7 @@ func (s *site) awaitRestore(t *testing.T, id, state string) ops.RestoreJob {
 	}).Jobs[0]
 }
 
-// awaitMoves waits until no shard moves or is planned to.
+// awaitMoves waits until no shard moves are running, planned or blocked.
 func (s *site) awaitMoves(t *testing.T) *ops.RebalanceAnswer {
 	t.Helper()
 	return await(t, s, ops.RebalanceStatus, nil, func(a *ops.RebalanceAnswer) bool {

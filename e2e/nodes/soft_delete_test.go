@@ -10,14 +10,15 @@ import (
 	"minikv/internal/ops"
 )
 
-// A quota stops a restore job after its first step, so that the kill always hits it halfway.
+// A quota blocks the restore job after its first step, so that the leader is always killed in the
+// middle of the job.
 func TestRestoreJobSurvivesLossOfLeader(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"
 	network := new(memnet.Network)
 	cluster, client := inproc.StartCluster(t, network, 3), network.NewHost().Client()
 	leader, follower := leaderOf(t, cluster)
-	s, objects := siteAt(follower, client), numbered("key", 1010) // a step has 1,000
+	s, objects := siteAt(follower, client), numbered("key", 1010) // one step of a restore job handles 1,000 objects
 	objects["large"] = bodyOf(5 << 20)
 	createBucket(t, s.s3, bucket)
 	s.putAll(t, bucket, objects)

@@ -20,8 +20,8 @@ func (s *site) versions(t *testing.T, bucket string) [][3]string {
 	return pluck(a.Versions, func(v types.ObjectVersion) [3]string { return [3]string{*v.Key, *v.VersionId, *v.ETag} })
 }
 
-// A cluster loses its leader with a write that its standby lacks. The standby takes over, and later
-// hands the bucket back to the two nodes that are left.
+// A cluster loses its leader after a write that has not reached its standby. The standby takes
+// over, and later hands the bucket back to the cluster's two remaining nodes.
 func TestStandbyFailsOverAndBack(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"

@@ -25,23 +25,24 @@ const (
 	hookPort = 8080
 )
 
-// eventObject is the object of an event.
+// eventObject is the object that a notification event describes.
 type eventObject struct {
 	Key       string
 	Size      int
 	Sequencer string
 }
 
-// webhook is a notification target on a host of its own.
+// webhook is a notification target on its own network host.
 type webhook struct {
-	failing atomic.Bool  // it answers 503, and records nothing
+	failing atomic.Bool  // if set, the webhook responds with 503 and records nothing
 	tests   atomic.Int64 // number of test events
 
 	mu     sync.Mutex
 	events []eventObject
 }
 
-// startWebhook starts a target, and adds it to the settings of a cluster that is stopped.
+// startWebhook starts a webhook, and configures it as a notification target on all nodes of c. The
+// cluster must not be running yet.
 func startWebhook(t *testing.T, network *memnet.Network, c *inproc.Cluster) *webhook {
 	host, h := network.NewHost(), new(webhook)
 	l, err := host.Listen(t.Context(), "tcp", host.Address(hookPort))
@@ -78,7 +79,7 @@ func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// received returns the events of a key in the order of their arrival, without repetitions.
+// received returns the events of a key in order of arrival, without duplicates.
 func (h *webhook) received(key string) (first []eventObject) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -90,7 +91,7 @@ func (h *webhook) received(key string) (first []eventObject) {
 	return first
 }
 
-// await waits until a key has had count different events, and returns them.
+// await waits until the webhook has received count distinct events for a key, and returns them.
 func (h *webhook) await(t *testing.T, key string, count int) []eventObject {
 	t.Helper()
 	eventually(t, func() error {
