@@ -63,7 +63,7 @@ func (x *adminSuite) logs(t *testing.T) {
 }
 
 // watch reads the events of a streaming operation until one satisfies found, and returns that
-// event. It calls provoke after every other event.
+// event. It calls provoke after each event that does not match.
 func watch[E, Q any](t *testing.T, s *site, op ops.Op[Q, ops.None], q *Q, provoke func(), found func(E) bool) (event E) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitMax)

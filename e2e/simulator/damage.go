@@ -54,7 +54,7 @@ type badSector struct {
 	disk     *disk
 	file     string
 	at, size int // the offset of the sector and the size of the file
-	// the bytes of the sector after the damage
+	// content holds the bytes of the sector after the damage.
 	content []byte
 }
 

@@ -22,7 +22,7 @@ type disk struct {
 	unmounted bool
 
 	dead atomic.Bool // if set, every operation fails permanently
-	// the injected fault, or nil
+	// fault is the fault that inject has set, or nil.
 	fault atomic.Pointer[func(vfs.Op) vfs.Fault]
 }
 

@@ -53,7 +53,7 @@ type machine struct {
 	disks   map[string]*disk
 	process *process // nil if no process runs
 	holds   int      // while positive, no process is started; see hold
-	// the earliest time for the next start
+	// nextStart is the earliest time at which supervise starts a process.
 	nextStart time.Time
 	// powerOn reconnects the machine to the network after a power cut. It is nil while the power is
 	// on.
@@ -66,7 +66,7 @@ type machine struct {
 }
 
 // process is one run of a node, from its start to its end. A killed process shuts down in the
-// background, on a network host and copies of the disks that nothing else uses.
+// background, on a network host and file systems that nothing else uses any more.
 type process struct {
 	machine *machine
 	began   time.Time
@@ -76,7 +76,7 @@ type process struct {
 
 	// io is read-locked by file operations, so that endProcess can copy all disks at the same instant.
 	io sync.RWMutex
-	// set by endProcess
+	// dead is set when endProcess has ended the process.
 	dead    atomic.Bool
 	exited  atomic.Bool // set by fatal
 	serving atomic.Bool

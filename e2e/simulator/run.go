@@ -29,7 +29,7 @@ type sim struct {
 	// nil if the plan has neither.
 	home, away *site
 	buckets    []*bucket
-	// the access key that simulateKeyTheft misuses
+	// thief is the access key that simulateKeyTheft treats as stolen.
 	thief credentials
 
 	// The following fields record the state between storms, for use by later faults.
@@ -55,7 +55,7 @@ type sim struct {
 	// fullDiskMayStopWrites is set if the store may have an erasure-coded pool or only two replicas.
 	fullDiskMayStopWrites atomic.Bool
 	movesPaused           atomic.Bool // set while a chore has paused rebalancing
-	// set while a storm is running
+	// stormy is set while a storm is running.
 	stormy       atomic.Bool
 	lastStormEnd atomic.Pointer[time.Time] // when the last storm ended
 }

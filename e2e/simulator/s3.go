@@ -39,7 +39,7 @@ type request struct {
 // response is the result of a request, as the client sees it.
 type response struct {
 	status int // 0 if there was no complete response
-	// the S3 error code
+	// code is the S3 error code, if there is one.
 	code   string
 	header http.Header
 	body   []byte

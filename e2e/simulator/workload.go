@@ -31,7 +31,7 @@ type bucket struct {
 	name    string
 	primary *site // the site that accepts writes
 	rng     *rand.Rand
-	// signs the client's writes; empty means root
+	// creds signs the client's writes. The zero value means root.
 	creds credentials
 
 	lockable, hasQuota, expires bool

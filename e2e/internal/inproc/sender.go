@@ -51,7 +51,7 @@ var Callers = []Caller{
 type Sender struct {
 	*Store
 	T testing.TB
-	// the ID of the multipart upload that Reset creates
+	// Upload is the ID of the multipart upload that Reset creates.
 	Upload string
 	REST   string // the URL of the REST port; set by ServeREST
 
