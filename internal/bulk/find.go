@@ -1,5 +1,7 @@
-// Package bulk defines the operations of the admin API that act on many objects of a bucket:
-// objects/find and objects/zip. It has their requests, and the logic that needs no store.
+// Package bulk defines the admin API's operations on many objects of a bucket: objects/find and
+// objects/zip. It has their requests, and the logic that needs no store. Begin with [Search], which
+// filters and sorts objects, and [NameEntries], which chooses safe names for the members of an
+// archive.
 package bulk
 
 import (
@@ -34,7 +36,7 @@ type FindRequest struct {
 	Sort           string    `json:"sort,omitempty"`           // key (the default), largest, smallest, newest or oldest
 	Limit          int       `json:"limit,omitempty"`          // objects in the response, up to 1000 (the default)
 	SumOnly        bool      `json:"sum_only,omitempty"`       // whether to return the totals without objects
-	Cursor         string    `json:"cursor,omitempty"`         // from the previous step's response
+	Cursor         string    `json:"cursor,omitempty"`         // cursor from the response of the previous step
 }
 
 // FoundObject is an object that matches a search.
@@ -45,16 +47,17 @@ type FoundObject struct {
 	ETag     string    `json:"etag"`
 }
 
-// FindResponse is one step of a search.
+// FindResponse is the result of one step of a search, which is one request.
 type FindResponse struct {
 	Objects      []FoundObject `json:"objects"`
 	Scanned      uint64        `json:"scanned"`          // keys that this step examined
-	Matched      uint64        `json:"matched"`          // keys of this step that match, also those beyond the limit
-	MatchedBytes uint64        `json:"matched_bytes"`    // total size of those objects
+	Matched      uint64        `json:"matched"`          // keys of this step that match, including those beyond the limit
+	MatchedBytes uint64        `json:"matched_bytes"`    // total size of the matching objects
 	Cursor       string        `json:"cursor,omitempty"` // continues the search; absent after the last step
 }
 
-// orders are the values of Sort besides key. Ties are broken by key.
+// orders has the comparison for each value of FindRequest.Sort other than "key". Best breaks ties
+// by key.
 var orders = map[string]func(a, b FoundObject) int{
 	"largest":  func(a, b FoundObject) int { return cmp.Compare(b.Size, a.Size) },
 	"smallest": func(a, b FoundObject) int { return cmp.Compare(a.Size, b.Size) },
@@ -62,20 +65,22 @@ var orders = map[string]func(a, b FoundObject) int{
 	"oldest":   func(a, b FoundObject) int { return a.Modified.Compare(b.Modified) },
 }
 
-// Search collects the objects that match a request. They must be offered in the order of keys.
+// Search collects the objects that match a FindRequest. Objects must be offered in key order.
 type Search struct {
 	// After is the key that the search continues after.
 	After string
 
 	q         FindRequest
-	lowerName string         // in lower case
-	pattern   *regexp.Regexp // nil: the name has no wildcards
+	lowerName string         // q.Name in lower case
+	pattern   *regexp.Regexp // nil if q.Name has no wildcards
 	order     func(a, b FoundObject) int
-	trimmed   bool // found.Objects begins with the best Limit of those offered until it was last sorted
-	found     FindResponse
+	// trimmed is set once found.Objects has been sorted and cut to q.Limit. From then on, its first
+	// q.Limit elements are the best objects as of the last sort.
+	trimmed bool
+	found   FindResponse
 }
 
-// NewSearch checks a request.
+// NewSearch validates a request, and returns a Search that starts at the request's cursor.
 func NewSearch(q FindRequest) (*Search, error) {
 	q.Limit = cmp.Or(q.Limit, FindLimitMax)
 	after, err := base64.RawURLEncoding.DecodeString(q.Cursor)
@@ -104,7 +109,8 @@ func NewSearch(q FindRequest) (*Search, error) {
 	return s, nil
 }
 
-// Offer examines an object. etag is called only if the object is kept.
+// Offer counts an object, and adds it to the results if it matches. It calls etag only for an
+// object that it adds.
 func (s *Search) Offer(o FoundObject, etag func() string) {
 	s.After = o.Key
 	s.found.Scanned++
@@ -141,10 +147,11 @@ func (s *Search) matches(o *FoundObject) bool {
 	return s.pattern.MatchString(strings.ToLower(name))
 }
 
-// Full reports whether the step must end, since a further match would not fit into its response.
+// Full reports whether the step must end, because a further match would not fit into its response.
 func (s *Search) Full() bool { return s.order == nil && len(s.found.Objects) == s.q.Limit }
 
-// Response ends the step. more says that keys may follow.
+// Response ends the step and returns its result. If more is true, keys remain to be searched, and
+// the response gets a cursor.
 func (s *Search) Response(more bool) *FindResponse {
 	s.found.Objects = Best(s.found.Objects, s.q.Sort, s.q.Limit)
 	if more {
@@ -153,7 +160,9 @@ func (s *Search) Response(more bool) *FindResponse {
 	return &s.found
 }
 
-// Best sorts objects in place, and returns the first limit of them. It also merges steps.
+// Best sorts objects in place in the named order, and returns at most limit of them. For the order
+// "key", the objects must already be sorted. Clients also use Best to merge the results of several
+// steps.
 func Best(objects []FoundObject, sort string, limit int) []FoundObject {
 	if order := orders[sort]; order != nil {
 		slices.SortFunc(objects, func(a, b FoundObject) int { return cmp.Or(order(a, b), strings.Compare(a.Key, b.Key)) })

@@ -19,16 +19,18 @@ type ZipRequest struct {
 // Entry is a member of an archive.
 type Entry struct {
 	Key   string
-	Empty bool // the object has no bytes
-	// Name is set by NameEntries. That of a directory ends with a slash. It is "" for an entry that
-	// is left out: the marker of the base directory, or of a directory that has another.
+	Empty bool // whether the object has a size of zero
+	// Name is the entry's path in the archive, which NameEntries sets. A directory's name ends with a
+	// slash. Name is empty if the entry is left out, which happens to the marker of the base directory
+	// and to a second marker of the same directory.
 	Name string
 }
 
-// NameEntries gives each entry a name that no other has, that is not the directory of another, and
-// that stays inside the directory it is extracted to. A key that is such a name already keeps it.
+// NameEntries sets the Name of each entry to its key without the prefix base. It changes a name
+// where necessary, so that names are unique, no file has the name of a directory, and no entry
+// escapes the directory into which the archive is extracted.
 func NameEntries(entries []Entry, base string) {
-	taken := make(map[string]bool, len(entries)) // files, and directories without their slash
+	taken := make(map[string]bool, len(entries)) // names of files, and of directories without their final slash
 	var renamed []*Entry
 	for i := range entries {
 		e := &entries[i]
@@ -72,8 +74,8 @@ func NameEntries(entries []Entry, base string) {
 	}
 }
 
-// safePath replaces what an extractor on any system could take for a parent directory, a root, a
-// drive or a separator.
+// safePath replaces with underscores anything that an extractor on some system could interpret as a
+// parent directory, a root, a drive or a separator.
 func safePath(name string) string {
 	if len(name) > 1 && name[1] == ':' {
 		name = name[:1] + "_" + name[2:]
