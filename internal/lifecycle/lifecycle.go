@@ -1,5 +1,7 @@
-// Package lifecycle evaluates S3 lifecycle rules: when objects, noncurrent versions, delete markers
-// and incomplete uploads are due. The leader removes by it, and gateways tell clients. Pure.
+// Package lifecycle evaluates S3 lifecycle rules. It computes when objects, noncurrent versions,
+// delete markers and incomplete uploads expire, and when objects change their storage class. The
+// leader uses it to apply the rules, and gateways use it to report expiration dates to clients. The
+// package does no I/O. Begin with [Rules] and [Rules.Object].
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html
 package lifecycle
@@ -13,14 +15,15 @@ import (
 	"minikv/internal/errs"
 )
 
-// Rules are those of a bucket, in the form of its document.
+// Rules is the lifecycle configuration of a bucket, in the structure of its XML document.
 type Rules struct {
 	Rules []Rule `xml:"Rule"`
-	// Smallest is what x-amz-transition-default-minimum-object-size said; "": nothing.
+	// Smallest is the value of the header x-amz-transition-default-minimum-object-size, or "" if the
+	// header was not sent.
 	Smallest string `xml:"TransitionDefaultMinimumObjectSize"`
 }
 
-// Rule has either a Filter or, as before there were filters, a Prefix.
+// Rule is one lifecycle rule. It selects objects with either a Filter or the legacy Prefix element.
 type Rule struct {
 	ID         string
 	Status     string // Enabled or Disabled
@@ -34,37 +37,39 @@ type Rule struct {
 	NoncurrentTransitions []NoncurrentTransition `xml:"NoncurrentVersionTransition"`
 }
 
-// Filter has all of And, or at most one of the others.
+// Filter selects the objects of a rule. It has either And, whose conditions must all hold, or at
+// most one of the other conditions.
 type Filter struct {
 	Prefix *string
 	Tags   []Tag  `xml:"Tag"`
-	Above  *int64 `xml:"ObjectSizeGreaterThan"` // exclusive, as the next
-	Below  *int64 `xml:"ObjectSizeLessThan"`
-	And    *Filter
+	Above  *int64 `xml:"ObjectSizeGreaterThan"` // exclusive
+	// exclusive
+	Below *int64 `xml:"ObjectSizeLessThan"`
+	And   *Filter
 }
 
-// Tag that an object must have.
+// Tag is a tag that an object must have to match a filter.
 type Tag struct{ Key, Value string }
 
-// Expiration is of current objects. One of them is set.
+// Expiration is the action that expires current objects. Only one of its fields is set.
 type Expiration struct {
 	Days   int
 	Date   string // midnight, UTC
-	Marker *bool  `xml:"ExpiredObjectDeleteMarker"` // delete markers that have nothing below them
+	Marker *bool  `xml:"ExpiredObjectDeleteMarker"` // removes delete markers whose key has no other version
 }
 
-// Noncurrent is of versions that others have replaced.
+// Noncurrent is the action that expires noncurrent versions.
 type Noncurrent struct {
 	Days  int `xml:"NoncurrentDays"`
-	Newer int `xml:"NewerNoncurrentVersions"` // so many of them stay
+	Newer int `xml:"NewerNoncurrentVersions"` // number of newest noncurrent versions to keep
 }
 
-// Abort is of uploads that nobody completed.
+// Abort is the action that aborts incomplete multipart uploads.
 type Abort struct {
 	Days int `xml:"DaysAfterInitiation"`
 }
 
-// Parse reads a document from the store.
+// Parse decodes a stored lifecycle document. It returns errs.Corrupt if the XML is invalid.
 func Parse(text []byte) (*Rules, error) {
 	r := new(Rules)
 	if err := xml.Unmarshal(text, r); err != nil {
@@ -73,33 +78,36 @@ func Parse(text []byte) (*Rules, error) {
 	return r, nil
 }
 
-// Object is what rules look at.
+// Object has the properties of an object that a rule's filter examines.
 type Object struct {
-	Key    string
-	Size   uint64
-	Tags   func(yield func(key, value string) bool) // nil: none
-	Marker bool                                     // a delete marker has neither size nor tags: rules that name them leave it
+	Key  string
+	Size uint64
+	Tags func(yield func(key, value string) bool) // iterates over the tags; nil if there are none
+	// Marker is true for a delete marker. It has no size or tags, so it never matches a filter on
+	// those.
+	Marker bool
 }
 
-// Day is how long one lasts: 24 hours, but in tests. Days begin at multiples of it since
-// 1970, so at midnight UTC.
+// Day is the length of a day in lifecycle rules, which is 24 hours except in tests. Days begin at
+// multiples of it since the Unix epoch, which is at midnight UTC.
 type Day time.Duration
 
-// Number is the day of a time, from 1970 on.
+// Number returns the number of whole days from the Unix epoch to t.
 func (d Day) Number(t time.Time) int64 { return t.UnixNano() / int64(d) }
 
-// After is the first midnight that is not before so many days have passed.
+// After adds a number of days to t, and rounds the result up to the next midnight unless it is a
+// midnight.
 func (d Day) After(t time.Time, days int) time.Time {
 	n := d.Number(t.Add(-1)) + 1 + int64(days)
 	if n > int64(1<<63-1)/int64(d) {
-		n = int64(1<<63-1) / int64(d) // the year 2262
+		n = int64(1<<63-1) / int64(d) // clamp to the year 2262, the limit of UnixNano
 	}
 	return time.Unix(0, n*int64(d)).UTC()
 }
 
-// Due is when a rule applies, and which.
+// Due is the time at which an action applies, with the ID of the rule that has the action.
 type Due struct {
-	At   time.Time // zero: never
+	At   time.Time // zero if no rule applies
 	Rule string
 }
 
@@ -109,7 +117,7 @@ func (d *Due) keepEarliest(at time.Time, rule string) {
 	}
 }
 
-// Object says when a current object goes.
+// Object returns when a current object expires.
 func (r *Rules) Object(day Day, o Object, modified time.Time) (due Due) {
 	for rule := range r.enabled() {
 		e := rule.Expiration
@@ -125,7 +133,8 @@ func (r *Rules) Object(day Day, o Object, modified time.Time) (due Due) {
 	return due
 }
 
-// Alone says when a delete marker goes that has nothing below it.
+// Alone returns when a delete marker expires that is the only version of its key. S3 calls it an
+// expired object delete marker.
 func (r *Rules) Alone(day Day, key string, modified time.Time) (due Due) {
 	for rule := range r.enabled() {
 		e := rule.Expiration
@@ -141,7 +150,8 @@ func (r *Rules) Alone(day Day, key string, modified time.Time) (due Due) {
 	return due
 }
 
-// Older says whether an older version is due by now, if so many other older ones are newer than it.
+// Older reports whether a noncurrent version is old enough to expire at the time now. If so, it
+// expires only if its key has at least keep newer noncurrent versions.
 func (r *Rules) Older(day Day, o Object, replaced, now time.Time) (due bool, keep int) {
 	for rule := range r.enabled() {
 		n := rule.Noncurrent
@@ -155,7 +165,7 @@ func (r *Rules) Older(day Day, o Object, replaced, now time.Time) (due bool, kee
 	return due, keep
 }
 
-// Upload says when one is given up.
+// Upload returns when an incomplete multipart upload is aborted.
 func (r *Rules) Upload(day Day, key string, initiated time.Time) (due Due) {
 	for rule := range r.enabled() {
 		if rule.Abort != nil && rule.matches(Object{Key: key, Marker: true}) {
@@ -165,7 +175,7 @@ func (r *Rules) Upload(day Day, key string, initiated time.Time) (due Due) {
 	return due
 }
 
-// DateFormat is how documents have dates.
+// DateFormat is the layout of dates in lifecycle documents.
 const DateFormat = "2006-01-02T15:04:05.000Z"
 
 func (r *Rules) enabled() func(yield func(*Rule) bool) {
@@ -200,7 +210,7 @@ func (f *Filter) matches(o Object) bool {
 	return !slices.ContainsFunc(f.Tags, func(t Tag) bool { return !o.hasTag(t) }) && f.And.matches(o)
 }
 
-// Choosy says whether it looks at more than the key.
+// Choosy reports whether the filter has conditions on tags or size, and not only on the key.
 func (f *Filter) Choosy() bool {
 	return f != nil && (len(f.Tags) > 0 || f.Above != nil || f.Below != nil || f.And.Choosy())
 }

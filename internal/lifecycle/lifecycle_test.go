@@ -24,7 +24,7 @@ func at(s string) time.Time {
 	return t
 }
 
-// TestAfter: the example is that of the documentation.
+// The first case is the example from AWS's documentation of lifecycle rules.
 func TestAfter(t *testing.T) {
 	require.Equal(t, at("2014-01-19T00:00:00Z"), day.After(at("2014-01-15T10:30:00Z"), 3))
 	require.Equal(t, at("2014-01-18T00:00:00Z"), day.After(at("2014-01-15T00:00:00Z"), 3))

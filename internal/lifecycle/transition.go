@@ -20,18 +20,19 @@ type Transition struct {
 	StorageClass string
 }
 
-// NoncurrentTransition changes the storage class of versions that others have replaced.
+// NoncurrentTransition changes the storage class of noncurrent versions.
 type NoncurrentTransition struct {
 	Days         int `xml:"NoncurrentDays"`
-	Newer        int `xml:"NewerNoncurrentVersions"` // so many of them keep their class
+	Newer        int `xml:"NewerNoncurrentVersions"` // number of newest noncurrent versions that keep their class
 	StorageClass string
 }
 
-// Age is what transitions count from.
+// Age has the age of a version and its place among the key's versions, which decide when it
+// transitions.
 type Age struct {
 	Since      time.Time // when the version was written or, if it is noncurrent, replaced
 	Noncurrent bool
-	Newer      int // noncurrent versions that are newer
+	Newer      int // number of noncurrent versions that are newer
 }
 
 // HasTransitions reports whether any rule, enabled or not, has a transition.
@@ -74,7 +75,7 @@ func (r *Rules) Transition(day Day, o Object, class string, age Age, now time.Ti
 	return to
 }
 
-// hasSizeLimit reports whether the filter names an object size.
+// hasSizeLimit reports whether the filter has a condition on the object's size.
 func (f *Filter) hasSizeLimit() bool {
 	return f != nil && (f.Above != nil || f.Below != nil || f.And.hasSizeLimit())
 }
