@@ -1,6 +1,7 @@
 // Package findings records the objects that a verification has found to be wrong although their
-// replicas are intact, which no repair can help. A finding is stored as the error of a worker's
-// row, so that every status shows it until the same check passes.
+// replicas are intact, which repair cannot fix. A finding is stored as the error in a worker row of
+// the metadata, so that every status shows it until the same check passes. A verification collects
+// its findings in a [Set], and stores them with [Set.Record].
 package findings
 
 import (
@@ -14,21 +15,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The names of the rows.
+// The names of the worker rows that hold findings.
 const (
 	Prefix     = "verify/"
 	References = Prefix + "references"
 	Checksums  = Prefix + "checksums"
-	Contents   = Prefix + "contents/" // and the name of a bucket
+	Contents   = Prefix + "contents/" // followed by the name of a bucket
 )
 
-// textBytesMax keeps the text of a finding within the limit of a worker's row.
+// textBytesMax keeps the text of a finding within the size limit of a worker row.
 const textBytesMax = 1500
 
-// recordTimeout bounds the time to record the findings.
+// recordTimeout limits the time that recording the findings may take.
 const recordTimeout = 10 * time.Second
 
-// Set is what one verification has found, by the name of their row.
+// Set holds the findings of one verification, by the name of the worker row that stores them.
 type Set map[string]*finding
 
 type finding struct {
@@ -43,7 +44,8 @@ func (f *finding) String() string {
 	return fmt.Sprintf("%d faults, such as %s", f.count, f.first)
 }
 
-// Add counts a finding, and keeps the text of the first one of each row.
+// Add counts a finding for the row with the given name. Only the text of each row's first finding
+// is kept.
 func (f Set) Add(name, text string) {
 	if f[name] == nil {
 		f[name] = &finding{first: strings.ToValidUTF8(text[:min(len(text), textBytesMax)], "")}
@@ -51,16 +53,17 @@ func (f Set) Add(name, text string) {
 	f[name].count++
 }
 
-// Store is the metadata.
+// Store has the functions that read and change the metadata.
 type Store struct {
 	Read func(context.Context, *metapb.Query) (*metapb.Answer, error)
 	Do   func(context.Context, *metapb.Command) (*metapb.Result, error)
 }
 
-// Record stores the findings, and clears the other rows whose check has passed. It does nothing in
-// a store without workers, whose format level it would raise.
+// Record stores the findings, and clears each other row for which passed returns true. It does
+// nothing if the store's format level predates worker rows, because writing one would raise the
+// level.
 func (f Set) Record(ctx context.Context, s Store, passed func(name string) bool) error {
-	// What an interrupted verification has found counts too.
+	// The findings of an interrupted verification are recorded too, so cancellation is ignored.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	a, err := s.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
