@@ -1,5 +1,5 @@
-// Package buildinfo holds the version and commit of this build. The Makefile sets the variables
-// when it links.
+// Package buildinfo reports the version and commit of this build, through [Get] and [String]. The
+// Makefile sets both with linker flags.
 package buildinfo
 
 import (
@@ -8,14 +8,14 @@ import (
 	"runtime/debug"
 )
 
-// Version and Commit are set by the linker; without it, they are taken from what the
-// Go toolchain recorded.
+// Version and Commit are set by the linker. If they are empty, Get uses the build information that
+// the Go toolchain recorded.
 var (
 	Version = ""
 	Commit  = ""
 )
 
-// Get gives version and commit, never empty.
+// Get returns the version and commit of this build. Neither is empty.
 func Get() (version, commit string) {
 	version, commit = Version, Commit
 	info, ok := debug.ReadBuildInfo()
@@ -38,7 +38,7 @@ func Get() (version, commit string) {
 	return version, commit
 }
 
-// String is one line for people.
+// String returns a one-line description of the build for display.
 func String() string {
 	v, c := Get()
 	return fmt.Sprintf("minikv %s (commit %s, %s, %s/%s)", v, c, runtime.Version(), runtime.GOOS, runtime.GOARCH)
