@@ -21,9 +21,10 @@ func (b Backoff) Next(last time.Duration) time.Duration {
 	return min(max(2*last, b.First), b.Max)
 }
 
-// After returns the pause after so many failures in a row: zero after none, First after one.
+// After returns the pause after a number of consecutive failures: zero after none, and First after
+// one.
 func (b Backoff) After(failures int) (pause time.Duration) {
-	for range min(failures, 64) { // by then, any duration has reached Max
+	for range min(failures, 64) { // 64 doublings take any duration to Max
 		pause = b.Next(pause)
 	}
 	return pause

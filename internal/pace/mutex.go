@@ -3,8 +3,8 @@ package pace
 import "sync"
 
 // Mutex is a lock that may be held while its owner waits for the network, a disk or a timer. Under
-// testing/synctest, time stands still while a goroutine waits for a sync.Mutex, so that owner would
-// wait forever. The zero value is unlocked.
+// testing/synctest, the fake clock does not advance while a goroutine waits for a sync.Mutex, so
+// the owner of one would wait forever. The zero value is unlocked.
 type Mutex struct {
 	once sync.Once
 	held chan struct{}
@@ -15,10 +15,10 @@ func (m *Mutex) channel() chan struct{} {
 	return m.held
 }
 
-// Lock waits until it has the lock.
+// Lock blocks until it has acquired the lock.
 func (m *Mutex) Lock() { m.channel() <- struct{}{} }
 
-// TryLock takes the lock if it is free, and reports whether it has.
+// TryLock acquires the lock if it is free, and reports whether it succeeded.
 func (m *Mutex) TryLock() bool {
 	select {
 	case m.channel() <- struct{}{}:

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTimePassesWhileAMutexIsAwaited would not end with a sync.Mutex.
+// With a sync.Mutex, this test would never end, because the fake clock would not advance.
 func TestTimePassesWhileAMutexIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m Mutex

@@ -1,9 +1,10 @@
-// Package pace throttles background copies and reads to a rate of bytes per second. Sleep is a rest
-// that a context ends, and Backoff gives the pauses between retries. Mutex is a lock that may be
-// held during such waits.
+// Package pace provides throttling and waiting for background work. [Pace] limits copies and reads
+// to a number of bytes per second, [Backoff] computes the pauses between retries, and [Sleep] is a
+// sleep that a context can interrupt. [Mutex] is a lock that may be held during such waits. Begin
+// with [Pace.Wait].
 //
-// golang.org/x/time/rate does not fit: it refuses what is larger than its burst, lets a burst
-// through at once, and does not know the clock of a simulation.
+// golang.org/x/time/rate is unsuitable, because it refuses requests that are larger than its burst,
+// lets a whole burst through immediately, and cannot use the clock of a simulation.
 package pace
 
 import (
@@ -12,25 +13,27 @@ import (
 	"time"
 )
 
-// waitMax is how long Wait sleeps at once, so that another rate is soon heeded.
+// waitMax is the longest single sleep in Wait, so that a change of the rate takes effect soon.
 const waitMax = time.Second
 
-// Clock is where time comes from.
+// Clock is a source of time, which a simulation can replace.
 type Clock interface {
 	Now() time.Time
 	After(d time.Duration) <-chan time.Time
 }
 
-// Pace lets bytes through at a rate, over all who share it. Its methods may be called concurrently.
+// Pace is a rate limiter for bytes. The limit applies to all its callers together. It is safe for
+// concurrent use.
 type Pace struct {
 	clock Clock
 
 	mu        sync.Mutex
-	rate      int64     // bytes per second; 0 or less: no limit
-	busyUntil time.Time // when what was let through so far has had its time
+	rate      int64     // in bytes per second; 0 or less means no limit
+	busyUntil time.Time // when the bytes admitted so far have been paid for at the rate
 }
 
-// New is a pace of so many bytes per second; 0 or less: no limit. clock may be nil: the system's.
+// New returns a Pace with the given rate in bytes per second. A rate of 0 or less means no limit.
+// If clock is nil, the Pace uses the system's clock.
 func New(clock Clock, rate int64) *Pace {
 	if clock == nil {
 		clock = systemClock{}
@@ -43,9 +46,9 @@ type systemClock struct{}
 func (systemClock) Now() time.Time                         { return time.Now() }
 func (systemClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
-// Set changes the rate for what is let through from now on. With a higher one, what was let
-// through takes no longer than it would have at that one: after a very low rate, all would wait
-// for what passed by it.
+// Set changes the rate for the bytes that are admitted from then on. A higher rate also shortens
+// the remaining delay for bytes that were already admitted. Otherwise, callers would keep waiting
+// long after a very low rate was raised.
 func (p *Pace) Set(rate int64) {
 	now := p.clock.Now()
 	p.mu.Lock()
@@ -60,7 +63,8 @@ func (p *Pace) Set(rate int64) {
 	p.rate = rate
 }
 
-// take says how long to wait before n bytes may go; 0: they may now, and are counted.
+// take admits n bytes and returns 0 if the delay for earlier bytes is over. Otherwise, it returns
+// how long the caller must wait before it tries again.
 func (p *Pace) take(n int64) time.Duration {
 	now := p.clock.Now()
 	p.mu.Lock()
@@ -78,8 +82,8 @@ func (p *Pace) take(n int64) time.Duration {
 	return 0
 }
 
-// Wait waits until n bytes may go. stop, if not nil, is asked before and now and then; its error
-// ends the waiting, as the end of ctx does.
+// Wait blocks until n bytes may be transferred. If stop is not nil, Wait calls it at the start and
+// at least once per second, and returns its error if there is one. Wait also returns when ctx ends.
 func (p *Pace) Wait(ctx context.Context, n int64, stop func() error) error {
 	for {
 		if stop != nil {
@@ -99,7 +103,7 @@ func (p *Pace) Wait(ctx context.Context, n int64, stop func() error) error {
 	}
 }
 
-// Sleep waits for d. When ctx ends before, it gives ctx's error.
+// Sleep waits for d. If ctx ends first, it returns the error of ctx.
 func Sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
@@ -114,7 +118,8 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Did counts n bytes that went already, and waits until they have had their time.
+// Did accounts for n bytes that were already transferred, and blocks for the time that they take at
+// the rate.
 func (p *Pace) Did(ctx context.Context, n int64) error {
 	if err := p.Wait(ctx, n, nil); err != nil {
 		return err

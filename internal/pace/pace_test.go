@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestRateIsSharedAndCanChange: all who share it get the rate together; another rate is heeded by
-// those who wait.
+// The rate applies to all callers of a Pace together, and a waiting caller notices a change of the
+// rate.
 func TestRateIsSharedAndCanChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := New(nil, 100), time.Now()
@@ -25,7 +25,7 @@ func TestRateIsSharedAndCanChange(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if took := time.Since(began); took != 14*time.Second { // the last need not have had its time
+		if took := time.Since(began); took != 14*time.Second { // the last caller does not wait for its own bytes
 			t.Errorf("15 seconds' worth took %v", took)
 		}
 		if err := p.Wait(t.Context(), 1_000_000, nil); err != nil {
@@ -38,7 +38,7 @@ func TestRateIsSharedAndCanChange(t *testing.T) {
 	})
 }
 
-// TestWaitEndsOnContextOrStop with the context, and when it is told to stop.
+// Wait returns when its context ends, and when the stop function returns an error.
 func TestWaitEndsOnContextOrStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(nil, 1)
@@ -63,8 +63,8 @@ func TestWaitEndsOnContextOrStop(t *testing.T) {
 	})
 }
 
-// TestRaisedRateShortensPendingWait: what went at a low rate keeps nobody waiting for as long as
-// that rate would have; a lowered one counts for what follows only.
+// Raising the rate shortens the delay for bytes that were admitted at the lower rate. Lowering it
+// affects only later bytes.
 func TestRaisedRateShortensPendingWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(nil, 1)
@@ -75,7 +75,7 @@ func TestRaisedRateShortensPendingWait(t *testing.T) {
 			}
 			return time.Since(began)
 		}
-		took(100_000) // more than a day's worth
+		took(100_000) // more than a day's worth at 1 byte per second
 		p.Set(1000)
 		if d := took(1000); d != 100*time.Second {
 			t.Errorf("100,000 bytes at 1,000 a second: %v", d)
@@ -92,7 +92,7 @@ func TestRaisedRateShortensPendingWait(t *testing.T) {
 	})
 }
 
-// TestDidWaitsForTransferredBytes before anything else goes, also the last of it.
+// Unlike Wait, Did also waits for the bytes of the last call.
 func TestDidWaitsForTransferredBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, began := New(nil, 100), time.Now()
