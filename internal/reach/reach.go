@@ -1,10 +1,11 @@
-// Package reach is an SSRF-safe HTTP client for servers that settings or users name, such as OIDC
-// issuers and webhooks. Such a name must not lead into the network of the store.
+// Package reach provides an HTTP client that is safe against server-side request forgery (SSRF). It
+// is used for servers that settings or users name, such as OIDC issuers and webhooks, because such
+// a name must not give access to the store's own network. Begin with [Client] and [Client.Dial].
 //
-//  1. Only public addresses are called, and those that a setting allows.
-//  2. The address that is checked is the one that is dialed: a name may have another one next time.
-//  3. No redirect is followed, and no proxy of the environment is used.
-//  4. An answer has a greatest size and a longest time.
+//  1. The client connects only to public addresses, and to those that its Options allow.
+//  2. It dials the very address that it has checked, because a name may resolve differently later.
+//  3. It follows no redirects, and ignores proxy settings in the environment.
+//  4. Client.Do limits the size and duration of a response. Client.Stream limits its idle time.
 package reach
 
 import (
@@ -20,11 +21,11 @@ import (
 )
 
 const (
-	// timeoutDefault is for a whole request.
+	// timeoutDefault is the default of Options.Timeout.
 	timeoutDefault   = 10 * time.Second
-	dialTimeout      = 3 * time.Second // for one address of a name
-	addressesMax     = 8               // of one name that are tried
-	bodyIdleTimeout  = time.Minute     // within a body that is streamed
+	dialTimeout      = 3 * time.Second // for each address of a host
+	addressesMax     = 8               // the most addresses of one host that are dialed
+	bodyIdleTimeout  = time.Minute     // the longest wait for more data of a streamed body
 	headerBytesMax   = 64 << 10
 	idleConnsDefault = 4
 )
@@ -32,27 +33,30 @@ const (
 // Dialer opens a network connection, as net.Dialer.DialContext does.
 type Dialer = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Options of a Client. The zero value calls public servers.
+// Options configures a Client. The zero value allows only public servers.
 type Options struct {
-	Allowed []netip.Prefix // addresses that may be called though they are not public
-	Timeout time.Duration  // for a whole request, or until the answer to a Stream begins; 10 s if zero
-	Idle    int            // connections that wait for the next request to a server; 4 if zero
-	// Private allows private and loopback addresses too, but not those of metadata services.
+	Allowed []netip.Prefix // non-public networks that the client may connect to
+	// Timeout limits a whole request of Do, and the wait for the response header of Stream. The
+	// default is 10 seconds.
+	Timeout time.Duration
+	Idle    int // idle connections to keep for each server; 4 if zero
+	// Private also allows private and loopback addresses, but not those of cloud metadata services.
 	Private bool
 
-	// Lookup finds the addresses of a name, and Dial connects to one. nil: those of the system.
+	// Lookup resolves a host name, and Dial connects to an address. If they are nil, the system's
+	// resolver and dialer are used.
 	Lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 	Dial   Dialer
 }
 
-// Client makes requests. Safe for concurrent use.
+// Client is an HTTP client that connects only to allowed addresses. It is safe for concurrent use.
 type Client struct {
 	o      Options
 	http   http.Client
-	stream http.Client // without an end to an answer
+	stream http.Client // like http, but without an overall timeout
 }
 
-// New makes a Client.
+// New returns a Client with the given options.
 func New(o Options) *Client {
 	if o.Timeout == 0 {
 		o.Timeout = timeoutDefault
@@ -79,18 +83,18 @@ func New(o Options) *Client {
 	return c
 }
 
-// ErrForbidden is the cause when a server has no address that may be called. Which one it has is
-// not said: users could ask for the names of the store's network.
+// ErrForbidden is the cause of a failure when none of a server's addresses is allowed. The message
+// omits the addresses, because users could otherwise resolve names of the store's internal network.
 var ErrForbidden = errors.New("its address is not public and is not listed in the setting reach.allow")
 
-// Answer is what a server said.
+// Answer is an HTTP response whose body has been read completely.
 type Answer struct {
 	Status int
 	Header http.Header
 	Body   []byte
 }
 
-// Do makes a request, and reads an answer whose body has at most so many bytes.
+// Do sends a request and reads the response. It fails if the body is larger than bytesMax.
 func (c *Client) Do(r *http.Request, bytesMax int64) (*Answer, error) {
 	a, err := send(&c.http, r)
 	if err != nil {
@@ -107,8 +111,8 @@ func (c *Client) Do(r *http.Request, bytesMax int64) (*Answer, error) {
 	return &Answer{a.StatusCode, a.Header, body}, nil
 }
 
-// Stream makes a request whose answer may be of any length. Its body is the caller's to read and
-// close, and breaks off when nothing comes for a minute.
+// Stream sends a request whose response may have any length. The caller must read and close the
+// body. A read fails if no data arrives for a minute.
 func (c *Client) Stream(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	a, err := send(&c.stream, r.WithContext(ctx))
@@ -117,14 +121,14 @@ func (c *Client) Stream(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	timer := time.AfterFunc(bodyIdleTimeout, func() { cancel(errBodyIdle) })
-	timer.Stop() // until somebody reads
+	timer.Stop() // the timer runs only during a Read
 	a.Body = &idleTimeoutBody{ReadCloser: a.Body, ctx: ctx, cancel: cancel, timer: timer}
 	return a, nil
 }
 
 var errBodyIdle = fmt.Errorf("no data received for %v", bodyIdleTimeout)
 
-// idleTimeoutBody is a body that ends when it stands still.
+// idleTimeoutBody is a response body whose Read fails if no data arrives for bodyIdleTimeout.
 type idleTimeoutBody struct {
 	io.ReadCloser
 	ctx    context.Context
@@ -135,7 +139,7 @@ type idleTimeoutBody struct {
 func (m *idleTimeoutBody) Read(p []byte) (int, error) {
 	m.timer.Reset(bodyIdleTimeout)
 	n, err := m.ReadCloser.Read(p)
-	m.timer.Stop() // the reader may take its time
+	m.timer.Stop() // the time between reads does not count
 	if err != nil && err != io.EOF && context.Cause(m.ctx) == errBodyIdle {
 		err = errBodyIdle
 	}
@@ -149,6 +153,7 @@ func (m *idleTimeoutBody) Close() error {
 	return m.ReadCloser.Close()
 }
 
+// send sends a request with client, and treats a redirect as an error.
 func send(client *http.Client, r *http.Request) (*http.Response, error) {
 	a, err := client.Do(r)
 	if err == nil && a.StatusCode >= 300 && a.StatusCode < 400 {
@@ -158,14 +163,15 @@ func send(client *http.Client, r *http.Request) (*http.Response, error) {
 	return a, err
 }
 
-// Close ends the connections that wait for another request.
+// Close closes the client's idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 func (c *Client) isAllowed(a netip.Addr) bool {
 	return Public(a) || inAny(unwrapIPv4(a), c.o.Allowed) || c.o.Private && isOrdinaryUnicast(a)
 }
 
-// Dial connects to the first address of a name that may be called and answers.
+// Dial resolves the host of address, and connects to the first of its allowed addresses that
+// accepts the connection. It returns ErrForbidden if the host has only forbidden addresses.
 func (c *Client) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

@@ -27,10 +27,10 @@ func TestPublic(t *testing.T) {
 	require.False(t, Public(netip.Addr{}))
 }
 
-// fakeNetwork is one of the test's own: names have the addresses that it says, and each address is
-// that of one server on loopback.
+// fakeNetwork replaces name resolution and dialing. Names resolve as configured, and every
+// connection goes to one test server on loopback.
 type fakeNetwork struct {
-	names  map[string][][]string // the answers to one question after another
+	names  map[string][][]string // for each name, the results of successive lookups
 	server string
 	dialed []string
 }
@@ -111,7 +111,7 @@ func TestClient(t *testing.T) {
 	}
 }
 
-// TestDNSRebindingIsRefused is checked whenever it is dialed.
+// A name is checked on every dial, so it is refused once it resolves to a forbidden address.
 func TestDNSRebindingIsRefused(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer s.Close()
