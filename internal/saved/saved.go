@@ -1,5 +1,5 @@
 // Package saved decodes text files as editors save them: with a byte order mark (BOM), or in
-// UTF-16.
+// UTF-16. Its only function, [Text], converts them to plain UTF-8.
 package saved
 
 import (
@@ -9,9 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// Text is b in UTF-8 and without a byte-order mark, with which Notepad and PowerShell begin files,
-// often in UTF-16. What is no text, or begins with no character of ASCII, stays as it is. Only for
-// formats that begin with one.
+// Text converts b to UTF-8 without a byte order mark. Notepad and PowerShell begin files with such
+// a mark, and often write UTF-16. Without a mark, UTF-16 is recognized by the zero byte in its
+// first character, so Text suits only formats that begin with an ASCII character. Any other input
+// is returned unchanged.
 func Text(b []byte) []byte {
 	if rest, ok := bytes.CutPrefix(b, []byte("\ufeff")); ok {
 		return rest
@@ -32,7 +33,9 @@ func Text(b []byte) []byte {
 	return b
 }
 
-// fromUTF16 gives b itself when it has half a character: a replacement might make two names one.
+// fromUTF16 converts b to UTF-8, skipping a byte order mark of mark bytes. It returns b unchanged
+// if b has an unpaired surrogate, because a replacement character could make two different names
+// equal.
 func fromUTF16(b []byte, mark int, order binary.ByteOrder) []byte {
 	out := make([]byte, 0, len(b)/2+len(b)/8)
 	for i := mark; i < len(b); i += 2 {
