@@ -9,15 +9,16 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Bounds of lines that wait to be written.
+// Limits on the size of the buffered log lines, and on the time that they stay in the buffer.
 const (
 	bufferBytesMax = 64 << 10
 	bufferTimeMax  = 50 * time.Millisecond
 )
 
-// bufferedCore is a core whose lines below warnings are written together, within bufferTimeMax: a
-// write for each access line took 3 % of a small GET. Warnings and worse are written at once, with
-// what waits before them, so that the lines of a process that ends itself are all there.
+// bufferedCore is a zapcore.Core that batches log lines below the warning level for up to
+// bufferTimeMax, because a write for each access log line would slow down small requests. A line at
+// the warning level or above flushes the buffer immediately, so that no line is lost when the
+// process exits after an error.
 type bufferedCore struct {
 	zapcore.Core
 	out *lineBuffer
@@ -50,17 +51,18 @@ func (b *bufferedCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	return err
 }
 
-// lineBuffer is a zapcore.WriteSyncer for concurrent use; each Write is one line.
+// lineBuffer is a zapcore.WriteSyncer that buffers log lines. Each Write must be one line. It is
+// safe for concurrent use.
 type lineBuffer struct {
 	w io.Writer
 
-	mu    sync.Mutex // guards what follows, and the order of writes
+	mu    sync.Mutex // guards the fields below, and orders the writes to w
 	lines []byte
-	timer *time.Timer // runs while lines wait
+	timer *time.Timer // flushes the buffered lines after bufferTimeMax
 	armed bool
 }
 
-// Write takes a line.
+// Write appends a line to the buffer. It first flushes the buffer if the line would not fit.
 func (l *lineBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,14 +76,14 @@ func (l *lineBuffer) Write(p []byte) (int, error) {
 	}
 	l.armed = true
 	if l.timer == nil {
-		l.timer = time.AfterFunc(bufferTimeMax, func() { _ = l.Sync() }) // there is no other place to tell it
+		l.timer = time.AfterFunc(bufferTimeMax, func() { _ = l.Sync() }) // there is nowhere to report a failure to write the log
 	} else {
 		l.timer.Reset(bufferTimeMax)
 	}
 	return len(p), err
 }
 
-// Sync writes what waits.
+// Sync writes the buffered lines.
 func (l *lineBuffer) Sync() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +91,7 @@ func (l *lineBuffer) Sync() error {
 	return l.flush()
 }
 
-// flush is called with the lock held.
+// flush writes the buffered lines. The caller must hold l.mu.
 func (l *lineBuffer) flush() error {
 	if len(l.lines) == 0 {
 		return nil

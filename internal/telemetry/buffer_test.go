@@ -26,7 +26,7 @@ func (w *countingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// take gives what was written since the last time.
+// take returns the text and the number of writes since the previous call.
 func (w *countingWriter) take() (text string, writes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -35,8 +35,8 @@ func (w *countingWriter) take() (text string, writes int) {
 	return text, writes
 }
 
-// TestLogLinesAreBufferedWithinLimits: lines are written together, within bufferTimeMax, in order;
-// a warning takes those before it along at once; much is written before it is too much.
+// Log lines are written in batches, in order, and within bufferTimeMax. A warning flushes the
+// buffer immediately, and so does a line that would exceed bufferBytesMax.
 func TestLogLinesAreBufferedWithinLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &countingWriter{}

@@ -23,10 +23,11 @@ func NewCalls(r prometheus.Registerer) *Calls {
 	return c
 }
 
-// Ended counts a call: peer is host:port of a node, of which there are few; method is gRPC's name
-// of it; kind is the kind of failure, empty for none; traceID is as for Observe.
+// Ended records a finished call. peer is the host:port of the called node; there are few enough
+// nodes to use it as a label. method is the full gRPC method name. kind is the kind of the failure,
+// or empty for a success. traceID is passed to Observe.
 func (c *Calls) Ended(peer, method string, took time.Duration, kind, traceID string) {
-	name := method[strings.LastIndexByte(method, '.')+1:] // Volume/Prepare
+	name := method[strings.LastIndexByte(method, '.')+1:] // such as Volume/Prepare
 	Observe(c.seconds.WithLabelValues(peer, name), took, traceID)
 	if kind != "" {
 		c.errors.WithLabelValues(peer, name, kind).Inc()

@@ -10,12 +10,11 @@ const (
 	separator  = "\t"
 )
 
-// consoleEncoder writes the lines of zap's console encoder, byte for byte, for the settings of
-// NewLogger. zap takes the head of a line from a list of interfaces and prints each by fmt, which
-// is most of what an access line costs: a GET of 1 KiB took 5 % more processor time with zap's own
-// encoder.
+// consoleEncoder produces the same bytes as zap's console encoder would with the settings of
+// NewLogger, but faster. zap formats the time, level and name of each line with package fmt, which
+// is most of the cost of an access log line.
 type consoleEncoder struct {
-	zapcore.Encoder // zap's: of the fields only
+	zapcore.Encoder // zap's console encoder, used only for the fields
 }
 
 var consoleLines = buffer.NewPool()

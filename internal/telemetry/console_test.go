@@ -16,7 +16,7 @@ func consoleConfig() zapcore.EncoderConfig {
 	return ec
 }
 
-// TestConsoleEncoderMatchesZap compares every kind of entry with what zap's own encoder writes.
+// For every kind of entry, consoleEncoder writes the same bytes as zap's console encoder.
 func TestConsoleEncoderMatchesZap(t *testing.T) {
 	at := time.Date(2026, 11, 23, 1, 2, 3, 4_567_890, time.FixedZone("", 5400))
 	entries := map[string]zapcore.Entry{
@@ -54,7 +54,8 @@ func TestConsoleEncoderMatchesZap(t *testing.T) {
 	}
 }
 
-// BenchmarkAccessLine is a line of the access log, to its bytes.
+// BenchmarkAccessLine measures encoding a line of the access log with consoleEncoder and with zap's
+// encoder.
 func BenchmarkAccessLine(b *testing.B) {
 	e := zapcore.Entry{Level: zapcore.InfoLevel, Time: time.Now(), Message: "request"}
 	fields := []zapcore.Field{zap.String("request_id", "0123456789ABCDEF"), zap.String("operation", "PutObject"), zap.String("method", "PUT"),

@@ -17,7 +17,7 @@ const (
 	Histogram MetricType = "histogram"
 )
 
-// Metric is the declaration of one metric. All are in metrics.go.
+// Metric is the declaration of one metric. All metrics are declared in metrics.go.
 type Metric struct {
 	Name   string
 	Type   MetricType
@@ -88,8 +88,8 @@ func (m *Metric) NewHistogramVec(buckets ...float64) *prometheus.HistogramVec {
 	return prometheus.NewHistogramVec(opts, m.Labels)
 }
 
-// Observe adds a latency to a histogram. The id of a recorded trace, if not empty, becomes the
-// exemplar of its bucket.
+// Observe adds a latency to a histogram. If traceID is not empty, it becomes the exemplar of the
+// latency's bucket.
 func Observe(histogram prometheus.Observer, took time.Duration, traceID string) {
 	if e, ok := histogram.(prometheus.ExemplarObserver); ok && traceID != "" {
 		e.ObserveWithExemplar(took.Seconds(), prometheus.Labels{"trace_id": traceID})

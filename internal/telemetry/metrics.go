@@ -5,7 +5,7 @@ package telemetry
 
 const leaderOnly = " Exported by the Raft leader only."
 
-// S3 API.
+// Metrics of the S3 API.
 var (
 	s3Metrics = newGroup("S3 API",
 		"Exported by gateways. `operation` is the name of the S3, IAM or STS operation.")
@@ -21,7 +21,7 @@ var (
 		"Requests in progress.")
 )
 
-// REST API.
+// Metrics of the REST API.
 var (
 	restMetrics = newGroup("REST API",
 		"Exported by every node, for its REST port.")
@@ -34,7 +34,7 @@ var (
 		"Requests in progress.")
 )
 
-// Gateway limits and failures.
+// Metrics of the gateway's limits and failures.
 var (
 	gatewayMetrics = newGroup("Gateway limits and failures",
 		"The limits are the settings `body.budget`, `connections.per-address` and `rates`.")
@@ -56,7 +56,7 @@ var (
 		"Blob reads and writes that failed on a replica.")
 )
 
-// Erasure coding and compression in the gateway.
+// Metrics of erasure coding and compression in the gateway.
 var (
 	storageMetrics = newGroup("Erasure-coded and compressed objects",
 		"Exported by gateways. `minikv storage set` selects the code and compression.")
@@ -72,7 +72,7 @@ var (
 			"uploads that were stored unchanged because they did not compress (skipped).", "stage")
 )
 
-// Audit log and access logs.
+// Metrics of the audit log and the access logs.
 var (
 	logsMetrics = newGroup("Audit log and access logs",
 		"Exported by gateways. `sink` is `file`, `webhook` or `bucket`, and appears only if that "+
@@ -86,7 +86,7 @@ var (
 		"Access log lines lost because the buffer was full or the target bucket rejected them.")
 )
 
-// Node.
+// Metrics that every node exports.
 var (
 	nodeMetrics = newGroup("Node",
 		"Exported by every node. The clock and RPC metrics exist only in a cluster. The RPC "+
@@ -109,7 +109,7 @@ var (
 			"collector did not accept them. Exported only while tracing is on.", "result")
 )
 
-// Coordinator and Raft.
+// Metrics of the coordinator and Raft.
 var (
 	raftMetrics = newGroup("Coordinator and Raft",
 		"Exported by coordinators. The replication lag of a follower is the difference between "+
@@ -161,7 +161,7 @@ var (
 			"reads.")
 )
 
-// Change feed.
+// Metrics of the change feed and its workers.
 var (
 	feedMetrics = newGroup("Change feed",
 		"A bucket has one `worker` for each notification target and each replication target. Coordinators "+
@@ -185,7 +185,7 @@ var (
 		"Open watch streams of this gateway.")
 )
 
-// Stored data.
+// Metrics of the stored data.
 var (
 	metaMetrics = newGroup("Stored data",
 		"Exported by coordinators. Sizes count one replica. The per-bucket metrics cover the 500 "+
@@ -242,7 +242,7 @@ var (
 		"Size quota of a bucket in bytes, if it has one."+leaderOnly, "bucket")
 )
 
-// Lifecycle expiration.
+// Metrics of lifecycle expiration.
 var (
 	lifecycleMetrics = newGroup("Lifecycle expiration",
 		"Exported by coordinators.")
@@ -266,7 +266,7 @@ var (
 			"running.")
 )
 
-// Cluster and rebalancing.
+// Metrics of the cluster and rebalancing.
 var (
 	clusterMetrics = newGroup("Cluster and rebalancing",
 		"Exported only in a cluster.")
@@ -305,7 +305,7 @@ var (
 		"Bytes copied by shard moves since this coordinator became the leader."+leaderOnly)
 )
 
-// Erasure-coded pools.
+// Metrics of erasure-coded pools.
 var (
 	poolMetrics = newGroup("Erasure-coded pools",
 		"Exported by the leader. `code` is the pool's code, such as `4+2`.")
@@ -322,7 +322,7 @@ var (
 		"Further volumes that can fail before data of a pool becomes unreadable; negative if some already is.", "code")
 )
 
-// Repair.
+// Metrics of repair.
 var (
 	repairMetrics = newGroup("Repair",
 		"Exported by coordinators. The leader does the repairs.")
@@ -351,7 +351,7 @@ var (
 		"Missing replicas found by comparisons.")
 )
 
-// Volume.
+// Metrics of volumes and disks.
 var (
 	volumeMetrics = newGroup("Volume",
 		"Exported by volumes. `volume` is the number of the volume in the cluster.")
@@ -406,7 +406,7 @@ var (
 		"Failed writes and syncs. Each one seals the open segment.", "volume")
 )
 
-// Garbage collection.
+// Metrics of the volumes' garbage collection.
 var (
 	collectorMetrics = newGroup("Garbage collection",
 		"Exported by volumes. An orphan is a blob of a write that was never committed.")
@@ -425,7 +425,7 @@ var (
 		"Blobs that the garbage collector found to be committed after their commit hint was lost.", "volume")
 )
 
-// Bucket replication.
+// Metrics of bucket replication.
 var (
 	replicationMetrics = newGroup("Bucket replication",
 		"Exported by coordinators for each `worker` that replicates a bucket. Its lag and failures are among "+
@@ -445,7 +445,7 @@ var (
 		"1 for the role of a bucket that has or is a standby: primary, leaving, standby or diverged.", "bucket", "role")
 )
 
-// Scrub.
+// Metrics of the volumes' scrub.
 var (
 	scrubMetrics = newGroup("Scrub",
 		"Exported by volumes. The scrub detects bit rot: it reads and verifies all data at 4 "+
@@ -473,7 +473,7 @@ var (
 		"Corrupt records and segment regions found by the scrub.", "volume")
 )
 
-// Compaction.
+// Metrics of the volumes' compaction.
 var (
 	compactionMetrics = newGroup("Compaction",
 		"Exported by volumes. Compaction rewrites segments that are at least half dead, at 64 "+

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Seldom lets a line that many requests would write into the log once a minute. The
-// zero value is ready.
+// Seldom limits a log message that many requests could write to once per minute. The zero value is
+// ready to use.
 type Seldom struct {
-	next    atomic.Int64 // nanoseconds after started
+	next    atomic.Int64 // earliest time of the next message, in nanoseconds since started
 	omitted atomic.Int64
 }
 
@@ -16,7 +16,8 @@ const seldomEvery = time.Minute
 
 var started = time.Now()
 
-// Tell says whether to write it now, and how many were left out since the last one.
+// Tell reports whether the message may be logged now. If so, it also returns the number of messages
+// that were suppressed since the last one.
 func (s *Seldom) Tell() (now bool, omitted int64) {
 	t, next := int64(time.Since(started)), s.next.Load()
 	if t < next || !s.next.CompareAndSwap(next, t+int64(seldomEvery)) {

@@ -1,8 +1,12 @@
-// Package telemetry provides logging, Prometheus metrics and profiling. metrics.go declares every
-// metric; the parts of a node supply the values, most of them through Gauges.
+// Package telemetry provides logging, Prometheus metrics and profiling. [NewLogger] creates the
+// logger, and [NewRegistry] the registry of metrics. Begin with metrics.go, which declares every
+// [Metric]. The components of a node supply the values, most of them through [Gauges].
 //
-//	T1 A secret never reaches a log: callers give no field that holds one, and credential types print without it.
-//	T2 Metrics live in a registry of their own, not in the global one.
+// Invariants:
+//
+//	T1 A secret never reaches a log. Callers log no field that holds one, and credential types omit
+//	   it when they are printed.
+//	T2 Metrics are registered in their own registry, and not in Prometheus's global one.
 package telemetry
 
 import (
@@ -23,7 +27,8 @@ import (
 	"minikv/internal/tracing"
 )
 
-// NewLogger makes a logger to w. level may change; format is console or json.
+// NewLogger returns a logger that writes to w in the format "console" or "json". level may change
+// while the logger is in use.
 func NewLogger(w io.Writer, level zapcore.LevelEnabler, format string) (*zap.Logger, error) {
 	var enc zapcore.Encoder
 	switch format {
@@ -45,7 +50,7 @@ func encoderConfig() zapcore.EncoderConfig {
 	return ec
 }
 
-// NewRegistry makes a registry with the collectors of the Go runtime, the process and the build.
+// NewRegistry returns a registry with the metrics of the Go runtime, the process and the build.
 func NewRegistry() *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	version, commit := buildinfo.Get()
@@ -56,7 +61,7 @@ func NewRegistry() *prometheus.Registry {
 	return r
 }
 
-// MetricsHandler serves the registry in the Prometheus text form. While tracing is on it also
+// MetricsHandler serves the registry in the Prometheus text format. If tracing is on, it also
 // offers OpenMetrics, which has exemplars but writes the label le="1" as le="1.0".
 func MetricsHandler(r *prometheus.Registry) http.Handler {
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
@@ -64,38 +69,39 @@ func MetricsHandler(r *prometheus.Registry) http.Handler {
 	})
 }
 
-// PprofHandler serves the profiles below /debug/pprof/. The caller authenticates.
+// PprofHandler serves the profiles below /debug/pprof/. The caller must authenticate the requests.
 func PprofHandler() http.Handler {
 	m := http.NewServeMux()
 	m.HandleFunc("/debug/pprof/", pprof.Index)
 	m.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	m.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	m.HandleFunc("/debug/pprof/trace", pprof.Trace)
-	return m // the command line is left out: it is nobody's business
+	return m // pprof.Cmdline is omitted, to keep the command line private
 }
 
-// Sample is one number of a part at one moment. Metric.Sample makes it.
+// Sample is the value of a counter or gauge at one moment. Metric.Sample creates Samples.
 type Sample struct {
-	Name    string // as in minikv_volume_blobs
+	Name    string // such as minikv_volume_blobs
 	Help    string
-	Counter bool // it only grows; else a gauge
+	Counter bool // true for a counter, false for a gauge
 	Value   float64
-	Labels  map[string]string // the same names at every call
+	Labels  map[string]string // the label names must be the same in every scrape
 }
 
-// Gauges is a collector that asks a part for its numbers when metrics are read.
+// Gauges is a prometheus.Collector that calls Samples for the current values on each scrape.
 // Samples must not block.
 type Gauges struct {
 	Samples func() []Sample
 	mu      sync.Mutex
 }
 
-// Describe sends nothing: the collector is unchecked, since the part decides what it tells.
+// Describe sends nothing. That makes the collector unchecked, so that Samples may return different
+// metrics each time.
 func (g *Gauges) Describe(chan<- *prometheus.Desc) {}
 
-// Collect asks the part.
+// Collect calls g.Samples and sends the values to ch.
 func (g *Gauges) Collect(ch chan<- prometheus.Metric) {
-	g.mu.Lock() // one reader at a time
+	g.mu.Lock() // Samples is never called concurrently
 	defer g.mu.Unlock()
 	for _, s := range g.Samples() {
 		kind := prometheus.GaugeValue
