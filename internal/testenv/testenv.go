@@ -1,6 +1,7 @@
-// Package testenv decides whether a test can run on this machine. A test that lacks a program is
-// skipped on a developer's machine, with the remedy, and fails under CI, where .ci/run installs
-// everything. `make test` ends with the list of what was skipped.
+// Package testenv decides whether a test can run on this machine. A test calls [Need] for each
+// external program that it uses. If the program is missing, the test is skipped with a hint on how
+// to install it. Under CI it fails instead, because .ci/run installs everything. `make test` ends
+// with the list of skipped tests.
 package testenv
 
 import (
@@ -11,7 +12,7 @@ import (
 	"testing"
 )
 
-// sources say where the programs that tests need come from.
+// sources maps each program that a test needs to a hint on how to install it.
 var sources = map[string]string{
 	"aws":            "apt install awscli",
 	"bash":           "apt install bash",
@@ -60,7 +61,7 @@ func Need(t testing.TB, program string, otherNames ...string) string {
 	return ""
 }
 
-// NeedAll is Need for several programs. It names all that are missing.
+// NeedAll is like Need for several programs. Its message names all that are missing.
 func NeedAll(t testing.TB, programs ...string) {
 	t.Helper()
 	var missing []string

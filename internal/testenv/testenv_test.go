@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// recorder notes how a test would have ended.
+// recorder is a testing.TB that records whether a test would have been skipped or would have
+// failed.
 type recorder struct {
 	testing.TB
 	ended string
