@@ -6,19 +6,20 @@ import (
 	"sync"
 )
 
-// blobsMax is the number of blobs of a request that get spans. An object of 5 GiB has 1,280 blobs,
-// and each has about twelve spans.
+// blobsMax is the maximum number of blobs per request that get spans. An object of 5 GiB has 1,280
+// blobs, and each would have about twelve spans.
 const blobsMax = 64
 
-// blobBudget tracks the blobs that one request reads and writes.
+// blobBudget limits the blobs of one request that get spans, and counts the calls for the others.
 type blobBudget struct {
 	mu           sync.Mutex
 	traced       [][16]byte
-	calls, bytes int64 // of the blobs that are not traced
+	calls, bytes int64 // totals of the blobs that are not traced
 }
 
-// StartBlob is Start for a read or write of one replica of a blob. After the first 64 blobs of a
-// request, it only adds the call to two sums in the request's span.
+// StartBlob is like Start for a read or write of one replica of a blob. After the first 64 blobs of
+// a request, it starts no span, and only adds the call and its bytes to totals on the request's
+// span.
 func StartBlob(ctx context.Context, name string, id [16]byte, volume uint32, bytes int) (context.Context, Span) {
 	s := scopeOf(ctx)
 	if s == nil {

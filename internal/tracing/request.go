@@ -9,14 +9,16 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// forcedPerSecond bounds the traces that clients can force on a gateway with traceparent headers,
-// which are read before a request is authenticated.
+// forcedPerSecond limits the traces that clients can force a gateway to record with traceparent
+// headers. The limit is needed because the header is read before a request is authenticated.
 const forcedPerSecond = 100
 
-// Sampling says which traces are recorded.
+// Sampling determines which traces are recorded.
 type Sampling struct {
-	Ratio       float64 // of all traces, 0 to 1
-	ParentBased bool    // a request with a traceparent header follows its sampled flag instead
+	Ratio float64 // the fraction of traces to record, from 0 to 1
+	// ParentBased makes a request with a traceparent header follow that header's sampled flag instead
+	// of Ratio.
+	ParentBased bool
 }
 
 type sampler struct {
@@ -28,22 +30,24 @@ func newSampler(s Sampling) *sampler {
 	return &sampler{s, rate.NewLimiter(forcedPerSecond, forcedPerSecond)}
 }
 
-// sampleRoot decides about a trace that begins in this process.
+// sampleRoot reports whether to record a trace that begins in this process.
 func (s *sampler) sampleRoot() bool { return rand.Float64() < s.Ratio }
 
-// sampleClientTrace decides about a client's trace. The client chooses both the flag and the id, so
-// past the limit its request is sampled like one without a header.
+// sampleClientTrace reports whether to record a request that continues a client's trace. The client
+// chooses both the sampled flag and the trace ID, so beyond forcedPerSecond such requests are
+// recorded only at the configured ratio.
 func (s *sampler) sampleClientTrace(p traceparent) bool {
 	wanted := p.sampled
-	if !s.ParentBased { // as OpenTelemetry's TraceIDRatioBased, so that all services agree
+	// Decide as OpenTelemetry's TraceIDRatioBased sampler does, so that all services agree.
+	if !s.ParentBased {
 		wanted = binary.BigEndian.Uint64(p.traceID[8:])>>1 < uint64(s.Ratio*(1<<63))
 	}
 	return wanted && (s.sampleRoot() || s.forced.Allow())
 }
 
 // StartRequest starts the span of an HTTP request, if the sampler selects it. headers are the
-// values of its traceparent header. traceID is that of the span or else of a valid header; it is
-// empty while tracing is off.
+// values of the request's traceparent header. traceID is the ID of the span's trace or, if there is
+// no span, the ID in a valid header. It is empty while tracing is off.
 func StartRequest(ctx context.Context, headers []string) (_ context.Context, _ Span, traceID string) {
 	r := current.Load()
 	if r == nil {
@@ -62,7 +66,7 @@ func StartRequest(ctx context.Context, headers []string) (_ context.Context, _ S
 	return ctx, span, RefOf(ctx).TraceID()
 }
 
-// traceparent is the header of https://www.w3.org/TR/trace-context/.
+// traceparent is a parsed traceparent header, as https://www.w3.org/TR/trace-context/ defines it.
 type traceparent struct {
 	traceID     trace.TraceID
 	traceIDText string
@@ -87,7 +91,8 @@ func parseTraceparent(headers []string) (p traceparent, ok bool) {
 	return p, ok
 }
 
-// lowerHex decodes s, which has two digits for each byte of dst.
+// lowerHex decodes the hexadecimal text s into dst, and reports whether s has only digits and the
+// letters a to f. s must have two digits for each byte of dst.
 func lowerHex(dst []byte, s string) bool {
 	for i := range len(s) {
 		c := s[i]

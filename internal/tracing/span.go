@@ -13,14 +13,15 @@ import (
 	"minikv/internal/errs"
 )
 
-// textMax bounds an attribute in bytes. It is the length of the longest object key.
+// textMax is the maximum length of a text attribute in bytes, which is that of the longest object
+// key.
 const textMax = 1024
 
 // Span is one timed step of a trace. The methods of the zero Span do nothing. It is safe for
 // concurrent use.
 type Span struct {
 	span trace.Span
-	root *budget // only in the first span of a request or job
+	root *budget // set only in the first span of a request or job
 }
 
 func startSpan(parent trace.SpanContext, name string, options ...trace.SpanStartOption) Span {
@@ -43,7 +44,8 @@ func (s Span) scope(ctx context.Context, b *budget) context.Context {
 	return &scope{Context: ctx, parent: s.span.SpanContext(), span: s, budget: b}
 }
 
-// Recording reports whether s is a real span. Callers check it before work that only s needs.
+// Recording reports whether s is being recorded. Callers check it to avoid work that only the span
+// needs.
 func (s Span) Recording() bool { return s.span != nil }
 
 // Int sets an attribute and returns s.
@@ -118,7 +120,8 @@ func (s Span) Step(name string, start, end time.Time) {
 }
 
 // StartShared starts a trace for work that began at start and serves several requests, such as a
-// Raft entry. Its span links to the members, and each member links back.
+// Raft entry. members are the spans of those requests. The new span links to each member, and each
+// member links back.
 func StartShared(name string, start time.Time, members []Span) Span {
 	links := make([]trace.Link, len(members))
 	for i, m := range members {
@@ -133,7 +136,8 @@ func StartShared(name string, start time.Time, members []Span) Span {
 	return shared
 }
 
-// Now returns the time while tracing is on, and otherwise the zero time, which costs nothing.
+// Now returns the current time while tracing is on. Otherwise it returns the zero time, without the
+// cost of reading the clock.
 func Now() time.Time {
 	if !Enabled() {
 		return time.Time{}

@@ -1,5 +1,7 @@
-// Package tracing is the interface through which all roles record OpenTelemetry spans. Package otlp
-// configures it and exports the spans; only the binary imports that one.
+// Package tracing is the interface through which all roles record OpenTelemetry spans.
+// [StartRequest] and [StartRoot] begin a trace, [Start] adds a child [Span], and a [Ref] carries a
+// trace to another node. Begin with [Start]. Package otlp turns tracing on and exports the spans;
+// only the binary imports it.
 //
 // Invariants:
 //
@@ -21,7 +23,7 @@ import (
 // archive of a whole bucket would otherwise record millions.
 const spansMax = 1024
 
-// recorder is the configuration of the process.
+// recorder is the tracing configuration of the process.
 type recorder struct {
 	tracer  trace.Tracer
 	sampler *sampler
@@ -30,7 +32,8 @@ type recorder struct {
 // current is nil while tracing is off.
 var current atomic.Pointer[recorder]
 
-// Enable turns tracing on for the whole process. The tracer records all spans, or none.
+// Enable turns tracing on for the whole process. This package samples traces according to s, so the
+// tracer's own sampler must record either all spans or none.
 func Enable(tracer trace.Tracer, s Sampling) { current.Store(&recorder{tracer, newSampler(s)}) }
 
 // Disable turns tracing off. Spans that have started can still be ended.
@@ -39,7 +42,8 @@ func Disable() { current.Store(nil) }
 // Enabled reports whether tracing is on.
 func Enabled() bool { return current.Load() != nil }
 
-// scope is a context below a sampled span.
+// scope is a context that carries the sampled span whose children Start creates. A scope without a
+// budget hides the trace of its parent context (see Detach).
 type scope struct {
 	context.Context
 	parent trace.SpanContext
@@ -126,11 +130,12 @@ func Detach(ctx context.Context) context.Context {
 	return &scope{Context: ctx}
 }
 
-// Ref identifies a sampled span in calls between nodes: 16 bytes of trace id and 8 of span id. The
-// zero Ref is no span.
+// Ref identifies a sampled span in calls between nodes. It has 16 bytes of trace ID, followed by 8
+// bytes of span ID. The zero Ref means no span.
 type Ref [24]byte
 
-// RefOf returns the span that a call made with ctx is a child of.
+// RefOf returns a reference to the span in ctx, to be sent with a call to another node. It returns
+// the zero Ref if ctx has no sampled span.
 func RefOf(ctx context.Context) (r Ref) {
 	if s := scopeOf(ctx); s != nil {
 		traceID, spanID := s.parent.TraceID(), s.parent.SpanID()
@@ -139,7 +144,7 @@ func RefOf(ctx context.Context) (r Ref) {
 	return r
 }
 
-// Valid reports whether r is a span.
+// Valid reports whether r refers to a span.
 func (r Ref) Valid() bool { return r != Ref{} }
 
 // TraceID returns the trace id in hexadecimal, or "" for the zero Ref.

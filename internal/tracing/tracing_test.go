@@ -25,7 +25,8 @@ const (
 	notSampled  = "00-" + testTraceID + "-b7ad6b7169203331-00"
 )
 
-// record turns tracing on for the whole process, so its tests are not parallel.
+// record turns tracing on and returns the recorder of the spans. That affects the whole process, so
+// a test that calls it must not run in parallel.
 func record(t *testing.T, s Sampling) *tracetest.SpanRecorder {
 	spans := tracetest.NewSpanRecorder()
 	Enable(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans), sdktrace.WithSampler(sdktrace.AlwaysSample())).Tracer("test"), s)
@@ -41,7 +42,7 @@ func attributes(s sdktrace.ReadOnlySpan) map[string]any {
 	return m
 }
 
-// TestUnrecordedRequestsDoNotAllocate is T3.
+// No function allocates while tracing is off, or for a request that is not sampled (T3).
 func TestUnrecordedRequestsDoNotAllocate(t *testing.T) {
 	failure := errors.New("failure")
 	allocations := func(headers ...string) float64 {
@@ -69,7 +70,7 @@ func TestSampling(t *testing.T) {
 	for _, c := range []struct {
 		sampling    Sampling
 		headers     []string
-		least, most int // of 10,000 requests at one moment
+		least, most int // bounds on the sampled requests among 10,000 simultaneous ones
 	}{
 		{Sampling{1, true}, nil, 10000, 10000},
 		{Sampling{1, true}, []string{sampled}, 10000, 10000},
@@ -83,7 +84,7 @@ func TestSampling(t *testing.T) {
 		{Sampling{0.01, false}, []string{sampled}, 0, 0},
 		{Sampling{0.01, false}, []string{lowID}, 140, 280},
 	} {
-		synctest.Test(t, func(t *testing.T) { // time stands still
+		synctest.Test(t, func(t *testing.T) { // the fake clock keeps the rate limiter from refilling
 			s, n := newSampler(c.sampling), 0
 			for range 10000 {
 				if p, ok := parseTraceparent(c.headers); ok && s.sampleClientTrace(p) || !ok && s.sampleRoot() {
@@ -104,7 +105,7 @@ func TestUnsampledRequestKeepsClientTraceID(t *testing.T) {
 	require.Equal(t, testTraceID, id)
 }
 
-// TestSpansAreBounded is T5.
+// A request records a bounded number of spans, and its root span counts the omitted ones (T5).
 func TestSpansAreBounded(t *testing.T) {
 	spans := record(t, Sampling{Ratio: 1})
 	ctx, root := StartRoot(t.Context(), "root")
@@ -125,7 +126,7 @@ func TestSpansAreBounded(t *testing.T) {
 	}, attributes(ended[spansMax]))
 }
 
-// TestErrorsAreRecordedByKind is T4.
+// A span records the kind of an error, and never its message (T4).
 func TestErrorsAreRecordedByKind(t *testing.T) {
 	spans := record(t, Sampling{Ratio: 1})
 	_, span := StartRoot(t.Context(), "failed")
@@ -150,7 +151,8 @@ func TestSpansSurviveDisable(t *testing.T) {
 	require.Len(t, spans.Ended(), 1)
 }
 
-// FuzzTraceparent compares the parser with that of OpenTelemetry, which allocates.
+// FuzzTraceparent compares parseTraceparent with OpenTelemetry's parser, which the package avoids
+// because it allocates.
 func FuzzTraceparent(f *testing.F) {
 	for _, h := range []string{
 		sampled, notSampled, "", strings.ToUpper(sampled), sampled + "-x", "01" + sampled[2:] + "-x", "01" + sampled[2:] + "x", "ff" + sampled[2:],
@@ -161,9 +163,9 @@ func FuzzTraceparent(f *testing.F) {
 	f.Fuzz(func(t *testing.T, h string) {
 		got, ok := parseTraceparent([]string{h})
 		if ok && h[:2] == "00" {
-			h = h[:53] + map[bool]string{false: "00", true: "01"}[got.sampled] // it refuses unknown flags
+			h = h[:53] + map[bool]string{false: "00", true: "01"}[got.sampled] // OpenTelemetry refuses unknown flags
 		} else if len(h) == 56 && h[:2] == "00" {
-			return // it accepts a final dash
+			return // OpenTelemetry accepts a final dash
 		}
 		want := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(t.Context(), propagation.HeaderCarrier(http.Header{"Traceparent": {h}})))
 		require.Equal(t, want.IsValid(), ok)
