@@ -35,8 +35,8 @@ import (
 const (
 	exportMethod = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
 	userAgent    = "minikv"
-	attemptsMax  = 4        // about 2 s, so that a dead collector soon shows in the metrics
-	responseMax  = 64 << 10 // a response has at most a number and a message
+	attemptsMax  = 4        // about 2 s of retries, so that a dead collector soon shows in the metrics
+	responseMax  = 64 << 10 // a response has at most a count and a message
 )
 
 // client implements otlptrace.Client.
@@ -46,7 +46,7 @@ type client struct {
 	conn *grpc.ClientConn // for gRPC
 }
 
-// Start prepares the client and does not connect yet.
+// Start prepares the client without connecting to the collector.
 func (c *client) Start(context.Context) error {
 	if c.protocol == protocolHTTP {
 		c.web = &http.Client{
@@ -85,13 +85,13 @@ func (c *client) Stop(context.Context) error {
 	return nil
 }
 
-// temporaryError is a failure after which the export may be repeated.
+// temporaryError is a failure after which the export may be retried.
 type temporaryError struct {
 	error
-	after time.Duration // as the collector asked; 0: it did not
+	after time.Duration // the delay that the collector requested, or 0
 }
 
-// rejectedError is the error of an export of which the collector took only a part.
+// rejectedError is the error of an export in which the collector rejected some spans.
 type rejectedError struct {
 	spans   int64
 	message string
@@ -101,13 +101,13 @@ func (r rejectedError) Error() string {
 	return fmt.Sprintf("the collector rejected %d spans: %q", r.spans, r.message)
 }
 
-// UploadTraces sends one batch, and repeats that after a temporary failure.
+// UploadTraces sends one batch of spans, and retries after a temporary failure.
 func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
 	send := c.sendHTTP
 	if c.conn != nil {
 		send = c.sendGRPC
 	}
-	batch := &tracepb.TracesData{ResourceSpans: spans} // encoded like ExportTraceServiceRequest
+	batch := &tracepb.TracesData{ResourceSpans: spans} // has the same encoding as ExportTraceServiceRequest
 	retry := pace.Backoff{First: 250 * time.Millisecond, Max: time.Second}
 	for attempt := 1; ; attempt++ {
 		limited, cancel := context.WithTimeout(ctx, c.timeout)
@@ -133,7 +133,7 @@ func (c *client) sendHTTP(ctx context.Context, batch *tracepb.TracesData) ([]byt
 	if c.gzip {
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
-		_, _ = z.Write(body) // a buffer takes everything
+		_, _ = z.Write(body) // writing to a bytes.Buffer cannot fail
 		_ = z.Close()
 		body, header["Content-Encoding"] = b.Bytes(), []string{"gzip"}
 	}
@@ -150,14 +150,14 @@ func (c *client) sendHTTP(ctx context.Context, batch *tracepb.TracesData) ([]byt
 		return nil, temporaryError{error: err}
 	}
 	defer resp.Body.Close()
-	response, _ := io.ReadAll(io.LimitReader(resp.Body, responseMax)) // the status decides
+	response, _ := io.ReadAll(io.LimitReader(resp.Body, responseMax)) // only the status decides whether the export succeeded
 	if resp.StatusCode/100 == 2 {
 		return response, nil
 	}
 	err = fmt.Errorf("%s responded with %s", c.endpoint, resp.Status)
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // else the usual backoff
+		seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // without a valid header, the usual backoff applies
 		return nil, temporaryError{err, time.Duration(seconds) * time.Second}
 	}
 	return nil, err
@@ -173,7 +173,8 @@ func (c *client) sendGRPC(ctx context.Context, batch *tracepb.TracesData) ([]byt
 	return response.ProtoReflect().GetUnknown(), err
 }
 
-// partialSuccess returns the rejection in an ExportTraceServiceResponse, if it has one.
+// partialSuccess returns a rejectedError if an encoded ExportTraceServiceResponse reports rejected
+// spans, and nil otherwise.
 func partialSuccess(response []byte) error {
 	partial, _ := protowire.ConsumeBytes(field(response, 1, protowire.BytesType))
 	spans, _ := protowire.ConsumeVarint(field(partial, 1, protowire.VarintType))

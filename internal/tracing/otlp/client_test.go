@@ -14,7 +14,8 @@ import (
 // rejectsTwo is an ExportTraceServiceResponse with rejected_spans 2 and error_message "no".
 const rejectsTwo = "\x0a\x06\x08\x02\x12\x02no"
 
-// TestGzipIsNotRegistered: gRPC would announce it in every call between nodes.
+// No import may register the gzip compressor, because gRPC would then announce it in every call
+// between nodes.
 func TestGzipIsNotRegistered(t *testing.T) {
 	require.Nil(t, encoding.GetCompressor("gzip"))
 }

@@ -20,8 +20,9 @@ import (
 	"minikv/internal/tracing"
 )
 
-// The SDK reads the variables of the resource, the batches and the span limits itself, but it skips
-// a value that it cannot parse. This file checks those first, and reads the others.
+// The SDK reads the variables for the resource, the batches and the span limits itself, but it
+// ignores a value that it cannot parse. This file validates those variables first, and reads all
+// others.
 
 const (
 	protocolHTTP = "http/protobuf"
@@ -31,14 +32,14 @@ const (
 // queueMax bounds OTEL_BSP_MAX_QUEUE_SIZE. A span takes about 1 KiB while it waits.
 const queueMax = 1 << 20
 
-// settings are the variables that this package acts on.
+// settings holds the values of the OTEL_* variables that this package applies itself.
 type settings struct {
-	endpoint string // a complete URL; "": tracing is off
+	endpoint string // a complete URL; empty if tracing is off
 	protocol string
 	tls      *tls.Config
 	headers  map[string]string
 	gzip     bool
-	timeout  time.Duration // of one attempt to export
+	timeout  time.Duration // limits one export attempt
 	sampling tracing.Sampling
 	queue    int
 	warnings []string
@@ -57,7 +58,8 @@ func (v *variables) take(name string) string {
 	return value
 }
 
-// exporter takes an option of the exporter. Its variable for traces overrides the general one.
+// exporter takes the variable for an option of the exporter, and returns its name and value.
+// OTEL_EXPORTER_OTLP_TRACES_* overrides OTEL_EXPORTER_OTLP_*.
 func (v *variables) exporter(option string) (name, value string) {
 	general, specific := "OTEL_EXPORTER_OTLP_"+option, "OTEL_EXPORTER_OTLP_TRACES_"+option
 	name, value = general, v.take(general)
@@ -71,7 +73,8 @@ func (v *variables) refuse(name, format string, args ...any) {
 	v.errs = append(v.errs, fmt.Errorf("%s: %s", name, fmt.Sprintf(format, args...)))
 }
 
-// choice checks a value against a list, whose first entry is the default.
+// choice returns value in lower case if it is allowed, and records an error otherwise. The first
+// allowed value is the default.
 func (v *variables) choice(name, value string, allowed ...string) string {
 	chosen := cmp.Or(strings.ToLower(value), allowed[0])
 	if !slices.Contains(allowed, chosen) {
@@ -81,7 +84,8 @@ func (v *variables) choice(name, value string, allowed ...string) string {
 	return chosen
 }
 
-// number checks a whole number, and returns 0 if it is unset.
+// number parses a whole number from least to most, and records an error if value is not one. It
+// returns 0 for an empty or invalid value.
 func (v *variables) number(name, value string, least, most int) int {
 	n, err := strconv.Atoi(value)
 	if value != "" && (err != nil || n < least || n > most) {
@@ -91,7 +95,8 @@ func (v *variables) number(name, value string, least, most int) int {
 	return n
 }
 
-// readEnvironment checks the OTEL_* variables in environ.
+// readEnvironment validates the OTEL_* variables in environ, and returns the settings that they
+// make.
 func readEnvironment(environ []string) (settings, error) {
 	v := &variables{values: map[string]string{}}
 	for _, entry := range environ {
@@ -149,7 +154,7 @@ func (s *settings) readExporter(v *variables, endpointName, endpoint string) {
 func (s *settings) readEndpoint(v *variables, name, endpoint string) {
 	u, err := url.Parse(endpoint)
 	switch {
-	case strings.ContainsAny(endpoint, "@?#"): // not repeated, because it may be a secret
+	case strings.ContainsAny(endpoint, "@?#"): // the error omits the URL, which may hold a secret
 		v.refuse(name, "the URL must have no credentials, query or fragment; send credentials with OTEL_EXPORTER_OTLP_HEADERS")
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
 		v.refuse(name, "%q is not an http or https URL, such as http://collector:4318", endpoint)
@@ -259,7 +264,8 @@ func (s *settings) readLimits(v *variables) {
 	}
 }
 
-// readRest checks the resource, and names the variables that have no effect.
+// readRest validates the resource attributes, and warns of the remaining variables, which have no
+// effect.
 func (s *settings) readRest(v *variables) {
 	v.take("OTEL_SERVICE_NAME")
 	readPairs(v, "OTEL_RESOURCE_ATTRIBUTES", v.take("OTEL_RESOURCE_ATTRIBUTES"), func(_, _ string) bool { return true })

@@ -9,7 +9,8 @@ import (
 	"minikv/internal/tracing"
 )
 
-// environ expands "A=1 B=2", where "~" stands for "OTEL_EXPORTER_OTLP_".
+// environ splits a text such as "A=1 B=2" into environment entries, and expands "~" to
+// "OTEL_EXPORTER_OTLP_".
 func environ(s string) []string {
 	return strings.Fields(strings.ReplaceAll(s, "~", "OTEL_EXPORTER_OTLP_"))
 }
@@ -53,7 +54,7 @@ func TestSamplers(t *testing.T) {
 	}
 }
 
-// TestWrongValuesAreRefused is T7. The message names the variable, and never repeats a secret.
+// An invalid value is refused (T7). The message names the variable, and never shows a secret.
 func TestWrongValuesAreRefused(t *testing.T) {
 	for _, variables := range []string{
 		"~ENDPOINT=collector:4318", "~ENDPOINT=ftp://c", "~ENDPOINT=http://", "~ENDPOINT=http://u:hunter2@c", "~TRACES_ENDPOINT=http://c?key=hunter2",
@@ -74,7 +75,7 @@ func TestWrongValuesAreRefused(t *testing.T) {
 	}
 }
 
-// TestVariablesWithoutEffectAreNamed is T7.
+// A variable that has no effect is named in a warning (T7).
 func TestVariablesWithoutEffectAreNamed(t *testing.T) {
 	for _, variables := range []string{
 		"OTEL_SERVICE_NAME=a", "OTEL_TRACES_EXPORTER=otlp", "~HEADERS=a=hunter2", on + "OTEL_TRACES_SAMPLER_ARG=0.1", on + "OTEL_PROPAGATORS=b3",

@@ -1,5 +1,8 @@
-// Package otlp turns tracing on as the standard OTEL_* variables say, and exports spans to a
-// collector with OpenTelemetry's SDK, over HTTP or gRPC.
+// Package otlp configures tracing from the standard OTEL_* environment variables, and exports spans
+// to a collector with OpenTelemetry's SDK, over HTTP or gRPC. Begin with [Start], which returns the
+// process's [Exporter].
+//
+// Invariants:
 //
 //	T6 Ending a span never waits for the collector. Spans that do not reach it are counted.
 //	T7 Every OTEL_* variable takes effect, is refused, or is named in a warning.
@@ -27,12 +30,12 @@ import (
 	"minikv/internal/tracing"
 )
 
-// flushTimeout is how long a shutdown waits for the collector to take the last spans.
+// flushTimeout is how long a shutdown waits for the collector to accept the last spans.
 const flushTimeout = 2 * time.Second
 
-// Process describes the node in the resource of its spans.
+// Process describes this node for the OpenTelemetry resource that its spans carry.
 type Process struct {
-	Node  string // "": the host name
+	Node  string // if empty, the host name is used
 	Roles []string
 }
 
@@ -42,8 +45,8 @@ type Exporter struct {
 	queue    *queue
 }
 
-// Start reads the environment and turns tracing on. It returns nil if tracing is off. It does not
-// wait for the collector; an error names a variable that is wrong.
+// Start reads the environment and turns tracing on. It returns nil if the environment does not
+// enable tracing. It does not wait for the collector. An error names the invalid variable.
 func Start(p Process, log *zap.Logger) (*Exporter, error) {
 	s, err := readEnvironment(os.Environ())
 	if err != nil {
@@ -55,8 +58,8 @@ func Start(p Process, log *zap.Logger) (*Exporter, error) {
 	if s.endpoint == "" {
 		return nil, nil
 	}
-	// The SDK's own messages would bypass the log. Its settings are checked, and queue reports
-	// failed exports.
+	// The SDK's own messages would bypass the log, so they are discarded. They are not needed, because
+	// readEnvironment has validated the SDK's settings and countingExporter logs failed exports.
 	otel.SetLogger(logr.Discard())
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(error) {}))
 
@@ -65,9 +68,9 @@ func Start(p Process, log *zap.Logger) (*Exporter, error) {
 		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_ENDPOINT: %w", err)
 	}
 	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(countingExporter{q})
-	sampler := sdktrace.AlwaysSample() // package tracing has decided before it starts a span
+	sampler := sdktrace.AlwaysSample() // package tracing samples before it starts a span
 	if s.sampling == (tracing.Sampling{}) {
-		sampler = sdktrace.NeverSample() // always_off also refuses the traces of other nodes
+		sampler = sdktrace.NeverSample() // always_off also ignores traces that other nodes have sampled
 	}
 	e := &Exporter{queue: q, provider: sdktrace.NewTracerProvider(
 		sdktrace.WithSampler(sampler), sdktrace.WithSpanProcessor(q), sdktrace.WithResource(p.resource()))}
@@ -77,10 +80,11 @@ func Start(p Process, log *zap.Logger) (*Exporter, error) {
 	return e, nil
 }
 
-// resource returns the attributes of the process. The environment overrides them.
+// resource returns the OpenTelemetry resource of the process. Attributes from the environment
+// override those set here.
 func (p Process) resource() *resource.Resource {
 	version, _ := buildinfo.Get()
-	host, _ := os.Hostname() // without one, the attribute is empty
+	host, _ := os.Hostname() // after an error, the attribute is empty
 	if p.Node == "" {
 		p.Node = host
 	}
@@ -117,8 +121,8 @@ func (e *Exporter) Samples() []telemetry.Sample {
 	}
 }
 
-// queue wraps the SDK's batch processor, which does not say how many spans it drops. It admits no
-// more spans than that one has room for.
+// queue wraps the SDK's batch processor, which does not report how many spans it drops. queue
+// admits no more spans than the processor has room for, and counts the others as dropped.
 type queue struct {
 	sdktrace.SpanProcessor
 	client sdktrace.SpanExporter
@@ -126,7 +130,7 @@ type queue struct {
 	log    *zap.Logger
 	seldom telemetry.Seldom
 
-	waiting                   atomic.Int64 // in the queue or being sent
+	waiting                   atomic.Int64 // spans that are queued or being sent
 	exported, dropped, failed atomic.Int64
 }
 
@@ -140,7 +144,8 @@ func (q *queue) OnEnd(s sdktrace.ReadOnlySpan) {
 	q.SpanProcessor.OnEnd(s)
 }
 
-// countingExporter is the queue's client, as the batch processor calls it.
+// countingExporter is the exporter that the batch processor calls. It passes spans to the queue's
+// client, and counts the exported and the failed ones.
 type countingExporter struct{ *queue }
 
 // ExportSpans implements sdktrace.SpanExporter.
