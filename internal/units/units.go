@@ -1,5 +1,6 @@
 // Package units parses the sizes and durations that people write in settings, flags, files and
-// requests: 2G, 100Gi, 1.5TB, 7d, 1d12h. Units may be in any letter case.
+// requests, such as 2G, 100Gi, 1.5TB, 7d and 1d12h. Units may be in any letter case. See
+// [ParseSize] and [ParseDuration].
 package units
 
 import (
@@ -10,19 +11,20 @@ import (
 	"time"
 )
 
-// textMax bounds a value, in bytes, so that a request cannot ask for arithmetic on huge numbers.
+// textMax is the maximum length of a value in bytes, so that a request cannot cause arithmetic on
+// huge numbers.
 const textMax = 100
 
 // Error reports a text that is not a size or not a duration.
 type Error struct {
-	Text   string // what was given
+	Text   string // the rejected text
 	Kind   string // "size" or "duration"
-	Reason string // what is wrong, and how to write it
+	Reason string // what is wrong, and how to write the value correctly
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%q is not a %s: %s", e.Text, e.Kind, e.Reason) }
 
-// term is a number and its unit, each with optional spaces around it.
+// term matches a number and its unit, each with optional spaces around it.
 var term = regexp.MustCompile(`^[\s\p{Zs}]*([0-9]+\.?[0-9]*|\.[0-9]+)[\s\p{Zs}]*(\pL*)[\s\p{Zs}]*`)
 
 // cutTerm removes the first number and its unit from s. The number is nil if s starts with none.
@@ -44,7 +46,8 @@ func cutSign(s string) (rest string, negative bool) {
 	return strings.TrimPrefix(s, "+"), false
 }
 
-// malformed gives the reason for mistakes that sizes and durations share, or "" if s has none.
+// malformed checks s for the mistakes that sizes and durations share. It returns the reason for
+// refusing s, or "" if there is none.
 func malformed(s string) string {
 	switch {
 	case s == "":
@@ -63,7 +66,7 @@ func floor(r *big.Rat) (int64, bool) {
 	return n.Int64(), n.IsInt64()
 }
 
-// sizeUnits are in lower case and without the final "b".
+// sizeUnits maps each size unit, in lower case and without the final "b", to its number of bytes.
 var sizeUnits = map[string]int64{
 	"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "p": 1e15, "e": 1e18,
 	"ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30, "ti": 1 << 40, "pi": 1 << 50, "ei": 1 << 60,
@@ -97,7 +100,7 @@ func ParseSize(text string) (int64, error) {
 		return fail("it is negative")
 	case !fits:
 		return fail("it is 8EiB or more")
-	case n == 0 && number.Sign() != 0: // 0 often means "no limit"
+	case n == 0 && number.Sign() != 0: // rounding down to 0 would often mean "no limit"
 		return fail("it is less than one byte")
 	}
 	return n, nil
@@ -105,7 +108,7 @@ func ParseSize(text string) (int64, error) {
 
 const day = 24 * time.Hour
 
-// durationUnits are in lower case.
+// durationUnits maps each duration unit, in lower case, to its length.
 var durationUnits = func() map[string]time.Duration {
 	all := map[string]time.Duration{}
 	for d, names := range map[time.Duration]string{
@@ -121,9 +124,9 @@ var durationUnits = func() map[string]time.Duration {
 }()
 
 // ParseDuration parses everything that time.ParseDuration does, and also days (d, 24 hours), weeks
-// (w), years (y, 365 days), units as words ("7 days") and upper case. M means minutes only beside
-// hours or seconds, as in 1H30M: whoever means months by 6M must not get objects that expire after
-// six minutes. The result may be negative. The error is an *Error.
+// (w), years (y, 365 days), units as words ("7 days") and upper case. M means minutes only together
+// with hours or seconds, as in 1H30M, because a user who writes 6M for six months must not get
+// objects that expire after six minutes. The result may be negative. The error is an *Error.
 func ParseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil

@@ -50,7 +50,8 @@ func TestParseDuration(t *testing.T) {
 	}
 }
 
-// No text makes a parser panic, and what one accepts has a plain form with the same value.
+// No input makes a parser panic, and every accepted value parses to the same result from its
+// canonical form.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{"1.5TB", "100Gi", "1d12h", "-0", "5.", "5.d", ".5 w", "9223372036854775807"} {
 		f.Add(seed)
