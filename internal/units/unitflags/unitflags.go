@@ -1,4 +1,5 @@
-// Package unitflags makes command-line flags read their values with package units.
+// Package unitflags makes command-line flags parse their values with package units. See
+// [Durations].
 package unitflags
 
 import (
@@ -15,7 +16,9 @@ func Durations(fs *pflag.FlagSet) {
 			return
 		}
 		f.Value = duration{f.Value}
-		if f.DefValue == "0s" { // pflag hides "0s" only for its own type, and "0" for all
+		// The help hides a default of "0s" only for pflag's own duration type, but a default of "0" for
+		// every type.
+		if f.DefValue == "0s" {
 			f.DefValue = "0"
 		}
 	})
