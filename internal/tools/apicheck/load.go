@@ -38,8 +38,8 @@ func listPublic(dir string, mode packages.LoadMode) (map[string]*packages.Packag
 	return public, nil
 }
 
-// loadPublic returns the declarations of the packages that listPublic finds. It reads the source
-// and skips the bodies of functions, which takes seconds where compiling a release takes minutes.
+// loadPublic returns the declarations of the packages that listPublic finds. It type-checks the
+// source without function bodies, which is much faster than compiling the release.
 func loadPublic(dir string) ([]*types.Package, error) {
 	public, err := listPublic(dir, packages.NeedImports|packages.NeedDeps)
 	if err != nil {

@@ -1,14 +1,15 @@
-// Command apicheck checks that programs written for a release still compile. It generates a
-// package that uses every export of the release, and compiles it against the module in the current
-// folder.
+// Command apicheck checks that programs written for a release still compile. It generates a package
+// that uses every export of the release, and compiles it against the module in the current
+// directory.
 //
 //	apicheck RELEASE SOURCE DECIDED OUT.go
 //
-// SOURCE is a folder with the source of the release. OUT.go is a file for the generated package,
-// outside the module. A line "RELEASE api NAME" in the file DECIDED excuses an export, together
-// with its members.
+// SOURCE is a directory with the source of the release. OUT.go is a file for the generated package,
+// outside the module. The file DECIDED lists the intended incompatibilities: a line "RELEASE api
+// NAME", called a decision, excuses an export together with its members.
 //
-// Unlike a comparison of declarations, this accepts a type that has moved behind an alias.
+// Unlike a comparison of declarations, this accepts a type that has moved behind an alias. Begin
+// with check.run, and with the type program, which generates the package.
 package main
 
 import (
@@ -44,13 +45,14 @@ func main() {
 
 // check compares one release with the current source.
 type check struct {
-	release string // its name in messages and decisions
-	source  string // the folder of the release's module
-	tree    string // the folder of the current module
+	release string // the release's name in messages and in the DECIDED file
+	source  string // the directory of the release's module
+	tree    string // the directory of the current module
 	out     string // the generated file
 }
 
-// run returns a summary, or an error that lists the broken exports and the needless decisions.
+// run returns a summary, or an error that lists the broken exports that no decision excuses, or
+// else the decisions that excuse nothing. decided is the text of the DECIDED file.
 func (c check) run(decided string) (string, error) {
 	var excused []string
 	for line := range strings.Lines(decided) {
@@ -102,7 +104,8 @@ func (c check) brokenExports(excused []string) (broken map[string]string, total 
 	if err != nil {
 		return nil, 0, err
 	}
-	// An import of a missing package would hide all other errors of the compiler.
+	// Missing packages are reported here and left out of the generated program, because importing one
+	// would hide all other compiler errors.
 	broken = map[string]string{}
 	var kept []*types.Package
 	for _, p := range released {
@@ -118,9 +121,10 @@ func (c check) brokenExports(excused []string) (broken map[string]string, total 
 
 var compilerError = regexp.MustCompile(`(?m)^(.*?\.go):(\d+):\d+: (.*(?:\n\t.*)*)`)
 
-// compile builds the program, and adds the exports that fail to broken. The file lies outside the
-// tree, so it cannot import internal packages. It has no go.mod with a replace directive, because
-// the go command would then compile the tree again instead of using the build cache.
+// compile builds the generated program, and adds the exports that fail to compile to broken. The
+// file is outside the tree, so it cannot import internal packages. It has no go.mod with a replace
+// directive, because the go command would then compile the tree again instead of using the build
+// cache.
 func (c check) compile(p *program, broken map[string]string) error {
 	file, err := filepath.Abs(c.out)
 	if err != nil {

@@ -70,7 +70,8 @@ func writeModule(t *testing.T, text string) string {
 	return dir
 }
 
-// checkEdited checks the release against a copy in which pairs of old and new text are replaced.
+// checkEdited checks the test release against an edited copy of itself. edits are pairs of an old
+// text and its replacement.
 func checkEdited(t *testing.T, decided string, edits ...string) error {
 	tree := release
 	for i := 0; i < len(edits); i += 2 {

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// speller writes types as Go source. It writes H0, H1 and so on in place of the hidden ones.
+// speller writes types as Go source. In place of hidden types, which another module cannot name, it
+// writes the type parameters H0, H1 and so on.
 type speller struct {
 	*program
 	hidden []types.Type
@@ -118,7 +119,8 @@ func (s *speller) structure(t *types.Struct) string {
 	return "struct{" + strings.Join(fields, "; ") + "}"
 }
 
-// iface lists the methods of embedded interfaces one by one, so that a new one is noticed.
+// iface writes an interface with the methods of its embedded interfaces listed individually, so
+// that the check notices a method that is added to one of them.
 func (s *speller) iface(t *types.Interface) string {
 	if slices.ContainsFunc(slices.Collect(t.Methods()), func(m *types.Func) bool { return !m.Exported() }) {
 		return s.hide(t)
@@ -135,7 +137,8 @@ func (s *speller) iface(t *types.Interface) string {
 	return "interface{" + strings.Join(elements, "; ") + "}"
 }
 
-// constraint writes out a constraint whose name is hidden.
+// constraint writes a type constraint. If another module cannot name the constraint, it writes the
+// underlying interface.
 func (s *speller) constraint(t types.Type) string {
 	if named, ok := types.Unalias(t).(*types.Named); ok && types.IsInterface(t) && !s.canName(named.Obj()) {
 		t = t.Underlying()
@@ -143,7 +146,7 @@ func (s *speller) constraint(t types.Type) string {
 	return s.spell(t)
 }
 
-// params declares type parameters.
+// params returns the declarations of type parameters, each with its constraint.
 func (s *speller) params(params *types.TypeParamList) []string {
 	var declared []string
 	for param := range params.TypeParams() {
