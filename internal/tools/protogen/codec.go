@@ -11,8 +11,9 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// The messages that the state machine decodes and encodes for each object that is written. Other
-// messages inside them are left to the protobuf library.
+// decoded and encoded list the messages that get a generated decoder or encoder, because the state
+// machine processes them for each object that is written. Other messages inside them are left to
+// the protobuf library.
 var (
 	decoded = []protoreflect.Name{
 		"Entry", "Command", "PutObject", "Batch", "BatchOp", "BatchPut", "NewObject", "Checksum", "Attributes", "Written", "InlineRow",
@@ -26,7 +27,8 @@ var (
 
 const codecPackage = "coordinator/meta/internal/codec"
 
-// codec generates the per-message code of package codec, whose comment describes it.
+// codec generates the decoders and encoders in package coordinator/meta/internal/codec, whose
+// package comment describes them.
 func codec(req *pluginpb.CodeGeneratorRequest) (*pluginpb.CodeGeneratorResponse, error) {
 	plugin, err := protogen.Options{}.New(req)
 	if err != nil {
@@ -59,7 +61,8 @@ func slabOf(ident protogen.GoIdent) string { return "of" + ident.GoName }
 
 func inOneof(f *protogen.Field) bool { return f.Oneof != nil && !f.Oneof.Desc.IsSynthetic() }
 
-// tagOf is the tag with which the protobuf library writes a field.
+// tagOf returns the wire tag with which the protobuf library writes a field. It panics if the
+// generated code does not support the field's type.
 func tagOf(f *protogen.Field) uint64 {
 	kind := f.Desc.Kind()
 	switch {
@@ -76,7 +79,8 @@ func tagOf(f *protogen.Field) uint64 {
 	panic(fmt.Sprintf("%s: add this type of field to internal/tools/protogen/codec.go", f.Desc.FullName()))
 }
 
-// writeDecoder returns the wrappers of oneof fields that need slabs too.
+// writeDecoder generates the decoder of m. It returns the wrapper types of the oneof fields that
+// also need slabs.
 func writeDecoder(g *protogen.GeneratedFile, m *protogen.Message) (wrappers []protogen.GoIdent) {
 	g.P()
 	g.P("func (d *Decoder) decode", m.GoIdent.GoName, "(b []byte) *", m.GoIdent, " {")
@@ -98,7 +102,7 @@ func writeDecoder(g *protogen.GeneratedFile, m *protogen.Message) (wrappers []pr
 			g.P("o.", f.GoName, ", x.", f.Oneof.GoName, " = ", value, ", o")
 		case f.Desc.IsList() && f.Message != nil:
 			g.P(field, " = append(", field, ", ", value, ")")
-		case f.Desc.IsList(), f.Message != nil: // the library would merge a second one
+		case f.Desc.IsList(), f.Message != nil: // the protobuf library would merge a second occurrence
 			g.P("d.expect(", field, " == nil)")
 			fallthrough
 		default:
@@ -133,7 +137,8 @@ func decodedValue(g *protogen.GeneratedFile, f *protogen.Field) string {
 	}
 }
 
-// writeEncoder keeps the library's order: by number, then the oneofs, then unknown fields.
+// writeEncoder generates the encoder of m. It writes the fields in the same order as the protobuf
+// library: by number, then the oneofs, then unknown fields.
 func writeEncoder(g *protogen.GeneratedFile, m *protogen.Message) {
 	g.P()
 	g.P("func (e *encoder) encode", m.GoIdent.GoName, "(x *", m.GoIdent, ") {")

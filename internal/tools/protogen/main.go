@@ -1,6 +1,8 @@
-// Command protogen turns proto/*.proto into Go, with nothing but Go: protocompile parses, and the
-// protoc-gen-go that go.mod pins as a tool generates. Run it from the root of the module: go run
-// ./internal/tools/protogen.
+// Command protogen generates Go code from proto/*.proto without protoc. protocompile parses the
+// files, and the protoc-gen-go that go.mod pins as a tool generates the messages. codec.go and
+// survey.go add two generators of minikv's own. Run it from the root of the module:
+//
+//	go run ./internal/tools/protogen
 package main
 
 import (
@@ -21,8 +23,8 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// sources is the folder of the .proto files; generated packages go where their go_package says,
-// below the module's root.
+// sources is the directory of the .proto files. Each generated package is written to the directory
+// of its go_package option, below the module's root.
 const sources = "proto"
 
 func main() {
@@ -48,7 +50,7 @@ func run(ctx context.Context) error {
 	return write(resp)
 }
 
-// protoFiles lists the sources by base name.
+// protoFiles returns the base names of the .proto files, sorted.
 func protoFiles() ([]string, error) {
 	files, err := filepath.Glob(filepath.Join(sources, "*.proto"))
 	if err != nil {
@@ -64,7 +66,7 @@ func protoFiles() ([]string, error) {
 	return files, nil
 }
 
-// request compiles the files to what protoc would hand to its plugin, comments included.
+// request compiles the files to the request that protoc would send to a plugin, including comments.
 func request(ctx context.Context, files []string) (*pluginpb.CodeGeneratorRequest, error) {
 	c := protocompile.Compiler{
 		Resolver:       protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{sources}}),
@@ -86,7 +88,8 @@ func request(ctx context.Context, files []string) (*pluginpb.CodeGeneratorReques
 	}, nil
 }
 
-// withImports appends what f imports, then f: plugins want every file after its imports.
+// withImports appends the descriptors of f's imports to descs, followed by that of f, because
+// plugins require every file to follow its imports.
 func withImports(descs []*descriptorpb.FileDescriptorProto, seen map[string]bool, f protoreflect.FileDescriptor) []*descriptorpb.FileDescriptorProto {
 	if seen[f.Path()] {
 		return descs

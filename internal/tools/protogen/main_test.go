@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What is committed is what `make proto` makes.
+// The committed generated code must equal the output of `make proto`.
 func TestGeneratedCodeIsCurrent(t *testing.T) {
 	t.Chdir("../../..")
 	files, err := protoFiles()
@@ -20,7 +20,7 @@ func TestGeneratedCodeIsCurrent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := len(files) + 2; len(resp.GetFile()) != want { // and the survey and the codec
+	if want := len(files) + 2; len(resp.GetFile()) != want { // one file per source, plus the survey and the codec
 		t.Fatalf("%d files of %d", len(resp.GetFile()), want)
 	}
 	for _, f := range resp.GetFile() {
