@@ -15,8 +15,8 @@ func (r *release) archiveName(t target) string {
 	return "minikv-" + r.fileNumber() + "-" + t.String()
 }
 
-// archive writes a tar.gz with one folder: the program, its manual and completions, and on Linux
-// what a service needs.
+// archive writes the tar.gz for a target. It has one directory with the binary, the licenses, the
+// manual and the shell completions, and on Linux the files for a systemd service.
 func (r *release) archive(t target) error {
 	files := map[string]string{
 		"minikv": t.binary(), "LICENSE": "LICENSE", "THIRD-PARTY-LICENSES": notices, "README.md": "README.md",

@@ -20,8 +20,8 @@ import (
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// modulesOf are the modules that the binaries were linked from, by their paths. Go
-// writes them into each.
+// modulesOf returns the modules that are linked into the binaries, by module path. It reads them
+// from the build information in each binary.
 func modulesOf(all []target) (map[string]*debug.Module, error) {
 	modules := map[string]*debug.Module{}
 	for _, t := range all {
@@ -40,7 +40,7 @@ func modulesOf(all []target) (map[string]*debug.Module, error) {
 	return modules, nil
 }
 
-// writeBOM lists them for those who look for known faults: a CycloneDX bill of materials.
+// writeBOM writes a CycloneDX bill of materials that lists the modules, for vulnerability scanners.
 func (r *release) writeBOM(modules map[string]*debug.Module) error {
 	bom := cdx.NewBOM()
 	bom.Metadata = &cdx.Metadata{
@@ -59,12 +59,12 @@ func (r *release) writeBOM(modules map[string]*debug.Module) error {
 	}
 	bom.Components = &parts
 	return create("minikv-"+r.fileNumber()+".cdx.json", func(w io.Writer) error {
-		return cdx.NewBOMEncoder(w, cdx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cdx.SpecVersion1_5) // which all scanners read
+		return cdx.NewBOMEncoder(w, cdx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cdx.SpecVersion1_5) // a version that all scanners read
 	})
 }
 
-// writeNotices puts their licenses into one file, which most of them ask of those who give away
-// binaries.
+// writeNotices collects the licenses of the modules in one file, because most licenses require that
+// they accompany distributed binaries.
 func writeNotices(modules map[string]*debug.Module) error {
 	goroot, err := goOutput("env", "GOROOT")
 	if err != nil {
@@ -111,7 +111,7 @@ func writeNotices(modules map[string]*debug.Module) error {
 	return os.WriteFile(notices, text.Bytes(), 0o644)
 }
 
-// goOutput is what the go command says.
+// goOutput runs the go command and returns its standard output.
 func goOutput(args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
 	cmd.Stderr = os.Stderr

@@ -9,7 +9,7 @@ import (
 //go:embed minikv.rb.tmpl
 var formula string
 
-// What Homebrew calls systems and processors.
+// brewBlocks maps GOOS and GOARCH values to the names of Homebrew's conditional blocks.
 var brewBlocks = map[string]string{"darwin": "on_macos", "linux": "on_linux", "arm64": "on_arm", "amd64": "on_intel"}
 
 type (
@@ -20,7 +20,7 @@ type (
 	}
 )
 
-// formula writes minikv.rb, for a tap.
+// formula writes minikv.rb, the formula for a Homebrew tap.
 func (r *release) formula(all []target) error {
 	text, err := template.New("minikv.rb").Parse(formula)
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// What rpm calls processors; dpkg calls them as Go does.
+// rpmArch maps GOARCH values to rpm's architecture names. dpkg uses the same names as Go.
 var rpmArch = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 
-// pack writes the package that deploy/package/nfpm.yaml describes.
+// pack builds the deb or rpm package that deploy/package/nfpm.yaml describes.
 func (r *release) pack(format string, t target) error {
 	number := r.fileNumber()
 	name := fmt.Sprintf("minikv_%s_%s.deb", number, t.arch)
@@ -30,6 +30,6 @@ func (r *release) pack(format string, t target) error {
 	return cmd.Run()
 }
 
-// fileNumber is the version in names of files: GitHub changes ~ in them, and
-// SHA256SUMS would name others.
+// fileNumber returns the version for file names, with "-" in place of "~". GitHub replaces "~" in
+// the names of uploaded files, which would then no longer match SHA256SUMS.
 func (r *release) fileNumber() string { return strings.ReplaceAll(r.number, "~", "-") }

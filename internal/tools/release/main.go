@@ -1,6 +1,7 @@
-// Command release builds the release artifacts in bin/packages: deb, rpm and tar.gz, a Homebrew
-// formula, the list of what the binaries contain, and checksums. Two runs on one commit give equal
-// files. `make packages` runs it, in the root of the repository.
+// Command release builds the release artifacts in bin/packages: deb, rpm and tar.gz packages, a
+// Homebrew formula, a software bill of materials, and checksums. Two runs on the same commit
+// produce identical files. `make packages` runs it in the root of the repository. Begin with
+// release.make.
 package main
 
 import (
@@ -19,24 +20,24 @@ import (
 	"time"
 )
 
-// release is what all files of one run have in common.
+// release holds the parameters that all artifacts of one run share.
 type release struct {
-	version     string    // as `minikv version` tells it
-	number      string    // as packages have it
-	commitTime  time.Time // of the commit
+	version     string    // as `minikv version` prints it
+	number      string    // the version in the format of dpkg and rpm
+	commitTime  time.Time // used as the timestamp in the artifacts
 	ldflags     string
-	downloadURL string // the URL of the folder that will hold the files
+	downloadURL string // the URL of the directory that will hold the files
 	home        string
 }
 
 const (
 	binaries = "bin/build"
 	out      = "bin/packages"
-	share    = "bin/share" // of `make manual`
+	share    = "bin/share" // written by `make manual`
 	notices  = binaries + "/THIRD-PARTY-LICENSES"
 )
 
-// target is a system that a binary is for.
+// target is an operating system and architecture that a binary is built for.
 type target struct{ os, arch string }
 
 func (t target) String() string { return t.os + "-" + t.arch }
@@ -100,14 +101,15 @@ func (r *release) make(targets []string) error {
 }
 
 func (r *release) build(t target) error {
-	// The commit is in ldflags; Go's own note of it depends on how the clone was made.
+	// The commit is passed in ldflags. Go's own VCS stamp is turned off, because it depends on how the
+	// repository was cloned.
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", r.ldflags, "-o", t.binary(), "./cmd/minikv")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+t.os, "GOARCH="+t.arch)
 	return cmd.Run()
 }
 
-// create makes a file of the release.
+// create creates a file in the output directory, and calls write to fill it.
 func create(name string, write func(io.Writer) error) error {
 	f, err := os.Create(filepath.Join(out, name))
 	if err != nil {
@@ -127,7 +129,7 @@ func fileSHA256(name string) (string, error) {
 	return fmt.Sprintf("%x", h.Sum(nil)), err
 }
 
-// writeChecksums writes SHA256SUMS, for sha256sum -c.
+// writeChecksums writes SHA256SUMS in the format that sha256sum -c reads.
 func writeChecksums() error {
 	entries, err := os.ReadDir(out)
 	if err != nil {

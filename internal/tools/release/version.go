@@ -12,8 +12,9 @@ var (
 	untagged = regexp.MustCompile(`^([0-9a-f]{7,40}|devel)(-dirty)?$`)
 )
 
-// packageVersion makes of what `git describe` says a version that dpkg and rpm order as time went:
-// candidates before their release, commits after it, and what never had a tag before all that has.
+// packageVersion converts the output of `git describe` to a version that dpkg and rpm sort
+// chronologically. Release candidates sort before their release and later commits after it. Builds
+// without any tag sort before all tagged ones.
 func packageVersion(described string, commitTime time.Time) (string, error) {
 	if m := tagged.FindStringSubmatch(described); m != nil && !untagged.MatchString(described) {
 		v := m[1]
