@@ -1,5 +1,5 @@
-// Testreport runs go test with its own arguments, prints what that prints, and ends with the list
-// of the skipped tests, grouped by their reason.
+// Command testreport runs go test with the given arguments. It prints the output of failed tests
+// and the result of each package, and ends with the list of skipped tests, grouped by reason.
 package main
 
 import (
@@ -44,13 +44,14 @@ func run(args []string) error {
 // event is a line of go test -json.
 type event struct{ Action, Package, Test, Output string }
 
-// logLine matches the line of t.Skip, and captures its text.
+// logLine matches a line that a test has logged, such as the message of t.Skip, and captures its
+// text.
 var logLine = regexp.MustCompile(`(?m)^\s+\S+\.go:\d+: (.*)$`)
 
 // report prints the output of failed tests and the result of each package to out, and a line
 // "REASON<tab>TEST" for each skipped test to skips.
 func report(events io.Reader, out, skips io.Writer) error {
-	running := map[string]map[string][]byte{} // output, by package and test
+	running := map[string]map[string][]byte{} // output of the running tests, by package and test
 	for d := json.NewDecoder(bufio.NewReader(events)); ; {
 		var e event
 		if err := d.Decode(&e); errors.Is(err, io.EOF) {
@@ -80,7 +81,7 @@ func report(events io.Reader, out, skips io.Writer) error {
 func finish(e event, tests map[string][]byte, out, skips io.Writer) {
 	text := tests[e.Test]
 	switch {
-	case e.Test == "" && e.Action == "fail": // with the tests that a panic or a timeout cut short
+	case e.Test == "" && e.Action == "fail": // also print the tests that a panic or a timeout cut short
 		for _, name := range slices.Backward(slices.Sorted(maps.Keys(tests))) {
 			fmt.Fprintf(out, "%s", tests[name])
 		}
@@ -98,10 +99,10 @@ func finish(e event, tests map[string][]byte, out, skips io.Writer) {
 	}
 }
 
-// namesMax is how many tests are named for one reason.
+// namesMax is the maximum number of tests that are named for one reason.
 const namesMax = 4
 
-// printSkips prints the skips of report, grouped by their reason.
+// printSkips prints the skipped tests that report has collected, grouped by reason.
 func printSkips(out io.Writer, skips string) {
 	tests := map[string][]string{} // by reason
 	for line := range strings.Lines(skips) {

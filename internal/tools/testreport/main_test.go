@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestReport reads what the real go test says of a test that passes, skips, fails and panics.
+// TestReport runs the real go test on tests that pass, skip, fail and panic, and checks the report
+// of its output.
 func TestReport(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module sample\n"), 0o600))
