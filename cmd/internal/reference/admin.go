@@ -160,8 +160,8 @@ func identitySections(p *page, s *schema) {
 	}
 }
 
-// usedBy lists the fields of Go structs that several verbs share although only some of them use the
-// field, with a regular expression for the names of those verbs.
+// usedBy covers the request and response structs that several identity operations share. It maps
+// each field that only some of those operations use to a regular expression for their names.
 var usedBy = map[string]string{
 	"Holder.UserName":                     "User",
 	"Holder.GroupName":                    "Group",
@@ -179,7 +179,8 @@ var usedBy = map[string]string{
 	".PermissionsBoundary":                refused,
 }
 
-// refused matches no verb: the server rejects a request that has the field.
+// refused is a pattern that matches no operation. It marks a field that the server rejects in every
+// request.
 const refused = "^$"
 
 func usesField(verb string, f field) bool {

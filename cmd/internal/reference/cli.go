@@ -80,7 +80,7 @@ func cliPage(p *page) {
 // them.
 func commandSection(p *page, c *cobra.Command, shared []command.Flag) {
 	p.heading(3, c.CommandPath())
-	if c.Name() == "completion" { // cobra's own texts are instructions for each shell
+	if c.Name() == "completion" { // cobra's own help has long instructions for each shell
 		p.text("Print the completion script for `bash`, `zsh`, `fish` or `powershell`. It completes commands, flags, keys and names.")
 		p.block("text", "minikv completion SHELL")
 		return
@@ -128,7 +128,7 @@ func commandSection(p *page, c *cobra.Command, shared []command.Flag) {
 func description(p *page, help string) {
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(help), "\n\n") {
 		switch {
-		case strings.HasPrefix(paragraph, "  MINIKV_"): // the secrets of serve
+		case strings.HasPrefix(paragraph, "  MINIKV_"): // the table of secret variables in the help of serve
 			p.table("Variable", "Description")
 			for line := range strings.Lines(paragraph) {
 				name, usage, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -146,7 +146,7 @@ var indentation = regexp.MustCompile(`(?m)^  `)
 
 func unindent(lines string) string { return indentation.ReplaceAllString(lines, "") }
 
-// statedDefault matches a default that a usage text states itself.
+// statedDefault matches a default value at the end of a flag's usage text.
 var statedDefault = regexp.MustCompile(` \(default:? (.*)\)$`)
 
 func flagTable(p *page, flags []command.Flag) {

@@ -3,7 +3,7 @@ package main
 // This file has the descriptions of the admin API's identity operations. Their fields come from the
 // code, and generating the page fails if an operation is missing here.
 
-// verb is an operation of package identity.
+// verb is an operation of package identity, with its path below /admin/v1/ and its description.
 type verb struct{ path, description string }
 
 const extension = " Not part of AWS's API."

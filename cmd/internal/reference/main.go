@@ -1,7 +1,7 @@
 // Command reference generates the reference pages of the manual from the code: settings, metrics,
 // commands, the admin API, S3 operations and status codes. It also generates the web console's
-// types of the admin API. `make docs` runs it, and its test fails when a generated file is out of
-// date.
+// TypeScript types for the admin API. `make docs` runs it, and its test fails when a generated file
+// is out of date. Begin with the table generators, whose functions each write one page.
 package main
 
 import (
@@ -49,8 +49,8 @@ func write(dir string) error {
 	return failures
 }
 
-// generate returns the text of a page. It fails if the code has something that the page cannot
-// describe, or the reverse.
+// generate returns the text of a page. It fails if something in the code lacks a description, or if
+// a description refers to something that is not in the code.
 func generate(name string) (string, error) {
 	p := new(page)
 	comment := "<!-- %s -->\n"

@@ -9,10 +9,11 @@ import (
 	"unicode/utf8"
 )
 
-// lineMax is the length of a line of prose in the manual.
+// lineMax is the maximum length of a line of prose in the manual.
 const lineMax = 100
 
-// page is a Markdown page in the making. Each block starts with an empty line.
+// page builds a Markdown page and collects the errors of its generator. Each block starts with an
+// empty line.
 type page struct {
 	strings.Builder
 	err error
@@ -79,7 +80,7 @@ func wrap(paragraph, indent string) string {
 	return out + line + "\n"
 }
 
-// code formats a name or a value; an empty one stays empty.
+// code formats s as inline code. An empty string stays empty.
 func code(s string) string {
 	if s == "" {
 		return ""
@@ -90,12 +91,14 @@ func code(s string) string {
 // literal matches the flags, environment variables and URLs in a help text.
 var literal = regexp.MustCompile(`--[a-z]([a-z0-9.-]*[a-z0-9])?|\b[A-Z][A-Z0-9]+(_[A-Z0-9]+)+\b|https?://[\w.:]*\w`)
 
-// markdown converts plain help text.
+// markdown converts plain help text to Markdown. It formats flags, variables and URLs as code, and
+// escapes special characters.
 func markdown(help string) string {
 	return strings.NewReplacer("*", `\*`, "<", `\<`, "$", `\$`).Replace(literal.ReplaceAllStringFunc(help, code))
 }
 
-// sentence converts a help text that starts in lower case and has no final period.
+// sentence converts a help text to a Markdown sentence, with a capital first letter and a final
+// period.
 func sentence(help string) string {
 	if help == "" {
 		return ""
@@ -104,7 +107,7 @@ func sentence(help string) string {
 	return markdown(string(unicode.ToUpper(first)) + strings.TrimSuffix(help[size:], ".") + ".")
 }
 
-// link refers to a heading of the same page.
+// link returns a Markdown link to a heading of the same page.
 func link(text, heading string) string {
 	anchor := strings.NewReplacer(" ", "-", "/", "", "(", "", ")", "", ",", "").Replace(strings.ToLower(heading))
 	return "[" + text + "](#" + anchor + ")"

@@ -19,9 +19,9 @@ type schema struct {
 // field is a member of a JSON object.
 type field struct {
 	name, comment string
-	owner         string // the name of the Go struct that declares it; empty if that has none
+	owner         string // name of the Go struct that declares the field; empty if anonymous
 	typ           types.Type
-	optional      bool // omitted if it is empty
+	optional      bool // whether the field is omitted from the JSON when it is empty
 }
 
 // fields returns the members of a struct, with those of embedded structs. It leaves out request
@@ -63,7 +63,7 @@ func (s *schema) typeName(t types.Type) string {
 	if named, ok := t.(*types.Named); ok {
 		_, isStruct := named.Underlying().(*types.Struct)
 		switch name := named.Obj().Name(); {
-		case name == "Time": // of package time or identity
+		case name == "Time": // time.Time or identity.Time
 			return "timestamp"
 		case isStruct && named.Obj().Exported():
 			s.linked[name] = named
@@ -118,7 +118,8 @@ func (s *schema) table(p *page, title string, fields []field) {
 	}
 }
 
-// typeSections describes the linked types, and those that they link to.
+// typeSections writes a section for each type that the page links to, directly or through the
+// fields of another linked type.
 func (s *schema) typeSections(p *page) {
 	for known := 0; known < len(s.linked); {
 		known = len(s.linked)

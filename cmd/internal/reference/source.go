@@ -14,14 +14,16 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// source is the type-checked code of the admin API. Reflection would not do: it sees neither the
-// comments of fields nor the response types of identity's verbs, which are returned as any.
+// source is the type-checked code of the admin API. Reflection is not enough, because it sees
+// neither the comments of fields nor the response types of identity's operations, which are
+// returned as any.
 type source struct {
 	ops, identity, bulk *packages.Package
-	comments            map[token.Pos]string // of struct fields
+	comments            map[token.Pos]string // comments of struct fields, by the position of the field's name
 }
 
-// signature has the Go types of an operation's request and response. nil means that there is none.
+// signature has the Go types of an operation's request and response. A type is nil if the operation
+// has no request or no response.
 type signature struct{ request, response types.Type }
 
 func loadSource() (*source, error) {
@@ -52,7 +54,7 @@ func loadSource() (*source, error) {
 	return s, err
 }
 
-// forEachNode visits all syntax nodes of one type in a package.
+// forEachNode calls visit for each syntax node of type N in a package.
 func forEachNode[N ast.Node](pkg *packages.Package, visit func(N)) {
 	for _, file := range pkg.Syntax {
 		for node := range ast.Preorder(file) {
