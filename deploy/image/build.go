@@ -25,7 +25,8 @@ type buildInfo struct {
 	commitTime      time.Time
 }
 
-// build makes an image of two layers: what seldom changes, and the binary.
+// build assembles an image with two layers: the files that seldom change, and the binary with its
+// links.
 func build(s spec, a buildInfo, arch, binary string) (v1.Image, error) {
 	program, err := os.ReadFile(binary)
 	if err != nil {
@@ -73,11 +74,11 @@ func build(s spec, a buildInfo, arch, binary string) (v1.Image, error) {
 	return mutate.ConfigFile(img, c)
 }
 
-// baseFiles is what the binary expects of a machine. A new volume at /data gets the owner of the
-// folder.
+// baseFiles returns the files and directories that the binary needs in an otherwise empty image. A
+// new volume that is mounted at /data inherits the owner of that directory.
 func baseFiles() []file {
 	return []file{
-		{path: "data/", mode: 0o1777, owner: user}, // for other users, too (docker run --user)
+		{path: "data/", mode: 0o1777, owner: user}, // also writable for other users (docker run --user)
 		{path: "etc/", mode: 0o755},
 		{path: "etc/passwd", mode: 0o644, data: fmt.Appendf(nil, "root:x:0:0:root:/:/sbin/nologin\nminikv:x:%d:%[1]d:minikv:/data:/sbin/nologin\n", user)},
 		{path: "etc/group", mode: 0o644, data: fmt.Appendf(nil, "root:x:0:\nminikv:x:%d:\n", user)},
@@ -88,18 +89,19 @@ func baseFiles() []file {
 	}
 }
 
-// rootCertificates are Mozilla's, without those that may only sign for some.
+// rootCertificates returns Mozilla's root certificates in PEM format. It omits roots that are
+// trusted only with constraints, which a PEM bundle cannot express.
 func rootCertificates() []byte {
 	var b bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {
-			_ = pem.Encode(&b, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}) // into memory
+			_ = pem.Encode(&b, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}) // writing to a bytes.Buffer cannot fail
 		}
 	}
 	return b.Bytes()
 }
 
-// layerOf is a tar in which all files are of one time.
+// layerOf returns a tar archive of files and symbolic links, all with the same modification time.
 func layerOf(files []file, links map[string]string, modTime time.Time) ([]byte, error) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)

@@ -13,7 +13,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestImageRunsInDocker where there is a Docker engine.
+// TestImageRunsInDocker loads the image into a Docker engine, and starts and stops a container
+// twice. It is skipped without an engine.
 //
 //ci:part image
 func TestImageRunsInDocker(t *testing.T) {
@@ -36,7 +37,7 @@ func TestImageRunsInDocker(t *testing.T) {
 	s3, rest := freePorts(t)
 	name := fmt.Sprint("minikv-test-", os.Getpid())
 	t.Cleanup(func() {
-		_ = exec.Command("docker", "rm", "-f", name).Run() // of a test that failed
+		_ = exec.Command("docker", "rm", "-f", name).Run() // a failed test may have left the container behind
 		for _, args := range [][]string{{"volume", "rm", name}, {"rmi", "minikv-test:v1", "minikv-test:latest"}} {
 			if out, err := exec.Command("docker", args...).CombinedOutput(); err != nil {
 				t.Errorf("%v: %s", err, out)
@@ -45,7 +46,7 @@ func TestImageRunsInDocker(t *testing.T) {
 	})
 	start := []string{"run", "-d", "--name", name, "--network", "host", "-v", name + ":/data", "-e", "MINIKV_DEFAULT_BUCKETS=photos",
 		"-e", "MINIKV_BALLAST_SIZE=0", "-e", "MINIKV_VOLUME_RESERVE=1MiB", "minikv-test:v1", "serve", "--s3", s3, "--rest", rest}
-	for range 2 { // the volume keeps its data and credentials
+	for range 2 { // the second start reuses the volume's data and credentials
 		if out, err := docker(start...); err != nil {
 			t.Fatal(err, out)
 		}

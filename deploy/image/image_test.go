@@ -37,7 +37,8 @@ func must[T any](t *testing.T) func(T, error) T {
 	}
 }
 
-// buildImage builds the image as a user does, and reads it as a container engine does.
+// buildImage builds the image through the command line, and loads the resulting file as a container
+// engine does.
 func buildImage(t *testing.T, binary string) (file string, img v1.Image) {
 	dir := t.TempDir()
 	if err := run([]string{"-out", dir, "-version", "v1.2+3", "-time", "1700000000", runtime.GOARCH + "=" + binary}); err != nil {
@@ -61,7 +62,8 @@ func TestEqualBinariesGiveEqualImages(t *testing.T) {
 	}
 }
 
-// TestPushUploadsMultiArchImage, and a release is its latest one.
+// A push uploads one image for all architectures. The tag "latest" follows final releases, and not
+// release candidates.
 func TestPushUploadsMultiArchImage(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "minikv")
 	if err := os.WriteFile(binary, []byte("a program"), 0o600); err != nil {
@@ -85,7 +87,7 @@ func TestPushUploadsMultiArchImage(t *testing.T) {
 	}
 }
 
-// freePorts are free ones for S3 and REST.
+// freePorts returns two unused loopback addresses, for the S3 and the REST API.
 func freePorts(t *testing.T) (s3, rest string) {
 	var all []string
 	for range 2 {
@@ -109,7 +111,8 @@ func eventually(t *testing.T, what string, ok func() (string, bool)) {
 	}
 }
 
-// TestStartsInAnEmptyRoot runs the image's command with nothing but the image's files, as its user.
+// TestStartsInAnEmptyRoot runs the image's command as the image's user, in a chroot that has only
+// the image's files.
 //
 //ci:part image
 func TestStartsInAnEmptyRoot(t *testing.T) {
@@ -126,7 +129,7 @@ func TestStartsInAnEmptyRoot(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		t.Cleanup(cancel)
 		cmd := exec.CommandContext(ctx, "/usr/bin/"+c.Entrypoint[0], args...)
-		cmd.Err = nil // the path is one in the image
+		cmd.Err = nil // the path exists only in the image, so ignore a failed lookup
 		cmd.Dir = c.WorkingDir
 		cmd.Env = append(c.Env, "MINIKV_S3="+s3, "MINIKV_REST="+rest, "MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=1MiB", "MINIKV_DEFAULT_BUCKETS=photos")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: user, Gid: user}}

@@ -1,10 +1,11 @@
-// Image builds container images of minikv without a daemon: from a static binary for each
-// processor, and nothing else but certificate authorities. Equal binaries give equal images.
+// Command image builds container images of minikv without a container daemon. The default image has
+// a static binary, CA certificates and little else. Identical binaries produce identical images.
 //
 //	go run ./deploy/image -out DIR [-push REPOSITORY] amd64=BINARY [arm64=BINARY]
 //
-// DIR gets a file for each processor that `docker load` and `podman load` take. With -push, all of
-// them go to a registry as one image, by the credentials of `docker login`.
+// It writes a file for each architecture to DIR, which `docker load` and `podman load` accept. With
+// -push, it also uploads them to a registry as one multi-architecture image, with the credentials
+// of `docker login`. Begin with specs.go, which defines the images.
 package main
 
 import (
@@ -70,10 +71,12 @@ func run(args []string) error {
 	return pushIndex(index, *push, *version)
 }
 
-// releaseVersion is what may be the latest: no version of a commit, and no candidate.
+// releaseVersion matches the version of a final release. Only such a version gets the tag "latest"
+// in a registry; release candidates and untagged commits do not.
 var releaseVersion = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+$`)
 
-// pushIndex brings the image for all processors into a registry, under its version.
+// pushIndex uploads the multi-architecture image to a registry, tagged with its version and, for a
+// final release, with "latest".
 func pushIndex(index v1.ImageIndex, repository, version string) error {
 	tags := []string{tag(version)}
 	if releaseVersion.MatchString(version) {
@@ -92,5 +95,5 @@ func pushIndex(index v1.ImageIndex, repository, version string) error {
 	return nil
 }
 
-// tag is a version as tags may be: they have no '+'.
+// tag converts a version to an image tag, which must not contain '+'.
 func tag(version string) string { return strings.ReplaceAll(version, "+", "-") }

@@ -9,13 +9,13 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// minio takes the place of the images minio/minio, bitnami/minio and minio/mc; see
-// docs/guides/migrate-from-minio.md.
-// Start scripts need a shell. Its user is root, as in the first of these, or it could not write to
-// volumes that were made for them.
+// minio returns the image that replaces minio/minio, bitnami/minio and minio/mc; see
+// docs/guides/migrate-from-minio.md. It includes shells, because start scripts need one. It runs as
+// root, like minio/minio, because it could not otherwise write to volumes that were created for
+// those images.
 func minio() spec {
-	// sh is bash, which replaces itself with the last command of `sh -c`. The shell of busybox would
-	// stay process 1 and not pass the signal of `docker stop` on to the server.
+	// sh is a link to bash, which replaces itself with the last command of `sh -c`. The shell of
+	// busybox would remain process 1, and would not forward the signal of `docker stop` to the server.
 	links := map[string]string{"bin": "usr/bin", "sbin": "usr/bin", "usr/bin/sh": "bash"}
 	for _, name := range []string{"minio", "mc", "curl", "docker-entrypoint.sh"} {
 		links["usr/bin/"+name] = "minikv"
@@ -33,7 +33,7 @@ func minio() spec {
 	}}
 }
 
-// applets are the commands of busybox that scripts use.
+// applets lists the busybox commands that the image provides for scripts.
 const applets = `[ [[ ash awk base64 basename bc cat chgrp chmod chown clear cmp cp cut date dd df diff dirname dos2unix du echo egrep env
 	expr false fgrep find fold free getopt grep groups gunzip gzip head hexdump hostname id install kill killall less ln logger
 	ls md5sum mkdir mkfifo mknod mktemp more mv nc netstat nl nproc nslookup od paste pidof ping printf ps pwd readlink realpath
@@ -41,10 +41,12 @@ const applets = `[ [[ ash awk base64 basename bc cat chgrp chmod chown clear cmp
 	test time timeout top touch tr true truncate tty uname uniq unlink unzip uptime usleep vi watch wc wget which who whoami
 	xargs xxd yes zcat`
 
-// shellsDir has a folder for each processor, which the script shells fills.
+// shellsDir has a subdirectory with the shells for each architecture. The script
+// deploy/image/shells downloads them.
 var shellsDir = filepath.Join("bin", "shells")
 
-// waitForPort is a command of Bitnami's images, which the jobs of its chart call.
+// waitForPort implements wait-for-port, a command of Bitnami's images that the jobs of Bitnami's
+// Helm chart call.
 const waitForPort = `#!/bin/bash
 # wait-for-port --host=HOST --state=inuse --timeout=SECONDS PORT
 host=localhost seconds=30 port=
@@ -63,10 +65,11 @@ until (exec 3<>"/dev/tcp/$host/$port") 2>/dev/null; do
 done
 `
 
-// shells are Debian's static busybox and bash, with their licences.
+// shells returns the files of Debian's static busybox and bash with their licenses, and the other
+// files that scripts need.
 func shells(arch string) ([]file, error) {
 	files := []file{
-		{path: "root/", mode: 0o777}, // for whichever user a container has
+		{path: "root/", mode: 0o777}, // the home directory, writable for any user of the container
 		{path: "usr/share/", mode: 0o755},
 		{path: "usr/share/doc/", mode: 0o755},
 		{path: "usr/bin/wait-for-port", mode: 0o755, data: []byte(waitForPort)},

@@ -20,8 +20,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// TestMinIOImageRunsMinIOCommands runs what a compose file has for MinIO with nothing but the
-// image's files.
+// TestMinIOImageRunsMinIOCommands runs commands that are typical of compose files for MinIO, in a
+// chroot that has only the image's files.
 //
 //ci:part image
 func TestMinIOImageRunsMinIOCommands(t *testing.T) {
@@ -47,7 +47,7 @@ func TestMinIOImageRunsMinIOCommands(t *testing.T) {
 	}
 	root := filepath.Join(dir, "root")
 	unpack(t, img, root)
-	if err := os.Mkdir(root+"/dev", 0o755); err != nil { // a container engine makes it
+	if err := os.Mkdir(root+"/dev", 0o755); err != nil { // a container engine would create /dev
 		t.Fatal(err)
 	}
 	if err := syscall.Mknod(root+"/dev/null", syscall.S_IFCHR|0o666, 1<<8|3); err != nil {
@@ -62,7 +62,7 @@ func TestMinIOImageRunsMinIOCommands(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		t.Cleanup(cancel)
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-		cmd.Path, cmd.Err, cmd.Dir = args[0], nil, "/" // one of the image
+		cmd.Path, cmd.Err, cmd.Dir = args[0], nil, "/" // the path refers to a file in the image
 		cmd.Env = append(config.Config.Env, "MINIO_ROOT_USER=minio", "MINIO_ROOT_PASSWORD=miniosecret", "MINIO_API_PORT_NUMBER="+port,
 			"MINIKV_REST=127.0.0.1:0", "MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=1MiB")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: 1001, Gid: 1001}}

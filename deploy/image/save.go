@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// save writes an image with some names as an OCI layout. It also has the list by which older
-// engines know what is in it.
+// save writes img, tagged with names, to a tar file in the OCI image layout. The file also has a
+// manifest.json, which older container engines need to load it.
 func save(name string, img v1.Image, names ...string) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
@@ -29,7 +29,7 @@ func save(name string, img v1.Image, names ...string) error {
 	return errors.Join(a.err, a.tar.Close(), f.Close())
 }
 
-// archive keeps the first error.
+// archive writes a tar file. It keeps the first error, and writes nothing after it.
 type archive struct {
 	tar *tar.Writer
 	err error

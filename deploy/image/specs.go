@@ -9,32 +9,33 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// user runs the server: nobody that the machine knows.
+// user is the user and group ID that runs the server. It is chosen so that it is unlikely to exist
+// on the host.
 const user = 65532
 
-// spec is what an image has beside its binary.
+// spec defines the contents and configuration of an image, apart from the binary itself.
 type spec struct {
-	binary string            // where it lies
-	links  map[string]string // path to target
+	binary string            // path of the binary in the image
+	links  map[string]string // maps the path of each symbolic link to its target
 	files  func(arch string) ([]file, error)
 	config v1.Config
 }
 
-// file in an image.
+// file is a file or directory in an image. The path of a directory ends with a slash.
 type file struct {
 	path  string
 	mode  int64
 	owner int
-	data  []byte // nil: a folder
+	data  []byte // nil for a directory
 }
 
 var specs = map[string]spec{
 	"minikv": {binary: "usr/bin/minikv", config: v1.Config{
 		User:       strconv.Itoa(user) + ":" + strconv.Itoa(user),
-		WorkingDir: "/", // where commands find root's credentials, in data/
+		WorkingDir: "/", // so that client commands find root's credentials in ./data
 		Env: []string{
 			"PATH=/usr/bin", "MINIKV_DATA=/data",
-			"MINIKV_S3=:9000", "MINIKV_REST=:5000", // of all addresses: a container has its own
+			"MINIKV_S3=:9000", "MINIKV_REST=:5000", // listen on all interfaces, which belong to the container
 		},
 		Entrypoint:   []string{"minikv"},
 		Cmd:          []string{"serve"},
