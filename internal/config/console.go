@@ -24,7 +24,7 @@ type Console struct {
 	Redirect        bool
 	SessionDuration time.Duration
 
-	// of the OpenID Connect provider for single sign-on
+	// These fields configure single sign-on with an OpenID Connect provider.
 	Issuer, ClientID, ClientSecret, Label string
 	Scopes, Roles                         []string
 }
