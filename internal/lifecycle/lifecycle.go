@@ -41,9 +41,9 @@ type Rule struct {
 // most one of the other conditions.
 type Filter struct {
 	Prefix *string
-	Tags   []Tag  `xml:"Tag"`
-	Above  *int64 `xml:"ObjectSizeGreaterThan"` // exclusive
-	// exclusive
+	Tags   []Tag `xml:"Tag"`
+	// Above and Below are exclusive bounds on the object's size, in bytes.
+	Above *int64 `xml:"ObjectSizeGreaterThan"`
 	Below *int64 `xml:"ObjectSizeLessThan"`
 	And   *Filter
 }
