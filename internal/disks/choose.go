@@ -14,46 +14,46 @@ import (
 	"minikv/internal/vfs"
 )
 
-// inspected is the copy of the metadata on a disk, and what it holds.
-type inspected struct {
+// inspectedCopy is the copy of the metadata on a disk, and what it holds.
+type inspectedCopy struct {
 	disk *Disk
 	*integrity.Report
 }
 
-func (c inspected) dir() string { return c.disk.name(MetadataDir) }
+func (c inspectedCopy) dir() string { return c.disk.name(MetadataDir) }
 
-func (c inspected) findings() []integrity.Finding { return c.Findings(c.disk.FS, c.dir()) }
+func (c inspectedCopy) findings() []integrity.Finding { return c.Findings(c.disk.FS, c.dir()) }
 
 // inspectCopies reads copies at once, and returns them with the newest first. It leaves out those
 // on disks that fail meanwhile.
-func (s *Set) inspectCopies(disks []*Disk, mode integrity.Mode, through func(vfs.FS) vfs.FS) (all []inspected, err error) {
-	all, failures := make([]inspected, len(disks)), make([]error, len(disks))
+func (s *Set) inspectCopies(disks []*Disk, mode integrity.Mode, wrapFS func(vfs.FS) vfs.FS) (all []inspectedCopy, err error) {
+	all, failures := make([]inspectedCopy, len(disks)), make([]error, len(disks))
 	var wg sync.WaitGroup
 	for i, d := range disks {
 		wg.Go(func() {
 			all[i].disk = d
-			all[i].Report, failures[i] = s.opt.Inspect(through(d.FS), d.name(MetadataDir), mode)
+			all[i].Report, failures[i] = s.opt.Inspect(wrapFS(d.FS), d.name(MetadataDir), mode)
 			if d.FS.Err() != nil {
 				all[i].Report, failures[i] = nil, nil
 			}
 		})
 	}
 	wg.Wait()
-	all = slices.DeleteFunc(all, func(c inspected) bool { return c.Report == nil })
-	slices.SortStableFunc(all, func(a, b inspected) int {
+	all = slices.DeleteFunc(all, func(c inspectedCopy) bool { return c.Report == nil })
+	slices.SortStableFunc(all, func(a, b inspectedCopy) int {
 		return cmp.Or(b.Position.Compare(a.Position), cmp.Compare(len(a.Damage), len(b.Damage)))
 	})
 	return all, errors.Join(failures...)
 }
 
-func directly(fs vfs.FS) vfs.FS { return fs }
+func identityFS(fs vfs.FS) vfs.FS { return fs }
 
-// choose returns the current copies, and first the one that a start goes on with (K6). The error
-// is an *integrity.UnusableError if each of them may lack an acknowledged write.
-func (s *Set) choose(current []*Disk) ([]inspected, error) {
-	all, err := s.inspectCopies(current, integrity.Start, directly)
-	if err == nil && len(all) > 0 && slices.ContainsFunc(all, func(c inspected) bool { return c.Damaged() || c.lacksTablesOf(all) }) {
-		all, err = s.inspectCopies(current, integrity.Deep, directly) // tables are about to be copied
+// chooseCopy returns the current copies, and first the one that a start goes on with (K6). The
+// error is an *integrity.UnusableError if each of them may lack an acknowledged write.
+func (s *Set) chooseCopy(current []*Disk) ([]inspectedCopy, error) {
+	all, err := s.inspectCopies(current, integrity.Start, identityFS)
+	if err == nil && len(all) > 0 && slices.ContainsFunc(all, func(c inspectedCopy) bool { return c.Damaged() || c.lacksTablesOf(all) }) {
+		all, err = s.inspectCopies(current, integrity.Deep, identityFS) // tables are about to be copied
 	}
 	if err != nil || len(all) == 0 {
 		return nil, cmp.Or(err, current[0].FS.Err())
@@ -64,18 +64,20 @@ func (s *Set) choose(current []*Disk) ([]inspected, error) {
 		}
 	}
 	id := commonID(all)
-	ours := func(c inspected) bool { return c.ID == id || c.ID == "" }
+	ours := func(c inspectedCopy) bool { return c.ID == id || c.ID == "" }
 	synced := uint64(0)
 	for _, c := range all {
 		if ours(c) {
 			synced = max(synced, c.Synced)
 		}
 	}
-	complete := func(c inspected) bool { return c.ID == id && c.Usable && c.LogIndex >= synced && !s.putBack(c.disk) }
-	intact := func(c inspected) bool { return complete(c) && !c.Damaged() }
+	complete := func(c inspectedCopy) bool {
+		return c.ID == id && c.Usable && c.LogIndex >= synced && !s.isRolledBack(c.disk)
+	}
+	intact := func(c inspectedCopy) bool { return complete(c) && !c.Damaged() }
 	// A repaired file can reveal damage in those that it names.
 	for round := 0; round < 3 && !slices.ContainsFunc(all, intact) && s.repairAtStart(all, ours, synced); round++ {
-		if all, err = s.inspectCopies(current, integrity.Deep, directly); err != nil {
+		if all, err = s.inspectCopies(current, integrity.Deep, identityFS); err != nil {
 			return nil, err
 		}
 	}
@@ -84,13 +86,13 @@ func (s *Set) choose(current []*Disk) ([]inspected, error) {
 		best = slices.IndexFunc(all, complete) // the coordinator rebuilds what is damaged
 	}
 	if best < 0 {
-		return nil, s.refusal(all, synced)
+		return nil, s.errNoUsableCopy(all, synced)
 	}
 	return slices.Concat(all[best:best+1], all[:best], all[best+1:]), nil
 }
 
 // lacksTablesOf reports whether another copy has a table under a name that this one lacks.
-func (c inspected) lacksTablesOf(all []inspected) bool {
+func (c inspectedCopy) lacksTablesOf(all []inspectedCopy) bool {
 	own, _ := c.disk.tree(MetadataDir).list() // without it, all are lacking
 	for _, other := range all {
 		names, _ := other.disk.tree(MetadataDir).list()
@@ -105,7 +107,7 @@ func (c inspected) lacksTablesOf(all []inspected) bool {
 
 // commonID returns the coordinator that most copies belong to, or else that of the newest. They
 // differ only if an operator has put back a directory from before a restore.
-func commonID(all []inspected) (id string) {
+func commonID(all []inspectedCopy) (id string) {
 	count := map[string]int{}
 	for _, c := range all {
 		if c.ID != "" {
@@ -120,7 +122,7 @@ func commonID(all []inspected) (id string) {
 	return id
 }
 
-func (s *Set) refusal(all []inspected, synced uint64) error {
+func (s *Set) errNoUsableCopy(all []inspectedCopy, synced uint64) error {
 	var findings []integrity.Finding
 	for _, st := range s.Status() {
 		if (st.Current || s.wasCurrent[st.ID]) && !st.InUse {
@@ -133,7 +135,7 @@ func (s *Set) refusal(all []inspected, synced uint64) error {
 		if !c.Damaged() {
 			cause := fmt.Errorf("it ends at entry %d of the Raft log, but entries up to %d were synced", c.LogIndex, synced)
 			if c.LogIndex >= synced {
-				cause = errPutBack
+				cause = errRolledBack
 			}
 			findings = append(findings, integrity.Finding{Path: c.dir(), Cause: cause})
 		}
@@ -147,14 +149,14 @@ func (s *Set) refusal(all []inspected, synced uint64) error {
 // repairAtStart gives damaged copies intact files of the others, and reports whether it gave any.
 // A file that can change comes only from a copy that has all synced entries, and the damaged one is
 // kept.
-func (s *Set) repairAtStart(all []inspected, ours func(inspected) bool, synced uint64) (repaired bool) {
-	all = slices.DeleteFunc(slices.Clone(all), func(c inspected) bool { return !ours(c) })
-	stale := s.staleCopies(all, directly)
+func (s *Set) repairAtStart(all []inspectedCopy, ours func(inspectedCopy) bool, synced uint64) (repaired bool) {
+	all = slices.DeleteFunc(slices.Clone(all), func(c inspectedCopy) bool { return !ours(c) })
+	stale := s.staleCopies(all, identityFS)
 	for _, c := range all {
 		aside := ""
 		for _, d := range c.Damage {
 			var err error
-			i := slices.IndexFunc(all, func(o inspected) bool { return o.Intact[d.File] && o.LogIndex >= synced && !s.putBack(o.disk) })
+			i := slices.IndexFunc(all, func(o inspectedCopy) bool { return o.Intact[d.File] && o.LogIndex >= synced && !s.isRolledBack(o.disk) })
 			switch {
 			case isTable(d.File):
 				err = c.repairTable(d.File, slices.Concat(all, stale))
@@ -185,10 +187,10 @@ func (s *Set) repairAtStart(all []inspected, ours func(inspected) bool, synced u
 const segmentBytesMax = 128 << 20
 
 // combine returns the content of a file that no copy has intact.
-func (s *Set) combine(name string, all []inspected, synced uint64) ([]byte, error) {
+func (s *Set) combine(name string, all []inspectedCopy, synced uint64) ([]byte, error) {
 	var copies []integrity.File
 	for _, c := range all {
-		if !s.putBack(c.disk) {
+		if !s.isRolledBack(c.disk) {
 			copies = append(copies, integrity.File{FS: c.disk.FS, Path: c.disk.tree(MetadataDir).path(name)})
 		}
 	}
@@ -216,20 +218,20 @@ func (d *Disk) replaceFile(name string, content []byte, aside string) error {
 }
 
 // mayHaveMore reports whether a copy may hold writes that source lacks.
-func (c inspected) mayHaveMore(source inspected) bool {
+func (c inspectedCopy) mayHaveMore(source inspectedCopy) bool {
 	return c.LogIndex > 0 && c.ID != source.ID && c.ID != "" || c.LogIndex > source.LogIndex || c.LogTerm > source.LogTerm
 }
 
 // BestCopy returns the disk whose current copy has the most, or nil if no disk in use has one.
 func (s *Set) BestCopy() *Disk {
-	all, _ := s.inspectCopies(s.Copies(), integrity.Deep, directly) // whoever reads the copy reports it
+	all, _ := s.inspectCopies(s.Copies(), integrity.Deep, identityFS) // whoever reads the copy reports it
 	id := commonID(all)
-	all = slices.DeleteFunc(all, func(c inspected) bool { return c.ID != id && c.ID != "" })
+	all = slices.DeleteFunc(all, func(c inspectedCopy) bool { return c.ID != id && c.ID != "" })
 	if len(all) == 0 {
 		return nil
 	}
-	synced := slices.MaxFunc(all, func(a, b inspected) int { return cmp.Compare(a.Synced, b.Synced) }).Synced
-	return all[max(0, slices.IndexFunc(all, func(c inspected) bool { return c.Usable && c.LogIndex >= synced }))].disk
+	synced := slices.MaxFunc(all, func(a, b inspectedCopy) int { return cmp.Compare(a.Synced, b.Synced) }).Synced
+	return all[max(0, slices.IndexFunc(all, func(c inspectedCopy) bool { return c.Usable && c.LogIndex >= synced }))].disk
 }
 
 // errNoCurrentCopy refuses a start of a store that has no other coordinator, and says what can

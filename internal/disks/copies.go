@@ -97,9 +97,9 @@ func (s *Set) startCopies() ([]*Disk, error) {
 	if len(current) == 0 {
 		return s.emptyCopy()
 	}
-	all, err := s.choose(current)
+	all, err := s.chooseCopy(current)
 	if err == nil {
-		err = s.begin()
+		err = s.writePostponed()
 	}
 	if err != nil {
 		return nil, err
@@ -124,10 +124,10 @@ func (s *Set) emptyCopy() ([]*Disk, error) {
 		return nil, errs.E("", errs.Unavailable, "the current metadata is only on disks that are missing: %s. Mount one of them and start again. "+
 			"If they are permanently lost, add --disks.lost %s", s.absentText(ids), strings.Join(ids, ","))
 	}
-	err := s.begin()
+	err := s.writePostponed()
 	for _, d := range disks {
 		if err == nil && r.Metadata {
-			err = s.keepCopy(d, "this node's coordinator starts anew")
+			err = s.preserveCopy(d, "this node's coordinator starts anew")
 		}
 	}
 	if err == nil {
@@ -151,7 +151,7 @@ func (s *Set) GiveUpCopies() error {
 
 // equalize replaces the other copies by the first one, and returns those that are then equal. A
 // damaged source is not copied: the others get new copies once the coordinator has repaired it.
-func (s *Set) equalize(all []inspected) ([]*Disk, error) {
+func (s *Set) equalize(all []inspectedCopy) ([]*Disk, error) {
 	source := all[0]
 	if source.Damaged() {
 		return []*Disk{source.disk}, nil
@@ -166,7 +166,7 @@ func (s *Set) equalize(all []inspected) ([]*Disk, error) {
 		case c.Position.Compare(source.Position) < 0:
 			s.opt.Logf("the copy of the metadata on %s is behind that on %s (entry %d of term %d, against entry %d of term %d), and is replaced",
 				c.disk.Path, source.disk.Path, c.LogIndex, c.Term, source.LogIndex, source.Term)
-		case len(c.Damage) > 0 || s.Record().Clean || s.putBack(c.disk):
+		case len(c.Damage) > 0 || s.Record().Clean || s.isRolledBack(c.disk):
 			s.opt.Logf("the copy of the metadata on %s differs from that on %s, and is replaced", c.disk.Path, source.disk.Path)
 		}
 		wg.Go(func() { failures[i] = s.replaceCopy(c, source) })
@@ -188,7 +188,7 @@ func (s *Set) equalize(all []inspected) ([]*Disk, error) {
 
 // replaceCopy replaces a current copy by that of another disk. The disk keeps those of its tables
 // that are not known to be damaged.
-func (s *Set) replaceCopy(old, source inspected) error {
+func (s *Set) replaceCopy(old, source inspectedCopy) error {
 	d := old.disk
 	c := newCopier(source.disk.tree(MetadataDir), d.tree(nextDir))
 	c.former = d.tree(MetadataDir)
@@ -214,8 +214,8 @@ func (s *Set) replaceCopy(old, source inspected) error {
 	return d.finishReplacement()
 }
 
-// keepCopy moves the copy on a disk aside, if there is one.
-func (s *Set) keepCopy(d *Disk, why string) error {
+// preserveCopy moves the copy on a disk aside, if there is one.
+func (s *Set) preserveCopy(d *Disk, why string) error {
 	if err := d.finishReplacement(); err != nil {
 		return err
 	}
@@ -345,8 +345,8 @@ func (s *Set) postpone(d *Disk) {
 	s.stateOf(d.ID).renewAt = time.Now().Add(s.opt.Timeout)
 }
 
-// keepCopies replaces dropped copies until the set is closed.
-func (s *Set) keepCopies() {
+// maintainCopies replaces dropped copies until the set is closed.
+func (s *Set) maintainCopies() {
 	t := time.NewTicker(s.opt.probeEvery())
 	defer t.Stop()
 	for {
@@ -402,7 +402,7 @@ func (s *Set) improveCopies() bool {
 			int64(u.AvailBytes)+d.tree(MetadataDir).size() < current[0].disk.tree(MetadataDir).size() {
 			break // an attempt would take the space that its volume needs for deletes
 		}
-		if err := s.makeWay(d); err != nil {
+		if err := s.prepareForCopy(d); err != nil {
 			if s.ctx.Err() == nil {
 				s.opt.Logf("cannot copy the metadata to %s: %v", d.Path, err)
 			}
@@ -426,10 +426,10 @@ func (s *Set) improveCopies() bool {
 
 // verifiedSource verifies and repairs the current copies, before one of them is copied or another
 // one is removed (K7). It returns one of them, or an error if damage is left.
-func (s *Set) verifiedSource() (inspected, error) {
+func (s *Set) verifiedSource() (inspectedCopy, error) {
 	all, found, err := s.scrubCopies(s.ctx, integrity.Reading{}, true)
 	if err != nil || len(all) == 0 {
-		return inspected{}, cmp.Or(err, errNoCopy)
+		return inspectedCopy{}, cmp.Or(err, errNoCopy)
 	}
 	for _, f := range found {
 		if f.Repaired {
@@ -441,14 +441,14 @@ func (s *Set) verifiedSource() (inspected, error) {
 		case s.suspect <- struct{}{}:
 		default:
 		}
-		return inspected{}, errs.E("", errs.Corrupt, "the current copy must be repaired first: %s", integrity.Describe(found))
+		return inspectedCopy{}, errs.E("", errs.Corrupt, "the current copy must be repaired first: %s", integrity.Describe(found))
 	}
 	return all[0], nil
 }
 
-// makeWay returns nil if a new copy may overwrite what a disk has. It moves aside a copy that may
-// have writes that the current ones lack.
-func (s *Set) makeWay(d *Disk) error {
+// prepareForCopy returns nil if a new copy may overwrite what a disk has. It moves aside a copy
+// that may have writes that the current ones lack.
+func (s *Set) prepareForCopy(d *Disk) error {
 	if !s.Record().Metadata {
 		return nil
 	}
@@ -462,9 +462,9 @@ func (s *Set) makeWay(d *Disk) error {
 	switch old, err := s.opt.Inspect(d.FS, d.name(MetadataDir), integrity.Start); {
 	case d.FS.Err() != nil:
 	case err != nil:
-		return s.keepCopy(d, "it cannot be read ("+errs.Plain(err)+")")
-	case inspected{d, old}.mayHaveMore(source):
-		return s.keepCopy(d, "it may have writes that the store lacks")
+		return s.preserveCopy(d, "it cannot be read ("+errs.Plain(err)+")")
+	case inspectedCopy{d, old}.mayHaveMore(source):
+		return s.preserveCopy(d, "it may have writes that the store lacks")
 	default:
 		s.opt.Logf("the copy of the metadata on %s is not current (entry %d, against entry %d), and is replaced", d.Path, old.LogIndex, source.LogIndex)
 	}
@@ -502,7 +502,7 @@ func (s *Set) removeStaleCopy(d *Disk) error {
 	if there, err := d.has(MetadataDir); !there {
 		return err
 	}
-	if err := s.makeWay(d); err != nil {
+	if err := s.prepareForCopy(d); err != nil {
 		return err
 	}
 	if there, err := d.has(MetadataDir); !there {

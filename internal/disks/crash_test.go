@@ -21,13 +21,13 @@ import (
 
 var crashEvery = flag.Int("crash.every", 150, "cut the power at one in so many writes")
 
-// cut is what a power failure left.
-type cut struct {
-	fs      *vfs.Mem
-	op      vfs.Op
-	acked   int64
-	key     bool // the key was in use
-	allWell bool // no disk was out of use
+// powerCut is what a power failure left.
+type powerCut struct {
+	fs       *vfs.Mem
+	op       vfs.Op
+	acked    int64
+	key      bool // the key was in use
+	allInUse bool // no disk was out of use
 }
 
 // TestPowerCuts (I26) cuts the power at the writes of a run in which the disks are formatted, fail,
@@ -59,10 +59,10 @@ func TestPowerCuts(t *testing.T) {
 	}
 }
 
-func cutsOfRun(t *testing.T, disks int, rng *rand.Rand) []cut {
+func cutsOfRun(t *testing.T, disks int, rng *rand.Rand) []powerCut {
 	var (
 		mu           sync.Mutex
-		cuts         []cut
+		cuts         []powerCut
 		acked        atomic.Int64
 		key, allWell atomic.Bool
 		writes       = rng.IntN(*crashEvery)
@@ -76,9 +76,9 @@ func cutsOfRun(t *testing.T, disks int, rng *rand.Rand) []cut {
 			if writes++; writes%*crashEvery == 0 && live.Load() == m {
 				survival := vfs.Survivals[rng.IntN(len(vfs.Survivals))]
 				survival.Seed = rng.Uint64()
-				c := cut{op: op, acked: acked.Load(), key: key.Load(), allWell: allWell.Load()}
+				c := powerCut{op: op, acked: acked.Load(), key: key.Load(), allInUse: allWell.Load()}
 				c.fs = mem.CrashClone(survival)
-				c.allWell = c.allWell && allWell.Load()
+				c.allInUse = c.allInUse && allWell.Load()
 				cuts = append(cuts, c)
 			}
 		}
@@ -148,7 +148,7 @@ func cutsOfRun(t *testing.T, disks int, rng *rand.Rand) []cut {
 }
 
 // checkCut starts with the disks of a subset, and with empty directories in place of the others.
-func checkCut(c cut, disks int, subset uint) (started bool, err error) {
+func checkCut(c powerCut, disks int, subset uint) (started bool, err error) {
 	fs, paths := c.fs.CrashClone(vfs.Survival{Percent: 100}), diskPaths(disks)
 	var absent []string
 	for i, path := range paths {
@@ -163,7 +163,7 @@ func checkCut(c cut, disks int, subset uint) (started bool, err error) {
 		return false, nil // only empty directories are left, which make a new store
 	}
 	opt := testOptions(fs)
-	oneLost := c.allWell && bits.OnesCount(subset) == disks-1
+	oneLost := c.allInUse && bits.OnesCount(subset) == disks-1
 	if oneLost && disks == 2 {
 		opt.Lost = absent
 	}
@@ -220,7 +220,7 @@ func TestTheFirstStartWaitsForASlowDisk(t *testing.T) {
 	_, m := mustStart(t, diskPaths(2), testOptions(slow))
 	var acked atomic.Int64
 	openJournal(t, m, &acked).append(t, 1)
-	started, err := checkCut(cut{fs: mem.CrashClone(vfs.Survival{}), acked: acked.Load(), allWell: true}, 2, 0b10)
+	started, err := checkCut(powerCut{fs: mem.CrashClone(vfs.Survival{}), acked: acked.Load(), allInUse: true}, 2, 0b10)
 	require.NoError(t, err)
 	require.True(t, started)
 }

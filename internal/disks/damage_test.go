@@ -15,8 +15,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// rot overwrites some bytes of a file of a disk's copy.
-func rot(t *testing.T, fs vfs.FS, disk, name string, off int64) {
+// corruptFile overwrites some bytes of a file of a disk's copy.
+func corruptFile(t *testing.T, fs vfs.FS, disk, name string, off int64) {
 	t.Helper()
 	f, err := vfs.OpenFile(fs, disk+"/"+MetadataDir+"/"+strings.TrimPrefix(name, MetadataDir+"/"), os.O_RDWR, 0)
 	require.NoError(t, err)
@@ -24,8 +24,8 @@ func rot(t *testing.T, fs vfs.FS, disk, name string, off int64) {
 	require.NoError(t, errors.Join(err, f.Sync(), f.Close()))
 }
 
-// logged makes opt collect its log.
-func logged(opt *Options) (text func() string) {
+// captureLog makes opt collect its log.
+func captureLog(opt *Options) (text func() string) {
 	var mu sync.Mutex
 	var all strings.Builder
 	opt.Logf = func(format string, args ...any) {
@@ -40,8 +40,8 @@ func logged(opt *Options) (text func() string) {
 	}
 }
 
-// killed returns disks after kill -9, and a clone from earlier in the same run.
-func killed(t *testing.T, disks int) (fs, earlier *vfs.Mem, paths []string, acked *atomic.Int64) {
+// killedStore returns disks after kill -9, and a clone from earlier in the same run.
+func killedStore(t *testing.T, disks int) (fs, earlier *vfs.Mem, paths []string, acked *atomic.Int64) {
 	fs, paths, acked = vfs.NewMem(), diskPaths(disks), new(atomic.Int64)
 	_, m := mustStart(t, paths, testOptions(fs))
 	j := openJournal(t, m, acked)
@@ -51,7 +51,7 @@ func killed(t *testing.T, disks int) (fs, earlier *vfs.Mem, paths []string, acke
 	return fs.CrashClone(vfs.Survival{Percent: 100}), earlier, paths, acked
 }
 
-func putBack(t *testing.T, fs, earlier vfs.FS, path string) {
+func rollBack(t *testing.T, fs, earlier vfs.FS, path string) {
 	require.NoError(t, fs.RemoveAll(path))
 	require.NoError(t, newCopier(tree{earlier, path}, tree{fs, path}).pass(t.Context(), nil))
 }
@@ -68,17 +68,17 @@ func requireAllIntact(t *testing.T, fs vfs.FS, paths []string, acked *atomic.Int
 func TestCopiesAreChosenByContent(t *testing.T) {
 	for _, good := range diskPaths(3) {
 		for _, harm := range []string{"is damaged", "is behind"} {
-			fs, earlier, paths, acked := killed(t, 3)
+			fs, earlier, paths, acked := killedStore(t, 3)
 			opt := testOptions(fs)
-			log := logged(&opt)
+			log := captureLog(&opt)
 			for _, path := range paths {
 				if path != good && harm == "is damaged" {
-					rot(t, fs, path, "log", 2*entryBytes)
+					corruptFile(t, fs, path, "log", 2*entryBytes)
 				} else if path != good {
-					putBack(t, fs, earlier, path)
+					rollBack(t, fs, earlier, path)
 				}
 			}
-			write(t, paths, opt, acked)
+			startWriteStop(t, paths, opt, acked)
 			requireAllIntact(t, fs, paths, acked)
 			for _, path := range paths {
 				require.Equal(t, path != good, strings.Contains(log(), "on "+path+" "+harm), log())
@@ -88,19 +88,19 @@ func TestCopiesAreChosenByContent(t *testing.T) {
 }
 
 func TestAStartCombinesTheIntactFilesOfAllCopies(t *testing.T) {
-	fs, _, paths, acked := killed(t, 3)
-	rot(t, fs, "/d0", "log", 0)
-	rot(t, fs, "/d1", tableName(0), 9)
-	rot(t, fs, "/d2", tableName(4), 9)
-	write(t, paths, testOptions(fs), acked)
+	fs, _, paths, acked := killedStore(t, 3)
+	corruptFile(t, fs, "/d0", "log", 0)
+	corruptFile(t, fs, "/d1", tableName(0), 9)
+	corruptFile(t, fs, "/d2", tableName(4), 9)
+	startWriteStop(t, paths, testOptions(fs), acked)
 	requireAllIntact(t, fs, paths, acked)
 }
 
 // TestAnOldCopyDoesNotReplaceADamagedOne (I29, I32): the start is refused, and changes no copy.
 func TestAnOldCopyDoesNotReplaceADamagedOne(t *testing.T) {
-	fs, earlier, paths, _ := killed(t, 2)
-	rot(t, fs, "/d0", "log", 5*entryBytes)
-	putBack(t, fs, earlier, "/d1")
+	fs, earlier, paths, _ := killedStore(t, 2)
+	corruptFile(t, fs, "/d0", "log", 5*entryBytes)
+	rollBack(t, fs, earlier, "/d1")
 	before := fs.CrashClone(vfs.Survival{Percent: 100})
 	_, _, err := start(paths, testOptions(fs))
 	require.ErrorAs(t, err, new(*integrity.UnusableError))
@@ -113,15 +113,15 @@ func TestAnOldCopyDoesNotReplaceADamagedOne(t *testing.T) {
 
 // TestScrubRepairsEveryCopy (I31), although none of them is intact.
 func TestScrubRepairsEveryCopy(t *testing.T) {
-	fs, paths, acked := stopped(t, 3)
+	fs, paths, acked := stoppedStore(t, 3)
 	s, m := mustStart(t, paths, testOptions(fs))
 	require.NoError(t, s.WriteFile(keyName, []byte("key")))
 	j := openJournal(t, m, acked)
 	// The start waits for the record on most disks only. A late write must not undo the damage.
 	require.NoError(t, s.commitTo(true, func(*Record) {}))
-	rot(t, fs, "/d0", tableName(0), 9)
-	rot(t, fs, "/d1", "log", 0)
-	rot(t, fs, "/d2", tableName(4), 9)
+	corruptFile(t, fs, "/d0", tableName(0), 9)
+	corruptFile(t, fs, "/d1", "log", 0)
+	corruptFile(t, fs, "/d2", tableName(4), 9)
 	require.NoError(t, vfs.AtomicWriteFile(fs, "/d1/"+keyName, []byte("rot"), 0o600))
 	require.NoError(t, vfs.AtomicWriteFile(fs, "/d2/"+RecordName, []byte("rot"), 0o600))
 	for _, want := range []struct {
@@ -145,12 +145,12 @@ func TestScrubRepairsEveryCopy(t *testing.T) {
 // TestDamageIsNotCopied (I31): no spare disk gets a damaged copy, and a disk that returns with the
 // last intact table repairs it.
 func TestDamageIsNotCopied(t *testing.T) {
-	fs, paths, acked := stopped(t, 4)
+	fs, paths, acked := stoppedStore(t, 4)
 	opt := testOptions(fs)
-	log := logged(&opt)
+	log := captureLog(&opt)
 	s, m := mustStart(t, paths, opt)
 	for _, path := range paths[1:3] {
-		rot(t, fs, path, tableName(0), 9)
+		corruptFile(t, fs, path, tableName(0), 9)
 	}
 	mount := unmount(t, fs, "/d0")
 	require.NoError(t, vfs.SyncDir(m, MetadataDir))
@@ -170,7 +170,7 @@ func TestDamageIsNotCopied(t *testing.T) {
 // TestARefusedStartDeclaresNoDiskLost (I32), and does not advise what cannot work.
 func TestARefusedStartDeclaresNoDiskLost(t *testing.T) {
 	for _, disks := range []int{5, 7} {
-		fs, paths, acked := stopped(t, disks)
+		fs, paths, acked := stoppedStore(t, disks)
 		var mounts []func()
 		for _, path := range paths[:3] {
 			mounts = append(mounts, unmount(t, fs, path))
@@ -190,8 +190,8 @@ func TestARefusedStartDeclaresNoDiskLost(t *testing.T) {
 }
 
 // A disk that was removed may still have a record, but a node cannot start from it.
-func TestAStartWithoutAnyDiskInUse(t *testing.T) {
-	fs, paths, _ := stopped(t, 2)
+func TestStartFromRemovedDiskIsRefused(t *testing.T) {
+	fs, paths, _ := stoppedStore(t, 2)
 	opt := testOptions(fs)
 	s, _ := mustStart(t, paths, opt)
 	require.NoError(t, s.Remove(s.InUse()[1].ID))
@@ -205,18 +205,18 @@ func TestAStartWithoutAnyDiskInUse(t *testing.T) {
 }
 
 func TestTheNumberOfCopiesChanges(t *testing.T) {
-	fs, paths, acked := stopped(t, 6)
+	fs, paths, acked := stoppedStore(t, 6)
 	s, _ := mustStart(t, paths, testOptions(fs))
 	s.SetCopiesWanted(5)
 	eventually(t, "there are five copies", func() bool { return len(copyPaths(s)) == 5 })
 	require.NoError(t, s.Close())
-	require.Len(t, copyPaths(write(t, paths, testOptions(fs), acked)), 5, "a start drops none")
+	require.Len(t, copyPaths(startWriteStop(t, paths, testOptions(fs), acked)), 5, "a start drops none")
 }
 
-// TestACopyThatWasPutBackIsRefused (I26), although DISKS calls it current and none is newer.
-func TestACopyThatWasPutBackIsRefused(t *testing.T) {
+// TestRolledBackCopyIsRefused (I26), although DISKS calls it current and none is newer.
+func TestRolledBackCopyIsRefused(t *testing.T) {
 	for _, kill := range []bool{false, true} {
-		fs, paths, acked := stopped(t, 3)
+		fs, paths, acked := stoppedStore(t, 3)
 		earlier := fs.CrashClone(vfs.Survival{Percent: 100})
 		s, m := mustStart(t, paths, testOptions(fs))
 		j := openJournal(t, m, acked)
@@ -230,7 +230,7 @@ func TestACopyThatWasPutBackIsRefused(t *testing.T) {
 		}
 		fs = fs.CrashClone(vfs.Survival{})
 		for _, path := range paths[:2] {
-			putBack(t, fs, earlier, path+"/"+MetadataDir)
+			rollBack(t, fs, earlier, path+"/"+MetadataDir)
 		}
 		mount := unmount(t, fs, "/d2")
 		_, _, err := start(paths, testOptions(fs))
@@ -239,7 +239,7 @@ func TestACopyThatWasPutBackIsRefused(t *testing.T) {
 		require.ErrorContains(t, err, "bring that disk back first")
 
 		mount()
-		write(t, paths, testOptions(fs), acked)
+		startWriteStop(t, paths, testOptions(fs), acked)
 		requireAllIntact(t, fs, paths, acked)
 	}
 }
@@ -254,28 +254,28 @@ func advisedLost(t *testing.T, err error) []string {
 
 // TestOutdatedDisksAreNamed (I32), and the start that the refusal advises goes on using them.
 func TestOutdatedDisksAreNamed(t *testing.T) {
-	fs, paths, acked := stopped(t, 3)
+	fs, paths, acked := stoppedStore(t, 3)
 	earlier := fs.CrashClone(vfs.Survival{Percent: 100})
 	opt := testOptions(fs)
-	write(t, paths, opt, acked)
+	startWriteStop(t, paths, opt, acked)
 	for _, path := range paths[:2] {
-		putBack(t, fs, earlier, path)
+		rollBack(t, fs, earlier, path)
 	}
 	_, _, err := start(paths, opt)
 	require.ErrorContains(t, err, "at /d1 (DISKS was put back")
 	opt.Lost = advisedLost(t, err)
-	write(t, paths, opt, acked)
-	write(t, paths, testOptions(fs), acked)
+	startWriteStop(t, paths, opt, acked)
+	startWriteStop(t, paths, testOptions(fs), acked)
 	requireAllIntact(t, fs, paths, acked)
 }
 
 // TestAStoreWithoutAnyRecordCanBeStarted (I32), but only on an operator's word.
 func TestAStoreWithoutAnyRecordCanBeStarted(t *testing.T) {
-	fs, paths, acked := stopped(t, 3)
+	fs, paths, acked := stoppedStore(t, 3)
 	earlier := fs.CrashClone(vfs.Survival{Percent: 100})
 	opt := testOptions(fs)
-	write(t, paths, opt, acked)
-	putBack(t, fs, earlier, "/d0")
+	startWriteStop(t, paths, opt, acked)
+	rollBack(t, fs, earlier, "/d0")
 	for _, path := range paths {
 		require.NoError(t, fs.Remove(path+"/"+RecordName))
 	}
@@ -288,16 +288,16 @@ func TestAStoreWithoutAnyRecordCanBeStarted(t *testing.T) {
 	_, _, err = start(paths, testOptions(fs))
 	require.Equal(t, opt.Lost, advisedLost(t, err), "a start that did not go on has written nothing")
 
-	write(t, paths, opt, acked)
-	write(t, paths, testOptions(fs), acked)
+	startWriteStop(t, paths, opt, acked)
+	startWriteStop(t, paths, testOptions(fs), acked)
 	requireAllIntact(t, fs, paths, acked)
 }
 
 // TestAStartCombinesAFileThatIsDamagedOnAllDisks (I29), and keeps the damaged ones.
 func TestAStartCombinesAFileThatIsDamagedOnAllDisks(t *testing.T) {
-	fs, _, paths, acked := killed(t, 2)
-	rot(t, fs, "/d0", "log", 0)
-	rot(t, fs, "/d1", "log", 5*entryBytes)
+	fs, _, paths, acked := killedStore(t, 2)
+	corruptFile(t, fs, "/d0", "log", 0)
+	corruptFile(t, fs, "/d1", "log", 5*entryBytes)
 	opt := testOptions(fs)
 	opt.Combine = func(name string, copies []integrity.File, _ uint64) (content []byte) {
 		require.Equal(t, "log", name)
@@ -307,7 +307,7 @@ func TestAStartCombinesAFileThatIsDamagedOnAllDisks(t *testing.T) {
 		}
 		return content
 	}
-	write(t, paths, opt, acked)
+	startWriteStop(t, paths, opt, acked)
 	requireAllIntact(t, fs, paths, acked)
 	_, err := fs.Stat("/d0/" + MetadataDir + ".old-1/log")
 	require.NoError(t, err)

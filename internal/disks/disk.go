@@ -30,12 +30,12 @@ type Disk struct {
 	Path string
 	FS   *Guard
 
-	problem error    // why the directory cannot be read
-	format  int      // by its marker; 0: it has none
-	other   []string // its entries, apart from those that formatting creates
-	lock    io.Closer
+	readErr      error    // why the directory cannot be read
+	format       int      // by its marker; 0: it has none
+	foreignFiles []string // its entries, apart from those that formatting creates
+	lock         io.Closer
 
-	place       place
+	location    location
 	hasMetadata bool     // it had MetadataDir when it was inspected
 	ballast     []string // see Options.Ballast
 
@@ -59,8 +59,8 @@ func newID(bytes int) string {
 // inspect reads a directory, and changes nothing in it.
 func (o *Options) inspect(path string) *Disk {
 	d := &Disk{Path: path, FS: newGuard(o.FS, path, o.Timeout), writing: make(chan struct{}, 1), ballast: o.Ballast}
-	d.problem = d.read(o)
-	d.place, _ = guarded(d.FS, func() (place, error) { return o.mounts().placeOf(path), nil }) // of a failed disk, it is unknown
+	d.readErr = d.read(o)
+	d.location, _ = guarded(d.FS, func() (location, error) { return o.mounts().locationOf(path), nil }) // of a failed disk, it is unknown
 	return d
 }
 
@@ -76,7 +76,7 @@ func (d *Disk) read(o *Options) error {
 		if id, ok := strings.CutPrefix(name, idPrefix); ok && d.ID == "" {
 			d.ID = id
 		} else if base := strings.TrimSuffix(name, ".tmp"); !slices.Contains(own, base) {
-			d.other = append(d.other, name)
+			d.foreignFiles = append(d.foreignFiles, name)
 		}
 	}
 	if d.format, err = o.ReadMarker(d.FS, d.Path); err != nil && (d.ID == "" || !errs.Is(err, errs.Corrupt)) {
@@ -112,7 +112,7 @@ func NewerOrDamaged(refusal error, file string) error {
 }
 
 // locate records where the disk is.
-func (d *Disk) locate(e *Entry) { e.Path, e.Mount = d.Path, depth(d.place.mount.point) }
+func (d *Disk) locate(e *Entry) { e.Path, e.Mount = d.Path, depth(d.location.mount.point) }
 
 // newEntry returns the entry of a directory that becomes a disk.
 func (d *Disk) newEntry() Entry {
@@ -122,29 +122,31 @@ func (d *Disk) newEntry() Entry {
 }
 
 // blank reports whether formatting the directory would destroy nothing.
-func (d *Disk) blank() bool { return d.problem == nil && len(d.other) == 0 }
+func (d *Disk) blank() bool { return d.readErr == nil && len(d.foreignFiles) == 0 }
 
-// single reports whether the directory holds a store with one disk.
-func (d *Disk) single() bool { return d.problem == nil && d.format == 1 && d.label.Record == nil }
+// isSingleDiskStore reports whether the directory holds a store with one disk.
+func (d *Disk) isSingleDiskStore() bool {
+	return d.readErr == nil && d.format == 1 && d.label.Record == nil
+}
 
 // describe says what a directory is that is not a usable disk of the store.
 func (d *Disk) describe(store string) error {
 	switch r := d.label.Record; {
-	case vfs.IsNotExist(d.problem):
+	case vfs.IsNotExist(d.readErr):
 		return errors.New("the directory does not exist")
-	case d.problem != nil:
-		if failed, ok := errors.AsType[*FailedError](d.problem); ok {
+	case d.readErr != nil:
+		if failed, ok := errors.AsType[*FailedError](d.readErr); ok {
 			return failed.Cause
 		}
-		return errors.New(errs.Plain(d.problem))
-	case d.single(), r != nil && r.Store != store:
+		return errors.New(errs.Plain(d.readErr))
+	case d.isSingleDiskStore(), r != nil && r.Store != store:
 		return errors.New("the directory belongs to another store")
 	case d.blank():
 		return errEmpty
 	case r != nil:
 		return errRemoved(d.ID)
 	}
-	return fmt.Errorf("the directory is not empty (it contains %q)", d.other[0])
+	return fmt.Errorf("the directory is not empty (it contains %q)", d.foreignFiles[0])
 }
 
 func errRemoved(id string) error { return fmt.Errorf("the directory holds the removed disk %s", id) }
@@ -200,11 +202,11 @@ func (d *Disk) initialize(o *Options, id string, r *Record) error {
 	if err := d.write(r, 0); err != nil {
 		return err
 	}
-	return d.mark(o)
+	return d.writeMarker(o)
 }
 
-// mark gives the directory the format that older programs refuse.
-func (d *Disk) mark(o *Options) error {
+// writeMarker gives the directory the format that older programs refuse.
+func (d *Disk) writeMarker(o *Options) error {
 	if d.format == Format {
 		return nil
 	}
@@ -274,7 +276,7 @@ func (d *Disk) overwrite(name string, b []byte, off int64) error {
 
 // probe checks that the disk is mounted and can sync a write. A full disk passes.
 func (d *Disk) probe() error {
-	if err := d.overwrite(idPrefix+d.ID, []byte(d.ID+"\n"), 0); !exhausted(err) {
+	if err := d.overwrite(idPrefix+d.ID, []byte(d.ID+"\n"), 0); !isExhausted(err) {
 		return err
 	}
 	return nil

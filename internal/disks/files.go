@@ -30,12 +30,12 @@ func (s *Set) ReadFile(name string) ([]byte, error) {
 // WriteFile creates one of Options.Files on every disk in use. A disk that is absent gets it when
 // it comes back.
 func (s *Set) WriteFile(name string, content []byte) error {
-	if err := s.begin(); err != nil {
+	if err := s.writePostponed(); err != nil {
 		return err
 	}
 	s.joining.Lock()
 	defer s.joining.Unlock()
-	return s.spread(name, content)
+	return s.writeToAll(name, content)
 }
 
 // distributeFiles gives each disk the files that it lacks. An unusable file is left to ReadFile to
@@ -80,11 +80,11 @@ func (s *Set) distribute(name string) (content []byte, problem error) {
 			return nil, errs.E("", errs.Conflict, "%s differs between the disks, and no version is on most of them: copy the right one to every disk", name)
 		}
 	}
-	return content, s.spread(name, content)
+	return content, s.writeToAll(name, content)
 }
 
-// spread fails unless two disks, or the only one, have the content afterwards.
-func (s *Set) spread(name string, content []byte) error {
+// writeToAll fails unless two disks, or the only one, have the content afterwards.
+func (s *Set) writeToAll(name string, content []byte) error {
 	disks := s.InUse()
 	var failures []error
 	for _, d := range disks {
@@ -134,5 +134,5 @@ func (s *Set) copyFilesTo(d *Disk) error {
 // AnyDisk returns a file system for files that may be lost. They are on the first disk that works.
 func (s *Set) AnyDisk() vfs.FS {
 	last := s.InUse()[0]
-	return &Mirror{lag: lagMax, files: map[*mirrorFile]struct{}{}, sole: func() *Disk { return append(s.InUse(), last)[0] }}
+	return &Mirror{lag: lagMax, files: map[*mirrorFile]struct{}{}, soleDisk: func() *Disk { return append(s.InUse(), last)[0] }}
 }

@@ -49,8 +49,8 @@ type Guard struct {
 	slots  chan struct{}
 	failed chan struct{}
 
-	stalled  atomic.Bool
-	patience atomic.Int64 // in ticks
+	stalled    atomic.Bool
+	limitTicks atomic.Int64 // in ticks
 
 	mu      sync.Mutex
 	err     *FailedError
@@ -66,7 +66,7 @@ func newGuard(fs vfs.FS, path string, timeout time.Duration) *Guard {
 		FS: fs, path: path, slots: make(chan struct{}, callsMax), failed: make(chan struct{}),
 		running: map[int64]int{}, files: map[*guardFile]struct{}{},
 	}
-	g.patience.Store(timeoutTicks)
+	g.limitTicks.Store(timeoutTicks)
 	go g.watch(timeout / timeoutTicks)
 	return g
 }
@@ -89,7 +89,7 @@ func (g *Guard) watch(every time.Duration) {
 		}
 		g.mu.Unlock()
 		g.stalled.Store(age >= stalledTicks)
-		if limit := g.patience.Load(); age > limit {
+		if limit := g.limitTicks.Load(); age > limit {
 			g.Fail(fmt.Errorf("an operation did not complete within %v", (time.Duration(limit) * every).Round(100*time.Millisecond)))
 		}
 	}
@@ -201,8 +201,8 @@ func (g *Guard) check(err error) error {
 	return err
 }
 
-// mounted fails the disk if its path leads elsewhere, such as to the empty mount point.
-func (g *Guard) mounted() error {
+// checkMounted fails the disk if its path leads elsewhere, such as to the empty mount point.
+func (g *Guard) checkMounted() error {
 	if marker := g.marker.Load(); marker != nil {
 		if _, err := g.FS.Stat(*marker); vfs.IsNotExist(err) {
 			g.Fail(errUnmounted)
@@ -216,11 +216,11 @@ func (g *Guard) mounted() error {
 // byName is guarded for an operation that takes a path (K4).
 func byName[T any](g *Guard, op func() (T, error)) (T, error) {
 	return guarded(g, func() (value T, err error) {
-		if err = g.mounted(); err == nil {
+		if err = g.checkMounted(); err == nil {
 			value, err = op()
 		}
 		if vfs.IsNotExist(err) {
-			if gone := g.mounted(); gone != nil {
+			if gone := g.checkMounted(); gone != nil {
 				err = gone
 			}
 		}

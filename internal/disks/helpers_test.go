@@ -127,7 +127,7 @@ func copyPaths(s *Set) (paths []string) {
 
 func awaitRetired(t *testing.T, s *Set, path string) {
 	t.Helper()
-	eventually(t, "the disk is retired", func() bool { return s.free(path) })
+	eventually(t, "the disk is retired", func() bool { return s.canInspect(path) })
 }
 
 // journal writes like a coordinator: it appends to a log that stays open, and now and then makes a

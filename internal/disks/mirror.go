@@ -33,8 +33,8 @@ type Mirror struct {
 	// record makes a new list of current copies durable.
 	record func(current []*replica) error
 	logf   func(format string, args ...any)
-	// sole, if not nil, chooses the only copy for each call.
-	sole func() *Disk
+	// soleDisk, if not nil, chooses the only copy for each call.
+	soleDisk func() *Disk
 
 	gate     sync.RWMutex // shared by changes, and exclusive while a new copy catches up
 	naming   pace.Mutex   // gives changes of names the same order on all copies
@@ -54,8 +54,8 @@ var _ interface {
 } = (*Mirror)(nil)
 
 func (m *Mirror) current() []*replica {
-	if m.sole != nil {
-		return []*replica{{disk: m.sole()}}
+	if m.soleDisk != nil {
+		return []*replica{{disk: m.soleDisk()}}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +91,7 @@ func (m *Mirror) drop(r *replica, cause error) error {
 		return nil
 	}
 	rest := slices.DeleteFunc(slices.Clone(m.current()), func(x *replica) bool { return x == r })
-	if len(rest) == 0 || m.sole != nil {
+	if len(rest) == 0 || m.soleDisk != nil {
 		return cause
 	}
 	if err := m.setCopies(rest); err != nil {
@@ -122,9 +122,9 @@ func (m *Mirror) errLagging() error {
 	return fmt.Errorf("it is more than %v slower than another copy", m.lag.Round(100*time.Millisecond))
 }
 
-// each runs op for all copies at once. Once one has answered, the others get m.lag to follow. The
-// values of those that are later go to late, if that is not nil.
-func each[T any](m *Mirror, copies []*replica, op func(i int) (T, error), late func(T)) []outcome[T] {
+// runOnCopies runs op for all copies at once. Once one has answered, the others get m.lag to
+// follow. The values of those that are later go to late, if that is not nil.
+func runOnCopies[T any](m *Mirror, copies []*replica, op func(i int) (T, error), late func(T)) []outcome[T] {
 	type answer struct {
 		i int
 		outcome[T]
@@ -145,7 +145,7 @@ func each[T any](m *Mirror, copies []*replica, op func(i int) (T, error), late f
 		select {
 		case a := <-answers:
 			out[a.i], got[a.i] = a.outcome, true
-			if left--; ticks == nil && left > 0 && (a.err == nil || expected(a.err)) {
+			if left--; ticks == nil && left > 0 && (a.err == nil || isBenign(a.err)) {
 				t := time.NewTicker(m.lag / lagSteps)
 				defer t.Stop()
 				ticks = t.C
@@ -171,21 +171,21 @@ func each[T any](m *Mirror, copies []*replica, op func(i int) (T, error), late f
 	return out
 }
 
-// exhausted reports whether an operation lacked space or file descriptors.
-func exhausted(err error) bool {
+// isExhausted reports whether an operation lacked space or file descriptors.
+func isExhausted(err error) bool {
 	return vfs.IsNoSpace(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// expected reports whether a healthy disk can return err.
-func expected(err error) bool {
-	return vfs.IsNotExist(err) || errors.Is(err, os.ErrExist) || exhausted(err) ||
+// isBenign reports whether a healthy disk can return err.
+func isBenign(err error) bool {
+	return vfs.IsNotExist(err) || errors.Is(err, os.ErrExist) || isExhausted(err) ||
 		errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.EISDIR)
 }
 
-// agree returns the result of a change, after it has dropped the copies that had another one.
+// reconcile returns the result of a change, after it has dropped the copies that had another one.
 // Copies without space are dropped only if two others have made the change; otherwise, if the
 // caller can take the change back (undoable), it fails.
-func agree[T any](m *Mirror, copies []*replica, out []outcome[T], undoable bool) error {
+func reconcile[T any](m *Mirror, copies []*replica, out []outcome[T], undoable bool) error {
 	var exists, short, usual error
 	done := 0
 	for _, o := range out {
@@ -194,9 +194,9 @@ func agree[T any](m *Mirror, copies []*replica, out []outcome[T], undoable bool)
 			done++
 		case errors.Is(o.err, os.ErrExist): // a copy on which the name is free has lost a file
 			exists = o.err
-		case exhausted(o.err):
+		case isExhausted(o.err):
 			short = o.err
-		case expected(o.err):
+		case isBenign(o.err):
 			usual = o.err
 		}
 	}
@@ -207,10 +207,10 @@ func agree[T any](m *Mirror, copies []*replica, out []outcome[T], undoable bool)
 		result, keep = exists, func(err error) bool { return errors.Is(err, os.ErrExist) }
 	case short != nil && (done == 0 || done == 1 && undoable):
 		m.noteDiverged()
-		result, keep = short, func(err error) bool { return err == nil || exhausted(err) }
+		result, keep = short, func(err error) bool { return err == nil || isExhausted(err) }
 	case done > 0:
 	case usual != nil:
-		result, keep = usual, expected
+		result, keep = usual, isBenign
 	default:
 		m.noteDiverged()
 		return out[0].err
@@ -235,18 +235,18 @@ func (m *Mirror) noteDiverged() {
 	m.diverged = true
 }
 
-// ask runs an operation that changes nothing on all copies, and returns the values of those that
-// succeeded. It drops the copies that are broken or slow.
-func ask[T any](m *Mirror, copies []*replica, op func(i int) (T, error)) (values []T, err error) {
-	out := each(m, copies, op, nil)
-	if !slices.ContainsFunc(out, func(o outcome[T]) bool { return o.err == nil || expected(o.err) }) {
+// queryCopies runs an operation that changes nothing on all copies, and returns the values of those
+// that succeeded. It drops the copies that are broken or slow.
+func queryCopies[T any](m *Mirror, copies []*replica, op func(i int) (T, error)) (values []T, err error) {
+	out := runOnCopies(m, copies, op, nil)
+	if !slices.ContainsFunc(out, func(o outcome[T]) bool { return o.err == nil || isBenign(o.err) }) {
 		return nil, out[0].err
 	}
 	for i, o := range out {
 		switch {
 		case o.err == nil:
 			values = append(values, o.value)
-		case expected(o.err):
+		case isBenign(o.err):
 			err = o.err
 		default:
 			_ = m.drop(copies[i], o.err) // the next change reports it
@@ -258,9 +258,9 @@ func ask[T any](m *Mirror, copies []*replica, op func(i int) (T, error)) (values
 	return values, err
 }
 
-func askByName[T any](m *Mirror, name string, op func(fs vfs.FS, name string) (T, error)) ([]T, error) {
+func queryByName[T any](m *Mirror, name string, op func(fs vfs.FS, name string) (T, error)) ([]T, error) {
 	copies := m.current()
-	return ask(m, copies, func(i int) (T, error) { return op(copies[i].disk.FS, copies[i].name(name)) })
+	return queryCopies(m, copies, func(i int) (T, error) { return op(copies[i].disk.FS, copies[i].name(name)) })
 }
 
 func first[T any](values []T, err error) (value T, _ error) {
@@ -307,7 +307,7 @@ func (m *Mirror) rename(from, to string) {
 func (m *Mirror) apply(op func(r *replica) error) ([]*replica, []outcome[struct{}]) {
 	copies := m.current()
 	broken := m.err()
-	return copies, each(m, copies, func(i int) (struct{}, error) {
+	return copies, runOnCopies(m, copies, func(i int) (struct{}, error) {
 		if broken != nil {
 			return struct{}{}, broken
 		}
@@ -330,7 +330,7 @@ func (m *Mirror) remove(name string, op func(vfs.FS, string) error) error {
 			}
 		}
 	}
-	err := agree(m, copies, out, false)
+	err := reconcile(m, copies, out, false)
 	if err == nil {
 		m.rename(name, "")
 	}
@@ -353,7 +353,7 @@ func (m *Mirror) Rename(from, to string) error {
 	defer m.lockNames()()
 	defer m.touch(from, to)
 	copies, out := m.apply(func(r *replica) error { return r.disk.FS.Rename(r.name(from), r.name(to)) })
-	err := agree(m, copies, out, false)
+	err := reconcile(m, copies, out, false)
 	if err == nil && path.Clean(from) != path.Clean(to) {
 		m.rename(to, "")
 		m.rename(from, to)
@@ -365,8 +365,8 @@ func (m *Mirror) Link(from, to string) error {
 	defer m.lockNames()()
 	defer m.touch(to)
 	copies, out := m.apply(func(r *replica) error { return r.disk.FS.Link(r.name(from), r.name(to)) })
-	err := agree(m, copies, out, true)
-	if exhausted(err) {
+	err := reconcile(m, copies, out, true)
+	if isExhausted(err) {
 		m.undoCreation(to)
 	}
 	return err
@@ -375,7 +375,7 @@ func (m *Mirror) Link(from, to string) error {
 func (m *Mirror) MkdirAll(dir string, perm os.FileMode) error {
 	defer m.lockNames()()
 	copies, out := m.apply(func(r *replica) error { return r.disk.FS.MkdirAll(r.name(dir), perm) })
-	return agree(m, copies, out, true) // a spare empty directory is harmless
+	return reconcile(m, copies, out, true) // a spare empty directory is harmless
 }
 
 // Lock only creates the file: the Set has locked the data directories.
@@ -384,17 +384,17 @@ func (m *Mirror) Lock(name string) (io.Closer, error) {
 }
 
 func (m *Mirror) List(dir string) ([]string, error) {
-	return first(askByName(m, dir, vfs.FS.List))
+	return first(queryByName(m, dir, vfs.FS.List))
 }
 
 func (m *Mirror) Stat(name string) (vfs.FileInfo, error) {
-	return first(askByName(m, name, vfs.FS.Stat))
+	return first(queryByName(m, name, vfs.FS.Stat))
 }
 
 // GetDiskUsage returns the usage of the copy with the second most free space, because a change
 // needs space on two copies.
 func (m *Mirror) GetDiskUsage(name string) (vfs.DiskUsage, error) {
-	all, err := askByName(m, name, vfs.FS.GetDiskUsage)
+	all, err := queryByName(m, name, vfs.FS.GetDiskUsage)
 	if err != nil {
 		return vfs.DiskUsage{}, err
 	}

@@ -42,9 +42,9 @@ func (m *Mirror) open(name string, open, reopen opener) (vfs.File, error) {
 		return nil, err
 	}
 	copies := m.current()
-	out := each(m, copies, func(i int) (vfs.File, error) { return open(copies[i].disk.FS, copies[i].name(name)) },
+	out := runOnCopies(m, copies, func(i int) (vfs.File, error) { return open(copies[i].disk.FS, copies[i].name(name)) },
 		func(f vfs.File) { f.Close() })
-	err := agree(m, copies, out, true)
+	err := reconcile(m, copies, out, true)
 	f := &mirrorFile{m: m, reopen: reopen, name: path.Clean(name)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,7 +72,7 @@ func (m *Mirror) create(name string, replaces bool, open opener) (vfs.File, erro
 		replaces = true
 	}
 	f, err := m.open(name, open, withFlags(os.O_RDWR, 0))
-	if exhausted(err) && replaces {
+	if isExhausted(err) && replaces {
 		m.undoCreation(name)
 	}
 	return f, err
@@ -139,13 +139,13 @@ func (f *mirrorFile) change(writes bool, op func(vfs.File) error) error {
 	if err != nil {
 		return err
 	}
-	out := each(m, copies, func(i int) (struct{}, error) { return struct{}{}, op(handles[i].file) }, nil)
+	out := runOnCopies(m, copies, func(i int) (struct{}, error) { return struct{}{}, op(handles[i].file) }, nil)
 	m.mu.Lock()
 	if writes && m.touched != nil {
 		m.touched[f.name] = true
 	}
 	m.mu.Unlock()
-	return agree(m, copies, out, true)
+	return reconcile(m, copies, out, true)
 }
 
 func (f *mirrorFile) WriteAt(p []byte, off int64) (int, error) {
@@ -238,7 +238,7 @@ func (f *mirrorFile) Stat() (vfs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return first(ask(f.m, copies, func(i int) (vfs.FileInfo, error) { return handles[i].file.Stat() }))
+	return first(queryCopies(f.m, copies, func(i int) (vfs.FileInfo, error) { return handles[i].file.Stat() }))
 }
 
 func (f *mirrorFile) Prefetch(int64, int64) error { return nil }
@@ -258,6 +258,6 @@ func (f *mirrorFile) Close() error {
 	for i, h := range handles {
 		copies[i] = h.replica
 	}
-	_, err := ask(f.m, copies, func(i int) (struct{}, error) { return struct{}{}, handles[i].file.Close() })
+	_, err := queryCopies(f.m, copies, func(i int) (struct{}, error) { return struct{}{}, handles[i].file.Close() })
 	return err
 }

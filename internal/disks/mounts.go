@@ -74,7 +74,7 @@ func (m *Mounts) resolveOnRoot(path string, links int) string {
 	}
 	parent := m.resolveOnRoot(filepath.Dir(path), links)
 	path = filepath.Join(parent, filepath.Base(path))
-	if links == 0 || m.of(path).point != "/" {
+	if links == 0 || m.mountOf(path).point != "/" {
 		return path
 	}
 	target, err := os.Readlink(path)
@@ -92,8 +92,8 @@ func within(path, dir string) bool { return dir == "/" || strings.HasPrefix(path
 // depth counts the names in an absolute path.
 func depth(path string) int { return strings.Count(strings.TrimSuffix(path, "/"), "/") }
 
-// of returns the mount that holds a resolved path.
-func (m *Mounts) of(path string) mount {
+// mountOf returns the mount that holds a resolved path.
+func (m *Mounts) mountOf(path string) mount {
 	best := mount{point: "/"}
 	for _, x := range m.mounted {
 		if within(path, x.point) && len(x.point) >= len(best.point) {
@@ -116,20 +116,20 @@ func (x mount) device() string {
 	return ""
 }
 
-// place is where a directory is mounted.
-type place struct {
+// location is where a directory is mounted.
+type location struct {
 	known  bool
 	path   string // without symbolic links
 	mount  mount
 	listed string // a mount point of /etc/fstab that should hold it, and is not mounted
 }
 
-func (m *Mounts) placeOf(path string) place {
+func (m *Mounts) locationOf(path string) location {
 	if m == nil {
-		return place{}
+		return location{}
 	}
-	p := place{known: true, path: resolve(path)}
-	p.mount = m.of(p.path)
+	p := location{known: true, path: resolve(path)}
+	p.mount = m.mountOf(p.path)
 	for _, point := range m.listed {
 		if within(path, point) { // only then is it safe to touch: another disk may hang
 			point = resolve(point)
@@ -145,19 +145,19 @@ func (m *Mounts) placeOf(path string) place {
 
 // Unmounted returns the mount point of /etc/fstab that should hold an absolute path and is not
 // mounted, or "".
-func (m *Mounts) Unmounted(path string) string { return m.placeOf(path).listed }
+func (m *Mounts) Unmounted(path string) string { return m.locationOf(path).listed }
 
 // SameDevice reports whether two absolute paths are subvolumes or datasets of one device or pool.
-func (m *Mounts) SameDevice(a, b string) bool { return m.placeOf(a).sharesDevice(m.placeOf(b)) }
+func (m *Mounts) SameDevice(a, b string) bool { return m.locationOf(a).sharesDevice(m.locationOf(b)) }
 
-func (p place) sharesDevice(q place) bool {
+func (p location) sharesDevice(q location) bool {
 	return p.mount.device() != "" && p.mount.device() == q.mount.device()
 }
 
-func (p place) onRoot() bool { return p.known && p.mount.point == "/" }
+func (p location) onRoot() bool { return p.known && p.mount.point == "/" }
 
 // formerMount returns the mount point that a disk had at this path, if nothing is mounted there.
-func (p place) formerMount(e Entry) string {
+func (p location) formerMount(e Entry) string {
 	names := strings.Split(p.path, "/")
 	if !p.known || e.Mount <= depth(p.mount.point) || e.Mount >= len(names) {
 		return ""

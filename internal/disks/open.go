@@ -37,7 +37,7 @@ func Open(paths []string, opt Options) (*Set, error) {
 		err = s.distributeFiles()
 	}
 	if err == nil && s.postponed == nil {
-		err = s.settleSound()
+		err = s.updateVoters()
 	}
 	if err != nil {
 		_ = s.Close() // without a mirror it writes nothing
@@ -66,7 +66,7 @@ func (s *Set) inspectAll(paths []string) []*Disk {
 // newest returns the disk with the highest record, or nil.
 func newest(found []*Disk) (best *Disk) {
 	for _, d := range found {
-		if r := d.label.Record; d.problem == nil && r != nil && (best == nil || r.Generation.compare(best.label.Record.Generation) > 0) {
+		if r := d.label.Record; d.readErr == nil && r != nil && (best == nil || r.Generation.compare(best.label.Record.Generation) > 0) {
 			best = d
 		}
 	}
@@ -75,21 +75,21 @@ func newest(found []*Disk) (best *Disk) {
 
 func (s *Set) openFound(found []*Disk) error {
 	for _, d := range found {
-		if errs.Is(d.problem, errs.Unsupported) {
-			return errs.E("", errs.Unsupported, "%s: %s", d.Path, errs.Plain(d.problem))
+		if errs.Is(d.readErr, errs.Unsupported) {
+			return errs.E("", errs.Unsupported, "%s: %s", d.Path, errs.Plain(d.readErr))
 		}
 	}
 	found = s.withRecorded(found)
 	best := newest(found)
-	if best == nil && slices.ContainsFunc(found, (*Disk).unrecorded) && !slices.ContainsFunc(found, (*Disk).single) {
+	if best == nil && slices.ContainsFunc(found, (*Disk).lacksRecord) && !slices.ContainsFunc(found, (*Disk).isSingleDiskStore) {
 		return s.rebuildRecord(found)
 	}
 	if best == nil || best.label.Record.Forming {
-		return s.form(found)
+		return s.formatNew(found)
 	}
 	store := best.label.Record.Store
 	for i, d := range found {
-		if r := d.label.Record; d.single() || r != nil && r.Store != store && !r.Forming {
+		if r := d.label.Record; d.isSingleDiskStore() || r != nil && r.Store != store && !r.Forming {
 			return twoStores(best, d)
 		}
 		if j := slices.IndexFunc(found[:i], func(o *Disk) bool { return o.ID == d.ID }); j >= 0 && d.ID != "" {
@@ -97,9 +97,9 @@ func (s *Set) openFound(found []*Disk) error {
 		}
 	}
 	for _, d := range found {
-		if r := d.label.Record; d.problem == nil && (r != nil && r.Store == store || best.label.Record.entry(d.ID) != nil) {
-			if d.problem = d.takeLock(); errs.Is(d.problem, errs.Conflict) {
-				return d.problem
+		if r := d.label.Record; d.readErr == nil && (r != nil && r.Store == store || best.label.Record.entry(d.ID) != nil) {
+			if d.readErr = d.takeLock(); errs.Is(d.readErr, errs.Conflict) {
+				return d.readErr
 			}
 		}
 	}
@@ -133,7 +133,7 @@ func (s *Set) withRecorded(found []*Disk) []*Disk {
 			break
 		}
 		for _, d := range s.inspectAll(paths) {
-			if d.problem == nil && r.entry(d.ID) != nil && !has(d.ID) {
+			if d.readErr == nil && r.entry(d.ID) != nil && !has(d.ID) {
 				found = append(found, d)
 			} else {
 				s.reject(d, d.describe(r.Store))
@@ -165,7 +165,7 @@ func (s *Set) checkSeparate(d *Disk, others []*Disk) error {
 		if inside := strings.HasPrefix(d.Path, o.Path+"/") || strings.HasPrefix(o.Path, d.Path+"/"); inside {
 			return errs.E("", errs.Invalid, "one of %s and %s is inside the other; allowed: separate directories", o.Path, d.Path)
 		}
-		if other, ok := o.device(); (known && ok && dev == other || d.place.sharesDevice(o.place)) && !s.opt.Shared {
+		if other, ok := o.device(); (known && ok && dev == other || d.location.sharesDevice(o.location)) && !s.opt.Shared {
 			return errs.E("", errs.Invalid, "%s and %s are on the same file system, so they would fail together. Check that the disks are mounted; "+
 				"for a test, start the server with --disks.shared", o.Path, d.Path)
 		}
@@ -173,8 +173,8 @@ func (s *Set) checkSeparate(d *Disk, others []*Disk) error {
 	return nil
 }
 
-// form is the first start. It also repeats one that was interrupted.
-func (s *Set) form(found []*Disk) error {
+// formatNew is the first start. It also repeats one that was interrupted.
+func (s *Set) formatNew(found []*Disk) error {
 	if err := s.findSingle(found); err != nil {
 		return err
 	}
@@ -190,11 +190,11 @@ func (s *Set) form(found []*Disk) error {
 		}
 	}
 	for i, d := range found {
-		if !d.blank() && !(s.opt.Shared && vfs.IsNotExist(d.problem)) {
+		if !d.blank() && !(s.opt.Shared && vfs.IsNotExist(d.readErr)) {
 			return errs.E("", errs.Invalid, "%s: %v. No directory has a usable %s file, and a new store needs an existing, empty directory on each disk",
 				d.Path, d.describe(""), RecordName)
 		}
-		if err := cmp.Or(checkMounted(d.Path, d.place, nil), checkPath(d.Path), s.checkSeparate(d, found[:i])); err != nil {
+		if err := cmp.Or(checkMounted(d.Path, d.location, nil), checkPath(d.Path), s.checkSeparate(d, found[:i])); err != nil {
 			return err
 		}
 	}
@@ -205,9 +205,9 @@ func (s *Set) form(found []*Disk) error {
 	}
 	r := &Record{Store: newID(16), Forming: true}
 	for _, d := range found {
-		if d.problem != nil {
-			if d.problem = vfs.MkdirAll(d.FS, d.Path, 0o700); d.problem != nil {
-				return d.problem
+		if d.readErr != nil {
+			if d.readErr = vfs.MkdirAll(d.FS, d.Path, 0o700); d.readErr != nil {
+				return d.readErr
 			}
 		}
 		if err := d.takeLock(); err != nil {
@@ -236,13 +236,13 @@ func (s *Set) form(found []*Disk) error {
 
 // findSingle returns a *SingleError if there is a store with one disk among the directories.
 func (s *Set) findSingle(found []*Disk) error {
-	i := slices.IndexFunc(found, (*Disk).single)
+	i := slices.IndexFunc(found, (*Disk).isSingleDiskStore)
 	if i < 0 {
 		return nil
 	}
 	single := &SingleError{Path: found[i].Path}
 	for j, d := range found {
-		if j != i && d.single() {
+		if j != i && d.isSingleDiskStore() {
 			return twoStores(found[i], d)
 		} else if j != i {
 			single.Unused = append(single.Unused, Status{Entry: Entry{Path: d.Path}, Cause: d.describe(""), Listed: true})
@@ -260,7 +260,7 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 	for _, d := range found {
 		e, own := next.entry(d.ID), d.label.Record
 		switch {
-		case d.problem != nil || e == nil:
+		case d.readErr != nil || e == nil:
 			s.reject(d, d.describe(next.Store))
 			continue
 		case e.Lost:
@@ -270,7 +270,7 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 			}
 			s.reject(d, d.errDeclaredLost())
 			continue
-		case !d.knows(e):
+		case !d.hasCurrentRecord(e):
 			s.opt.Logf("%s on %s is damaged or was put back from an older copy: the metadata on this disk is not used", RecordName, d.Path)
 			e.Current = false
 		case e.Sound:
@@ -287,21 +287,21 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 	voters := next.sound()
 	need := len(voters)/2 + 1
 	if len(counted) < need {
-		return s.tooFew(len(counted), voters)
+		return s.errTooFewDisks(len(counted), voters)
 	}
 	next.Generation = Generation{Epoch: epoch + 1}
 	write := func() error {
 		for _, e := range declared {
 			s.opt.Logf("continuing without disk %s at %s (disks.lost); writes that only the lost disks had are gone", e.ID, e.Path)
 			if d := s.open[e.ID]; d != nil {
-				if err := s.keepCopy(d, "the store was started without it"); err != nil {
+				if err := s.preserveCopy(d, "the store was started without it"); err != nil {
 					d.FS.Fail(err)
 				}
 			}
 		}
 		if !writeAll(counted, voters, need, true, func(d *Disk) error { return d.write(nil, epoch+1) }) ||
-			!writeAll(s.InUse(), voters, need, true, func(d *Disk) error { return errors.Join(d.write(next, epoch+1), d.mark(&s.opt)) }) {
-			return s.tooFew(len(s.InUse()), voters)
+			!writeAll(s.InUse(), voters, need, true, func(d *Disk) error { return errors.Join(d.write(next, epoch+1), d.writeMarker(&s.opt)) }) {
+			return s.errTooFewDisks(len(s.InUse()), voters)
 		}
 		return nil
 	}
@@ -314,8 +314,9 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 	return nil
 }
 
-// knows reports whether DISKS is intact, and as new as the disk's entry in another record says.
-func (d *Disk) knows(e *Entry) bool {
+// hasCurrentRecord reports whether DISKS is intact, and as new as the disk's entry in another
+// record says.
+func (d *Disk) hasCurrentRecord(e *Entry) bool {
 	return d.label.Record != nil && d.label.Record.Generation.compare(e.Synced) >= 0
 }
 
@@ -336,7 +337,7 @@ func (s *Set) declareLost(r *Record) (declared []Entry, forced bool) {
 		used := false
 		for i := range r.Disks {
 			e := &r.Disks[i]
-			if d := s.open[e.ID]; (name == e.ID || name == e.Path) && !e.Lost && (d == nil || !d.knows(e)) {
+			if d := s.open[e.ID]; (name == e.ID || name == e.Path) && !e.Lost && (d == nil || !d.hasCurrentRecord(e)) {
 				forced, used = forced || e.Sound, true
 				s.wasCurrent[e.ID] = e.Current
 				e.Lost, e.Sound, e.Current = d == nil, false, false
@@ -350,13 +351,13 @@ func (s *Set) declareLost(r *Record) (declared []Entry, forced bool) {
 	return declared, forced
 }
 
-func (s *Set) tooFew(have int, voters []string) error {
+func (s *Set) errTooFewDisks(have int, voters []string) error {
 	var absent, texts []string
 	advice := "To go on with the metadata of the others"
 	for _, st := range s.Status() {
 		d, cause := s.open[st.ID], st.Cause
 		switch {
-		case !slices.Contains(voters, st.ID) || st.InUse && d.knows(&st.Entry):
+		case !slices.Contains(voters, st.ID) || st.InUse && d.hasCurrentRecord(&st.Entry):
 			continue
 		case !st.InUse:
 			advice = "Mount them and start again. If they are permanently lost"
@@ -367,7 +368,7 @@ func (s *Set) tooFew(have int, voters []string) error {
 		}
 		absent, texts = append(absent, st.ID), append(texts, fmt.Sprintf("disk %s at %s (%v)", st.ID, st.Path, cause))
 	}
-	usable := func(st Status) bool { return st.Current && st.InUse && s.open[st.ID].knows(&st.Entry) }
+	usable := func(st Status) bool { return st.Current && st.InUse && s.open[st.ID].hasCurrentRecord(&st.Entry) }
 	const startEmpty = "If they are permanently lost, start with empty disks only"
 	switch {
 	case len(voters) == 0:
@@ -384,8 +385,8 @@ func (s *Set) tooFew(have int, voters []string) error {
 		"Missing: %s. %s, start once with --disks.lost %s", have, len(voters), strings.Join(texts, ", "), advice, strings.Join(absent, ","))
 }
 
-// settleSound makes the disks in use the sound ones, one in each record.
-func (s *Set) settleSound() error {
+// updateVoters makes the disks in use the sound ones, one in each record.
+func (s *Set) updateVoters() error {
 	for _, sound := range []bool{true, false} {
 		for _, st := range s.Status() {
 			if st.ID == "" || st.InUse != sound {
@@ -412,7 +413,7 @@ func Adopt(path, volume string, metadata bool, opt Options) (*Set, error) {
 	r := &Record{Store: newID(16), Generation: Generation{Epoch: 1}, Metadata: metadata, Disks: []Entry{e}}
 	s.record.Store(r)
 	s.open[r.Disks[0].ID], s.adopting = d, true
-	if err := errors.Join(d.problem, checkPath(path)); err != nil {
+	if err := errors.Join(d.readErr, checkPath(path)); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil

@@ -9,15 +9,15 @@ import (
 	"minikv/internal/integrity"
 )
 
-// unrecorded reports whether a directory is a disk with data, whose DISKS is missing or damaged.
-func (d *Disk) unrecorded() bool {
-	return d.problem == nil && d.ID != "" && d.label.Record == nil && !d.blank() && !d.single()
+// lacksRecord reports whether a directory is a disk with data, whose DISKS is missing or damaged.
+func (d *Disk) lacksRecord() bool {
+	return d.readErr == nil && d.ID != "" && d.label.Record == nil && !d.blank() && !d.isSingleDiskStore()
 }
 
 // rebuildRecord makes a new record for disks of which none has one. Nothing tells whether the store
 // has further disks, so the operator must name all that it is to go on with.
 func (s *Set) rebuildRecord(found []*Disk) error {
-	disks := slices.DeleteFunc(slices.Clone(found), func(d *Disk) bool { return !d.unrecorded() })
+	disks := slices.DeleteFunc(slices.Clone(found), func(d *Disk) bool { return !d.lacksRecord() })
 	var ids, paths []string
 	named := true
 	for _, d := range disks {
@@ -49,7 +49,7 @@ func (s *Set) rebuildRecord(found []*Disk) error {
 	}
 	r.Generation.Epoch = r.Stamp.Epoch + lostEpochs
 	for _, d := range found {
-		if !d.unrecorded() {
+		if !d.lacksRecord() {
 			s.reject(d, d.describe(r.Store))
 			continue
 		}
@@ -63,7 +63,7 @@ func (s *Set) rebuildRecord(found []*Disk) error {
 		s.opt.Logf("writing a new file %s for %s (disks.lost); writes that only other disks had are gone", RecordName, strings.Join(paths, ", "))
 		var all []error
 		for _, d := range disks {
-			all = append(all, d.write(r, r.Generation.Epoch), d.mark(&s.opt))
+			all = append(all, d.write(r, r.Generation.Epoch), d.writeMarker(&s.opt))
 		}
 		return errors.Join(all...)
 	}
@@ -73,8 +73,8 @@ func (s *Set) rebuildRecord(found []*Disk) error {
 // checkOneCoordinator refuses disks whose copies belong to different coordinators.
 func (s *Set) checkOneCoordinator(disks []*Disk) error {
 	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return !d.hasMetadata })
-	all, err := s.inspectCopies(disks, integrity.Start, directly)
-	all = slices.DeleteFunc(all, func(c inspected) bool { return c.ID == "" })
+	all, err := s.inspectCopies(disks, integrity.Start, identityFS)
+	all = slices.DeleteFunc(all, func(c inspectedCopy) bool { return c.ID == "" })
 	for _, c := range all {
 		if c.ID != all[0].ID {
 			return twoStores(all[0].disk, c.disk)

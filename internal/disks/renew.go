@@ -129,7 +129,7 @@ func (m *Mirror) close() (clean bool) {
 	m.gate.Lock()
 	defer m.gate.Unlock()
 	copies := m.current()
-	out := each(m, copies, func(i int) (struct{}, error) { return struct{}{}, copies[i].disk.tree(MetadataDir).sync() }, nil)
+	out := runOnCopies(m, copies, func(i int) (struct{}, error) { return struct{}{}, copies[i].disk.tree(MetadataDir).sync() }, nil)
 	m.changing.Lock()
 	defer m.changing.Unlock()
 	m.mu.Lock()

@@ -28,15 +28,15 @@ func (s *Set) Scrub(ctx context.Context, reading integrity.Reading, repair bool)
 func (s *Set) Suspect() <-chan struct{} { return s.suspect }
 
 // scrubCopies also returns the copies that are current afterwards.
-func (s *Set) scrubCopies(ctx context.Context, reading integrity.Reading, repair bool) (all []inspected, found []integrity.Finding, err error) {
+func (s *Set) scrubCopies(ctx context.Context, reading integrity.Reading, repair bool) (all []inspectedCopy, found []integrity.Finding, err error) {
 	m := s.mirror.Load()
-	through := func(fs vfs.FS) vfs.FS { return reading.FS(ctx, fs) }
+	wrapFS := func(fs vfs.FS) vfs.FS { return reading.FS(ctx, fs) }
 	for round := 0; ; round++ {
 		var current []*Disk
 		for _, r := range m.current() {
 			current = append(current, r.disk)
 		}
-		if all, err = s.inspectCopies(current, integrity.Running, through); err != nil {
+		if all, err = s.inspectCopies(current, integrity.Running, wrapFS); err != nil {
 			return nil, nil, err
 		}
 		var now []integrity.Finding
@@ -45,7 +45,7 @@ func (s *Set) scrubCopies(ctx context.Context, reading integrity.Reading, repair
 		}
 		found = integrity.Update(found, now)
 		// A repaired file can reveal damage in those that it names.
-		if !repair || round == 3 || !s.repairRunning(m, all, through) {
+		if !repair || round == 3 || !s.repairRunning(m, all, wrapFS) {
 			return all, found, nil
 		}
 	}
@@ -54,8 +54,8 @@ func (s *Set) scrubCopies(ctx context.Context, reading integrity.Reading, repair
 // repairRunning repairs files in place, so that open handles and hard links get the repair too. It
 // drops a copy that it cannot repair in this way, if another one is intact. It reports whether it
 // has changed anything.
-func (s *Set) repairRunning(m *Mirror, all []inspected, through func(vfs.FS) vfs.FS) (changed bool) {
-	stale := sync.OnceValue(func() []inspected { return s.staleCopies(all, through) })
+func (s *Set) repairRunning(m *Mirror, all []inspectedCopy, wrapFS func(vfs.FS) vfs.FS) (changed bool) {
+	stale := sync.OnceValue(func() []inspectedCopy { return s.staleCopies(all, wrapFS) })
 	for _, c := range all {
 		var failed error
 		for _, d := range c.Damage {
@@ -64,7 +64,7 @@ func (s *Set) repairRunning(m *Mirror, all []inspected, through func(vfs.FS) vfs
 				if err = c.repairTable(d.File, all); err == errNoIntactFile {
 					err = c.repairTable(d.File, stale())
 				}
-			} else if i := slices.IndexFunc(all, func(o inspected) bool { return o.Intact[d.File] }); i >= 0 {
+			} else if i := slices.IndexFunc(all, func(o inspectedCopy) bool { return o.Intact[d.File] }); i >= 0 {
 				err = m.repairFile(d.File, all[i].disk, c.disk)
 			}
 			changed = changed || err == nil
@@ -72,7 +72,7 @@ func (s *Set) repairRunning(m *Mirror, all []inspected, through func(vfs.FS) vfs
 				failed = errs.E("", errs.Corrupt, "%s is damaged: %s", d.File, errs.Plain(d.Cause))
 			}
 		}
-		if failed != nil && slices.ContainsFunc(all, func(o inspected) bool { return len(o.Damage) == 0 }) {
+		if failed != nil && slices.ContainsFunc(all, func(o inspectedCopy) bool { return len(o.Damage) == 0 }) {
 			changed = s.dropCopy(c.disk, failed) == nil || changed
 		}
 	}
@@ -83,19 +83,19 @@ var errNoIntactFile = errors.New("no disk has an intact copy of the file")
 
 // staleCopies returns the copies of the same coordinator that are not current. Their tables are as
 // good as any.
-func (s *Set) staleCopies(current []inspected, through func(vfs.FS) vfs.FS) []inspected {
+func (s *Set) staleCopies(current []inspectedCopy, wrapFS func(vfs.FS) vfs.FS) []inspectedCopy {
 	disks := slices.DeleteFunc(s.InUse(), func(d *Disk) bool {
 		there, _ := d.has(MetadataDir)
-		return !there || slices.ContainsFunc(current, func(c inspected) bool { return c.disk == d })
+		return !there || slices.ContainsFunc(current, func(c inspectedCopy) bool { return c.disk == d })
 	})
-	all, _ := s.inspectCopies(disks, integrity.Deep, through) // one that cannot be read gives nothing
+	all, _ := s.inspectCopies(disks, integrity.Deep, wrapFS) // one that cannot be read gives nothing
 	id := commonID(current)
-	return slices.DeleteFunc(all, func(c inspected) bool { return c.ID != id })
+	return slices.DeleteFunc(all, func(c inspectedCopy) bool { return c.ID != id })
 }
 
 // repairTable overwrites a damaged table with the same one of a donor. A snapshot that the donor
 // lacks may link to a table that it has under another path.
-func (c inspected) repairTable(name string, donors []inspected) error {
+func (c inspectedCopy) repairTable(name string, donors []inspectedCopy) error {
 	own := c.disk.tree(MetadataDir)
 	for _, donor := range donors {
 		for other := range donor.Intact {

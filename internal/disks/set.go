@@ -82,17 +82,17 @@ type Set struct {
 	broken     error      // a record did not count; guarded by committing
 
 	mu       sync.Mutex
-	open     map[string]*Disk  // by id; some may have failed just now
-	states   map[string]*state // by id
-	visited  map[string]*Disk  // the last use of each path, which may have abandoned calls
-	unused   map[string]error  // why a path is not in use
-	files    map[string][]byte // the content of Options.Files
-	wanted   int               // copies of the metadata
+	open     map[string]*Disk      // by id; some may have failed just now
+	states   map[string]*diskState // by id
+	visited  map[string]*Disk      // the last use of each path, which may have abandoned calls
+	unused   map[string]error      // why a path is not in use
+	files    map[string][]byte     // the content of Options.Files
+	wanted   int                   // copies of the metadata
 	watching bool
 }
 
-// state is what the process remembers of a disk.
-type state struct {
+// diskState is what the process remembers of a disk.
+type diskState struct {
 	cause    error // why it is out of use; nil: it was not found
 	failures uint64
 	recent   []time.Time // failures within a day
@@ -104,7 +104,7 @@ type state struct {
 func newSet(paths []string, opt Options) *Set {
 	s := &Set{
 		opt: opt, listed: paths, wake: make(chan struct{}, 1), suspect: make(chan struct{}, 1), wasCurrent: map[string]bool{},
-		open: map[string]*Disk{}, states: map[string]*state{},
+		open: map[string]*Disk{}, states: map[string]*diskState{},
 		visited: map[string]*Disk{}, unused: map[string]error{}, files: map[string][]byte{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -112,9 +112,9 @@ func newSet(paths []string, opt Options) *Set {
 }
 
 // stateOf needs mu.
-func (s *Set) stateOf(id string) *state {
+func (s *Set) stateOf(id string) *diskState {
 	if s.states[id] == nil {
-		s.states[id] = &state{}
+		s.states[id] = &diskState{}
 	}
 	return s.states[id]
 }
@@ -141,7 +141,7 @@ func writeAll(disks []*Disk, voters []string, need int, all bool, write func(*Di
 	for _, d := range disks {
 		go func() {
 			err := write(d)
-			if err != nil && !exhausted(err) {
+			if err != nil && !isExhausted(err) {
 				d.FS.Fail(err)
 			}
 			votes <- err == nil && slices.Contains(voters, d.ID)
@@ -163,7 +163,7 @@ func writeAll(disks []*Disk, voters []string, need int, all bool, write func(*Di
 func (s *Set) commit(change func(*Record)) error { return s.commitTo(false, change) }
 
 func (s *Set) commitTo(all bool, change func(*Record)) error {
-	if err := s.begin(); err != nil {
+	if err := s.writePostponed(); err != nil {
 		return err
 	}
 	s.committing.Lock()
@@ -193,9 +193,9 @@ func (s *Set) commitTo(all bool, change func(*Record)) error {
 	return nil
 }
 
-// begin writes the record that Open has postponed, if any. A start that is refused before this
-// leaves the disks that it was to declare lost as they were (K8).
-func (s *Set) begin() error {
+// writePostponed writes the record that Open has postponed, if any. A start that is refused before
+// this leaves the disks that it was to declare lost as they were (K8).
+func (s *Set) writePostponed() error {
 	s.committing.Lock()
 	write := s.postponed
 	s.postponed = nil
@@ -207,7 +207,7 @@ func (s *Set) begin() error {
 	if write == nil || err != nil {
 		return err
 	}
-	return s.settleSound()
+	return s.updateVoters()
 }
 
 // update changes the entry of a disk, unless the disk was removed or nothing would change.
@@ -300,7 +300,7 @@ func (s *Set) absentText(ids []string) string {
 func (s *Set) Stopping() {
 	const patience = 10 * time.Second
 	for _, d := range s.InUse() {
-		d.FS.patience.Store(min(timeoutTicks, int64(patience/(s.opt.Timeout/timeoutTicks))))
+		d.FS.limitTicks.Store(min(timeoutTicks, int64(patience/(s.opt.Timeout/timeoutTicks))))
 	}
 }
 

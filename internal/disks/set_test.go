@@ -17,15 +17,15 @@ import (
 	"minikv/internal/vfs"
 )
 
-// stopped returns disks with some entries, after a clean stop.
-func stopped(t *testing.T, disks int) (*vfs.Mem, []string, *atomic.Int64) {
+// stoppedStore returns disks with some entries, after a clean stop.
+func stoppedStore(t *testing.T, disks int) (*vfs.Mem, []string, *atomic.Int64) {
 	fs, paths, acked := vfs.NewMem(), diskPaths(disks), new(atomic.Int64)
-	write(t, paths, testOptions(fs), acked)
+	startWriteStop(t, paths, testOptions(fs), acked)
 	return fs, paths, acked
 }
 
-// write starts, checks what was acknowledged, adds to it and stops.
-func write(t *testing.T, paths []string, opt Options, acked *atomic.Int64) *Set {
+// startWriteStop starts, checks what was acknowledged, adds to it and stops.
+func startWriteStop(t *testing.T, paths []string, opt Options, acked *atomic.Int64) *Set {
 	t.Helper()
 	s, m := mustStart(t, paths, opt)
 	require.NoError(t, checkJournal(m, "", acked.Load()))
@@ -43,16 +43,16 @@ func unmount(t *testing.T, fs vfs.FS, path string) (mount func()) {
 }
 
 func TestDisksAreFoundByTheirIDs(t *testing.T) {
-	fs, paths, acked := stopped(t, 4)
+	fs, paths, acked := stoppedStore(t, 4)
 	require.NoError(t, errors.Join(fs.Rename("/d0", "/x"), fs.Rename("/d3", "/d0"), fs.Rename("/x", "/d3")))
-	require.Equal(t, []string{"/d3", "/d1", "/d2"}, copyPaths(write(t, paths, testOptions(fs), acked)))
+	require.Equal(t, []string{"/d3", "/d1", "/d2"}, copyPaths(startWriteStop(t, paths, testOptions(fs), acked)))
 	s, _ := mustStart(t, paths[:1], testOptions(fs))
 	require.Len(t, s.InUse(), 4, "the record names the others")
 }
 
 func TestForeignDisksAreRefused(t *testing.T) {
-	fs, paths, _ := stopped(t, 2)
-	write(t, []string{"/e0", "/e1"}, testOptions(fs), new(atomic.Int64))
+	fs, paths, _ := stoppedStore(t, 2)
+	startWriteStop(t, []string{"/e0", "/e1"}, testOptions(fs), new(atomic.Int64))
 	before := fs.CrashClone(vfs.Survival{Percent: 100})
 	_, err := Open(append(paths, "/e0"), testOptions(fs))
 	require.ErrorContains(t, err, "belong to different stores")
@@ -64,9 +64,9 @@ func TestForeignDisksAreRefused(t *testing.T) {
 	require.ErrorContains(t, err, "does not exist")
 }
 
-// TestOldMetadataIsNeverUsedUnasked (I26): the disk that failed first still calls itself current.
-func TestOldMetadataIsNeverUsedUnasked(t *testing.T) {
-	fs, paths, acked := stopped(t, 2)
+// TestOutdatedMetadataNeedsDisksLost (I26): the disk that failed first still calls itself current.
+func TestOutdatedMetadataNeedsDisksLost(t *testing.T) {
+	fs, paths, acked := stoppedStore(t, 2)
 	old := acked.Load()
 	s, m := mustStart(t, paths, testOptions(fs))
 	mount1 := unmount(t, fs, "/d1")
@@ -81,14 +81,14 @@ func TestOldMetadataIsNeverUsedUnasked(t *testing.T) {
 	mount0()
 	for range 3 { // its epochs run ahead
 		mount1 = unmount(t, fs, "/d1")
-		write(t, paths, testOptions(fs), acked)
+		startWriteStop(t, paths, testOptions(fs), acked)
 		mount1()
 	}
 	mount0 = unmount(t, fs, "/d0")
 	opt := testOptions(fs)
 	opt.Lost = []string{"/d0"}
 	acked.Store(old)
-	write(t, paths, opt, acked)
+	startWriteStop(t, paths, opt, acked)
 
 	mount0()
 	s, _ = mustStart(t, paths, testOptions(fs))
@@ -99,7 +99,7 @@ func TestOldMetadataIsNeverUsedUnasked(t *testing.T) {
 	eventually(t, "it gets a copy", func() bool { return len(copyPaths(s)) == 2 })
 	require.NoError(t, s.Close())
 	require.True(t, sameContent(tree{fs, "/d0/" + MetadataDir}, tree{fs, "/d1/" + MetadataDir}))
-	write(t, paths, testOptions(fs), acked)
+	startWriteStop(t, paths, testOptions(fs), acked)
 }
 
 func TestUnusableCopiesAreReplacedAtTheStart(t *testing.T) {
@@ -114,34 +114,34 @@ func TestUnusableCopiesAreReplacedAtTheStart(t *testing.T) {
 		"an older, larger copy is put back": func(fs *vfs.Mem, paths []string, acked *atomic.Int64) error {
 			dir := "/d0/" + MetadataDir
 			err := newCopier(tree{fs, dir}, tree{fs, "/old"}).pass(t.Context(), nil)
-			write(t, paths, testOptions(fs), acked)
+			startWriteStop(t, paths, testOptions(fs), acked)
 			return errors.Join(err, fs.RemoveAll(dir), fs.Rename("/old", dir), vfs.AtomicWriteFile(fs, dir+"/obsolete", make([]byte, 1<<16), 0o600))
 		},
 		"put back": func(fs *vfs.Mem, paths []string, acked *atomic.Int64) error {
 			err := newCopier(tree{fs, "/d0"}, tree{fs, "/old"}).pass(t.Context(), nil)
-			write(t, paths, testOptions(fs), acked)
+			startWriteStop(t, paths, testOptions(fs), acked)
 			return errors.Join(err, fs.RemoveAll("/d0"), fs.Rename("/old", "/d0"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fs, paths, acked := stopped(t, 3)
+			fs, paths, acked := stoppedStore(t, 3)
 			require.NoError(t, harm(fs, paths, acked))
-			write(t, paths, testOptions(fs), acked)
+			startWriteStop(t, paths, testOptions(fs), acked)
 			require.NoError(t, checkJournal(fs, "/d0", acked.Load()))
 		})
 	}
 }
 
 func TestNoStartWithoutMetadata(t *testing.T) {
-	fs, paths, _ := stopped(t, 2)
+	fs, paths, _ := stoppedStore(t, 2)
 	require.NoError(t, errors.Join(fs.RemoveAll("/d0/"+MetadataDir), fs.RemoveAll("/d1/"+MetadataDir)))
 	_, _, err := start(paths, testOptions(fs))
 	require.ErrorContains(t, err, "minikv restore")
 }
 
-// TestAHungDisk: callers go on, the abandoned read keeps its own buffer, and the disk is used again
-// only after the read has returned.
-func TestAHungDisk(t *testing.T) {
+// TestHungDiskDoesNotBlockCallers: callers go on, the abandoned read keeps its own buffer, and the
+// disk is used again only after the read has returned.
+func TestHungDiskDoesNotBlockCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, acked := newMachine(vfs.NewMem(), nil), new(atomic.Int64)
 		opt := testOptions(fs)
@@ -208,8 +208,8 @@ func TestCopiesFollowRanks(t *testing.T) {
 	require.NoError(t, checkJournal(s.opt.FS, "/d3", 20))
 }
 
-func TestMostDisksDecideTheKey(t *testing.T) {
-	fs, paths, _ := stopped(t, 4)
+func TestMajorityKeyFileReplacesOthers(t *testing.T) {
+	fs, paths, _ := stoppedStore(t, 4)
 	for path, key := range map[string]string{"/d0": "other", "/d1": "key", "/d2": "key"} {
 		require.NoError(t, vfs.AtomicWriteFile(fs, path+"/"+keyName, []byte(key), 0o600))
 	}
@@ -221,8 +221,8 @@ func TestMostDisksDecideTheKey(t *testing.T) {
 	}
 }
 
-func TestATieDoesNotDecideTheKey(t *testing.T) {
-	fs, paths, _ := stopped(t, 2)
+func TestTiedKeyFilesAreLeftUnchanged(t *testing.T) {
+	fs, paths, _ := stoppedStore(t, 2)
 	for _, path := range paths {
 		require.NoError(t, vfs.AtomicWriteFile(fs, path+"/"+keyName, []byte(path), 0o600))
 	}
@@ -234,8 +234,8 @@ func TestATieDoesNotDecideTheKey(t *testing.T) {
 	require.Equal(t, "/d1", string(key))
 }
 
-func TestAddLeavesTheMountPointOfAMissingDisk(t *testing.T) {
-	fs, paths, _ := stopped(t, 3)
+func TestAddRefusesMountPointOfMissingDisk(t *testing.T) {
+	fs, paths, _ := stoppedStore(t, 3)
 	mount := unmount(t, fs, "/d1")
 	s, _ := mustStart(t, paths, testOptions(fs))
 	_, err := s.Add("/d1", 0)

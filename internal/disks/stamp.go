@@ -53,7 +53,7 @@ func (d *Disk) newestStamp() (newest Generation) {
 	return newest
 }
 
-// putBack reports whether the copy on a disk is older than the record says.
-func (s *Set) putBack(d *Disk) bool { return d.newestStamp().compare(s.Record().Stamp) < 0 }
+// isRolledBack reports whether the copy on a disk is older than the record says.
+func (s *Set) isRolledBack(d *Disk) bool { return d.newestStamp().compare(s.Record().Stamp) < 0 }
 
-var errPutBack = errors.New("it was put back from an older copy, and lacks the writes since")
+var errRolledBack = errors.New("it was put back from an older copy, and lacks the writes since")

@@ -20,7 +20,7 @@ func (o *Options) mounts() *Mounts {
 
 // checkMounted refuses to format a directory that is known to be the mount point of a disk that is
 // not mounted. r may be nil.
-func checkMounted(path string, p place, r *Record) error {
+func checkMounted(path string, p location, r *Record) error {
 	const harm = "Nothing was written: the data would go to another disk, and mounting would hide it"
 	if p.listed != "" {
 		return errs.E("", errs.Invalid, "%s is not mounted, although /etc/fstab lists it. %s. Mount it, or remove it from /etc/fstab", p.listed, harm)
@@ -36,17 +36,18 @@ func checkMounted(path string, p place, r *Record) error {
 	return nil
 }
 
-// searchMax bounds the search for the other disks of a store, and searchedMax its directories.
+// searchTimeout bounds the search for the other disks of a store, and searchDirsMax its
+// directories.
 const (
-	searchMax   = 2 * time.Second
-	searchedMax = 1000
+	searchTimeout = 2 * time.Second
+	searchDirsMax = 1000
 )
 
 // CheckNewStore refuses to create a store in a directory that stands for a missing disk: one that
 // /etc/fstab lists, or one of a store whose other disks are mounted nearby.
 func CheckNewStore(path string, opt Options) error {
 	m := opt.mounts()
-	p := m.placeOf(path)
+	p := m.locationOf(path)
 	if err := checkMounted(path, p, nil); err != nil || m == nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func CheckNewStore(path string, opt Options) error {
 		if err != nil {
 			return err
 		}
-	case <-time.After(searchMax):
+	case <-time.After(searchTimeout):
 	}
 	if p.onRoot() && (within(p.path, "/mnt") || within(p.path, "/media")) {
 		opt.Logf("creating a new store in %s, which is on the root file system. If a disk belongs there, stop the server and mount it", path)
@@ -72,7 +73,7 @@ func searchOwner(fs vfs.FS, path string, m *Mounts) error {
 	parent, name := filepath.Dir(path), filepath.Base(path)
 	for _, level := range [][2]string{{parent, ""}, {filepath.Dir(parent), name}} {
 		names, _ := fs.List(level[0]) // what cannot be read is no evidence
-		for _, other := range names[:min(len(names), searchedMax)] {
+		for _, other := range names[:min(len(names), searchDirsMax)] {
 			candidates = append(candidates, filepath.Join(level[0], other, level[1]))
 		}
 	}
@@ -101,14 +102,14 @@ func searchOwner(fs vfs.FS, path string, m *Mounts) error {
 
 // warning says why a disk in use may fail together with another one, or is not what was meant.
 func (s *Set) warning(d *Disk, all []*Disk) string {
-	i := slices.IndexFunc(all, func(o *Disk) bool { return o != d && o.place.sharesDevice(d.place) })
+	i := slices.IndexFunc(all, func(o *Disk) bool { return o != d && o.location.sharesDevice(d.location) })
 	switch {
-	case d.place.listed != "":
-		return fmt.Sprintf("it is not on %s, which /etc/fstab lists and is not mounted", d.place.listed)
+	case d.location.listed != "":
+		return fmt.Sprintf("it is not on %s, which /etc/fstab lists and is not mounted", d.location.listed)
 	case i >= 0 && !s.opt.Shared:
-		device := strings.Replace(d.place.mount.device(), " ", " storage ", 1)
+		device := strings.Replace(d.location.mount.device(), " ", " storage ", 1)
 		return fmt.Sprintf("it shares the %s with %s, so both would fail together", device, all[i].Path)
-	case d.place.onRoot() && slices.ContainsFunc(all, func(o *Disk) bool { return !o.place.onRoot() }):
+	case d.location.onRoot() && slices.ContainsFunc(all, func(o *Disk) bool { return !o.location.onRoot() }):
 		return "it is on the root file system; if a disk belongs there, that disk is not mounted"
 	}
 	return ""

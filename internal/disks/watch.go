@@ -16,7 +16,7 @@ const retryMax = 6 * time.Hour
 // Watch probes the disks, opens those that come back and replaces dropped copies, until Close. If
 // Mirror was called, the coordinator must have opened it.
 func (s *Set) Watch() error {
-	if err := s.begin(); err != nil {
+	if err := s.writePostponed(); err != nil {
 		return err
 	}
 	if s.starting {
@@ -40,7 +40,7 @@ func (s *Set) Watch() error {
 		s.allowCopies()
 		for s.improveCopies() { // before the first write is acknowledged
 		}
-		s.wg.Go(s.keepCopies)
+		s.wg.Go(s.maintainCopies)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,8 +113,9 @@ func (s *Set) retire(d *Disk) {
 	}
 }
 
-// free reports whether a path can be inspected: no disk is open there, and no call to it hangs.
-func (s *Set) free(path string) bool {
+// canInspect reports whether a path can be inspected: no disk is open there, and no call to it
+// hangs.
+func (s *Set) canInspect(path string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.visited[path]
@@ -135,7 +136,7 @@ func (s *Set) lookForDisks() {
 	}
 	for _, path := range paths {
 		s.joining.Lock()
-		if s.ctx.Err() == nil && s.free(path) {
+		if s.ctx.Err() == nil && s.canInspect(path) {
 			d := s.inspectAll([]string{path})[0]
 			if err := s.rejoin(d, false); err != nil {
 				s.reject(d, err)
@@ -147,12 +148,12 @@ func (s *Set) lookForDisks() {
 
 // rejoin takes a disk of the record into use again. asked says that an operator wants it. joining
 // is held.
-func (s *Set) rejoin(d *Disk, asked bool) error {
+func (s *Set) rejoin(d *Disk, byOperator bool) error {
 	r := s.Record()
 	e := r.entry(d.ID)
 	s.mu.Lock()
 	busy, st := s.open[d.ID] != nil, s.stateOf(d.ID)
-	if (d.ID == "" || e == nil) && d.problem == nil { // what failed at this path is gone
+	if (d.ID == "" || e == nil) && d.readErr == nil { // what failed at this path is gone
 		for _, gone := range r.Disks {
 			if gone.Path == d.Path {
 				s.stateOf(gone.ID).cause = nil
@@ -165,24 +166,24 @@ func (s *Set) rejoin(d *Disk, asked bool) error {
 	}
 	s.mu.Unlock()
 	switch {
-	case d.problem != nil || e == nil:
+	case d.readErr != nil || e == nil:
 		return d.describe(r.Store)
 	case busy:
 		return errors.New("the same disk is in use at another path")
-	case e.Lost && !asked:
+	case e.Lost && !byOperator:
 		return d.errDeclaredLost()
-	case early && !asked:
+	case early && !byOperator:
 		return errors.New("it has failed recently")
 	}
 	if err := d.takeLock(); err != nil {
 		return err
 	}
 	if e.Lost {
-		if err := s.keepCopy(d, "the store was started without this disk, which may have newer writes"); err != nil {
+		if err := s.preserveCopy(d, "the store was started without this disk, which may have newer writes"); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(d.probe(), d.write(r, 0), d.mark(&s.opt)); err != nil {
+	if err := errors.Join(d.probe(), d.write(r, 0), d.writeMarker(&s.opt)); err != nil {
 		return err
 	}
 	s.opt.Logf("disk %s at %s is in use again", d.ID, d.Path)
@@ -238,7 +239,7 @@ func (s *Set) Add(path string, replaces uint32) (string, error) {
 	if err := cmp.Or(s.ctx.Err(), checkPath(path)); err != nil {
 		return "", err
 	}
-	if !s.free(path) {
+	if !s.canInspect(path) {
 		return "", errs.E("", errs.Unavailable, "an operation on %s has not returned yet: try again, or mount the new disk at another path", path)
 	}
 	d := s.inspectAll([]string{path})[0]
@@ -262,10 +263,10 @@ func (s *Set) Add(path string, replaces uint32) (string, error) {
 
 func (s *Set) format(d *Disk, replaces uint32) error {
 	r := s.Record()
-	if own := d.label.Record; !d.blank() || d.single() || own != nil && own.Store != r.Store {
+	if own := d.label.Record; !d.blank() || d.isSingleDiskStore() || own != nil && own.Store != r.Store {
 		return errs.E("", errs.Invalid, "%s cannot be added, and was not changed: %v. Mount an empty disk there", d.Path, d.describe(r.Store))
 	}
-	if err := checkMounted(d.Path, d.place, r); err != nil {
+	if err := checkMounted(d.Path, d.location, r); err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(r.Disks, func(e Entry) bool { return e.Path == d.Path }); i >= 0 && replaces == 0 {
