@@ -14,7 +14,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// inspectedCopy is the copy of the metadata on a disk, and what it holds.
+// inspectedCopy is the copy of the metadata on one disk, with the result of its inspection.
 type inspectedCopy struct {
 	disk *Disk
 	*integrity.Report
@@ -24,8 +24,8 @@ func (c inspectedCopy) dir() string { return c.disk.name(MetadataDir) }
 
 func (c inspectedCopy) findings() []integrity.Finding { return c.Findings(c.disk.FS, c.dir()) }
 
-// inspectCopies reads copies at once, and returns them with the newest first. It leaves out those
-// on disks that fail meanwhile.
+// inspectCopies inspects the copies of the metadata on the disks concurrently, and returns them
+// newest first. It leaves out disks that fail during the inspection.
 func (s *Set) inspectCopies(disks []*Disk, mode integrity.Mode, wrapFS func(vfs.FS) vfs.FS) (all []inspectedCopy, err error) {
 	all, failures := make([]inspectedCopy, len(disks)), make([]error, len(disks))
 	var wg sync.WaitGroup
@@ -48,12 +48,14 @@ func (s *Set) inspectCopies(disks []*Disk, mode integrity.Mode, wrapFS func(vfs.
 
 func identityFS(fs vfs.FS) vfs.FS { return fs }
 
-// chooseCopy returns the current copies, and first the one that a start goes on with (K6). The
-// error is an *integrity.UnusableError if each of them may lack an acknowledged write.
+// chooseCopy inspects the current copies of the metadata, and returns them with the one to start
+// from first (K6). If no copy is intact, it tries to repair them from each other. It returns an
+// *integrity.UnusableError if every copy may lack an acknowledged write.
 func (s *Set) chooseCopy(current []*Disk) ([]inspectedCopy, error) {
 	all, err := s.inspectCopies(current, integrity.Start, identityFS)
 	if err == nil && len(all) > 0 && slices.ContainsFunc(all, func(c inspectedCopy) bool { return c.Damaged() || c.lacksTablesOf(all) }) {
-		all, err = s.inspectCopies(current, integrity.Deep, identityFS) // tables are about to be copied
+		// Tables are about to be copied between disks, so they must be verified first.
+		all, err = s.inspectCopies(current, integrity.Deep, identityFS)
 	}
 	if err != nil || len(all) == 0 {
 		return nil, cmp.Or(err, current[0].FS.Err())
@@ -75,7 +77,8 @@ func (s *Set) chooseCopy(current []*Disk) ([]inspectedCopy, error) {
 		return c.ID == id && c.Usable && c.LogIndex >= synced && !s.isRolledBack(c.disk)
 	}
 	intact := func(c inspectedCopy) bool { return complete(c) && !c.Damaged() }
-	// A repaired file can reveal damage in those that it names.
+	// Repairing a file can reveal damage in the files that it references, so several rounds may be
+	// needed.
 	for round := 0; round < 3 && !slices.ContainsFunc(all, intact) && s.repairAtStart(all, ours, synced); round++ {
 		if all, err = s.inspectCopies(current, integrity.Deep, identityFS); err != nil {
 			return nil, err
@@ -83,7 +86,7 @@ func (s *Set) chooseCopy(current []*Disk) ([]inspectedCopy, error) {
 	}
 	best := slices.IndexFunc(all, intact)
 	if best < 0 {
-		best = slices.IndexFunc(all, complete) // the coordinator rebuilds what is damaged
+		best = slices.IndexFunc(all, complete) // The coordinator can rebuild the damaged files of such a copy.
 	}
 	if best < 0 {
 		return nil, s.errNoUsableCopy(all, synced)
@@ -91,9 +94,9 @@ func (s *Set) chooseCopy(current []*Disk) ([]inspectedCopy, error) {
 	return slices.Concat(all[best:best+1], all[:best], all[best+1:]), nil
 }
 
-// lacksTablesOf reports whether another copy has a table under a name that this one lacks.
+// lacksTablesOf reports whether any copy in all has a Pebble table that c lacks.
 func (c inspectedCopy) lacksTablesOf(all []inspectedCopy) bool {
-	own, _ := c.disk.tree(MetadataDir).list() // without it, all are lacking
+	own, _ := c.disk.tree(MetadataDir).list() // After an error, the unlisted tables count as lacking.
 	for _, other := range all {
 		names, _ := other.disk.tree(MetadataDir).list()
 		for name := range names {
@@ -105,8 +108,9 @@ func (c inspectedCopy) lacksTablesOf(all []inspectedCopy) bool {
 	return false
 }
 
-// commonID returns the coordinator that most copies belong to, or else that of the newest. They
-// differ only if an operator has put back a directory from before a restore.
+// commonID returns the coordinator ID that most copies of the metadata have. In a tie, it returns
+// that of the newest copy. The IDs differ only if an operator has put back a directory from before
+// a restore.
 func commonID(all []inspectedCopy) (id string) {
 	count := map[string]int{}
 	for _, c := range all {
@@ -146,9 +150,9 @@ func (s *Set) errNoUsableCopy(all []inspectedCopy, synced uint64) error {
 	return integrity.Refuse(all[0].dir(), findings)
 }
 
-// repairAtStart gives damaged copies intact files of the others, and reports whether it gave any.
-// A file that can change comes only from a copy that has all synced entries, and the damaged one is
-// kept.
+// repairAtStart replaces the damaged files of each copy of the metadata with intact ones from other
+// copies, and reports whether it repaired any. A mutable file is taken only from a copy that has
+// all synced Raft entries, or else combined from all copies, and its damaged version is kept.
 func (s *Set) repairAtStart(all []inspectedCopy, ours func(inspectedCopy) bool, synced uint64) (repaired bool) {
 	all = slices.DeleteFunc(slices.Clone(all), func(c inspectedCopy) bool { return !ours(c) })
 	stale := s.staleCopies(all, identityFS)
@@ -183,10 +187,10 @@ func (s *Set) repairAtStart(all []inspectedCopy, ours func(inspectedCopy) bool, 
 	return repaired
 }
 
-// segmentBytesMax is the size of a segment of the Raft log with the largest batch.
+// segmentBytesMax is the maximum size of a Raft log segment, including the largest batch.
 const segmentBytesMax = 128 << 20
 
-// combine returns the content of a file that no copy has intact.
+// combine uses Options.Combine to reconstruct a file that is damaged in every copy of the metadata.
 func (s *Set) combine(name string, all []inspectedCopy, synced uint64) ([]byte, error) {
 	var copies []integrity.File
 	for _, c := range all {
@@ -202,7 +206,8 @@ func (s *Set) combine(name string, all []inspectedCopy, synced uint64) ([]byte, 
 	return nil, errNoIntactFile
 }
 
-// replaceFile gives a file of the copy a new content, and keeps the old one below aside.
+// replaceFile replaces the content of a file in the disk's copy of the metadata, and keeps the old
+// file in the directory named by aside.
 func (d *Disk) replaceFile(name string, content []byte, aside string) error {
 	file, kept := d.tree(MetadataDir).path(name), d.tree(aside).path(name)
 	if err := vfs.MkdirAll(d.FS, path.Dir(kept), 0o700); err != nil {
@@ -217,14 +222,15 @@ func (d *Disk) replaceFile(name string, content []byte, aside string) error {
 	return vfs.AtomicWriteFile(d.FS, file, content, 0o600)
 }
 
-// mayHaveMore reports whether a copy may hold writes that source lacks.
+// mayHaveMore reports whether c may hold writes that source lacks.
 func (c inspectedCopy) mayHaveMore(source inspectedCopy) bool {
 	return c.LogIndex > 0 && c.ID != source.ID && c.ID != "" || c.LogIndex > source.LogIndex || c.LogTerm > source.LogTerm
 }
 
-// BestCopy returns the disk whose current copy has the most, or nil if no disk in use has one.
+// BestCopy returns the disk with the newest usable current copy of the metadata, or with the newest
+// one if none is usable. It returns nil if no disk in use has a current copy.
 func (s *Set) BestCopy() *Disk {
-	all, _ := s.inspectCopies(s.Copies(), integrity.Deep, identityFS) // whoever reads the copy reports it
+	all, _ := s.inspectCopies(s.Copies(), integrity.Deep, identityFS) // Errors surface when the caller reads the copy.
 	id := commonID(all)
 	all = slices.DeleteFunc(all, func(c inspectedCopy) bool { return c.ID != id && c.ID != "" })
 	if len(all) == 0 {
@@ -234,8 +240,9 @@ func (s *Set) BestCopy() *Disk {
 	return all[max(0, slices.IndexFunc(all, func(c inspectedCopy) bool { return c.Usable && c.LogIndex >= synced }))].disk
 }
 
-// errNoCurrentCopy refuses a start of a store that has no other coordinator, and says what can
-// help. absent are the ids of the disks that a restore must do without.
+// errNoCurrentCopy returns the error, with a remedy, that refuses a start when no current copy of
+// the metadata is available and no other coordinator can supply one. absent lists the IDs of the
+// disks that a restore must do without.
 func (s *Set) errNoCurrentCopy(absent []string) error {
 	var data, had, missing, other []string
 	for _, st := range s.Status() {

@@ -14,36 +14,40 @@ import (
 	"minikv/internal/vfs"
 )
 
-// A start replaces a copy by way of these directories, so that the disk has a valid one throughout.
+// A start replaces a disk's copy of the metadata by way of these directories, so that the disk has
+// a complete copy at every moment.
 const (
 	nextDir     = MetadataDir + ".next"
 	previousDir = MetadataDir + ".previous"
 )
 
-// lagMax bounds how long a slow copy delays the coordinator.
+// lagMax is the longest that a slow copy of the metadata may delay the coordinator.
 const lagMax = 5 * time.Second
 
-// Rank says how much a disk is preferred for a copy of the metadata.
+// Rank expresses how suitable a disk is for a copy of the metadata. Lower is better.
 type Rank int
 
 // Ranks, from best to worst.
 const (
-	Preferred Rank = iota - 1 // it holds no objects
+	Preferred Rank = iota - 1 // the disk holds no objects
 	Normal
-	Avoided // it is full or being drained
+	Avoided // the disk is full or being drained
 )
 
-// Mirror returns the file system of the coordinator, with at least the given number of copies if
-// there are enough disks. It chooses the best copy by its content, and makes the others equal to
-// it. If none is usable, it fails with nothing lost; if none is left and Options.MetadataOptional
-// allows it, it returns an empty directory. The caller then opens the coordinator, and calls Watch.
+// Mirror returns the coordinator's file system, which keeps at least the given number of copies of
+// the metadata if there are enough disks. It chooses the best existing copy by its content, and
+// makes the others equal to it.
+//
+// If no copy is usable, Mirror returns an error and discards nothing. If no copy is left and
+// Options.MetadataOptional is set, the file system starts empty. The caller must then open the
+// coordinator, and call Watch.
 func (s *Set) Mirror(copies int) (*Mirror, error) {
 	current, err := s.startCopies()
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
-	s.wanted = max(copies, len(current)) // until SetCopiesWanted
+	s.wanted = max(copies, len(current)) // SetCopiesWanted can change this later.
 	s.mu.Unlock()
 	m := &Mirror{lag: min(s.opt.Timeout/3, lagMax), logf: s.opt.Logf, files: map[*mirrorFile]struct{}{}, record: s.recordCopies}
 	var replicas []*replica
@@ -55,7 +59,8 @@ func (s *Set) Mirror(copies int) (*Mirror, error) {
 	}
 	s.starting = true
 	s.mirror.Store(m)
-	for !s.Record().Metadata && s.improveCopies() { // while there is nothing to copy
+	// A store without metadata gets all its copies here, while there is nothing to copy.
+	for !s.Record().Metadata && s.improveCopies() {
 	}
 	return m, m.err()
 }
@@ -90,8 +95,8 @@ func (s *Set) Copies() (current []*Disk) {
 	return current
 }
 
-// startCopies returns at least one disk with a directory to start the coordinator from. All are
-// equal.
+// startCopies returns one or more disks with equal copies of the metadata, from which the
+// coordinator can start.
 func (s *Set) startCopies() ([]*Disk, error) {
 	current := s.Copies()
 	if len(current) == 0 {
@@ -107,7 +112,9 @@ func (s *Set) startCopies() ([]*Disk, error) {
 	return s.equalize(all)
 }
 
-// emptyCopy starts a coordinator that has no metadata.
+// emptyCopy creates an empty metadata directory on one disk, for a start without a current copy. It
+// refuses if the store had metadata that cannot be recovered from elsewhere, or that may still be
+// on a missing disk.
 func (s *Set) emptyCopy() ([]*Disk, error) {
 	r, disks := s.Record(), s.InUse()
 	absent := slices.ContainsFunc(s.Status(), func(st Status) bool { return st.Current && !st.InUse })
@@ -140,8 +147,9 @@ func (s *Set) emptyCopy() ([]*Disk, error) {
 	return disks[:1], cmp.Or(d.FS.RemoveAll(d.name(MetadataDir)), vfs.MkdirAll(d.FS, d.name(MetadataDir), 0o700))
 }
 
-// GiveUpCopies makes no copy current, so that the next Mirror moves them aside and starts empty.
-// The caller has made sure that other coordinators have the metadata.
+// GiveUpCopies records that no copy of the metadata is current, so that the next call of Mirror
+// moves the copies aside and starts empty. The caller must have made sure that other coordinators
+// have the metadata.
 func (s *Set) GiveUpCopies() error {
 	if m := s.mirror.Swap(nil); m != nil {
 		m.close()
@@ -149,8 +157,9 @@ func (s *Set) GiveUpCopies() error {
 	return s.recordCopies(nil)
 }
 
-// equalize replaces the other copies by the first one, and returns those that are then equal. A
-// damaged source is not copied: the others get new copies once the coordinator has repaired it.
+// equalize replaces the other copies of the metadata with all[0], and returns the disks whose
+// copies are then equal. A damaged source is not copied. The other disks then get new copies after
+// the coordinator has repaired it.
 func (s *Set) equalize(all []inspectedCopy) ([]*Disk, error) {
 	source := all[0]
 	if source.Damaged() {
@@ -186,8 +195,8 @@ func (s *Set) equalize(all []inspectedCopy) ([]*Disk, error) {
 	return equal, nil
 }
 
-// replaceCopy replaces a current copy by that of another disk. The disk keeps those of its tables
-// that are not known to be damaged.
+// replaceCopy replaces a disk's copy of the metadata with that of source. Tables of the old copy
+// that are not known to be damaged are reused through hard links.
 func (s *Set) replaceCopy(old, source inspectedCopy) error {
 	d := old.disk
 	c := newCopier(source.disk.tree(MetadataDir), d.tree(nextDir))
@@ -199,7 +208,7 @@ func (s *Set) replaceCopy(old, source inspectedCopy) error {
 		c.former = tree{}
 	}
 	if err := c.pass(s.ctx, nil); err != nil {
-		_ = d.FS.RemoveAll(d.name(nextDir)) // or the next start does
+		_ = d.FS.RemoveAll(d.name(nextDir)) // If this fails, the next start removes the directory.
 		return err
 	}
 	if err := d.move(MetadataDir, previousDir); err != nil {
@@ -214,7 +223,7 @@ func (s *Set) replaceCopy(old, source inspectedCopy) error {
 	return d.finishReplacement()
 }
 
-// preserveCopy moves the copy on a disk aside, if there is one.
+// preserveCopy moves the copy of the metadata on a disk aside, if there is one, and logs why.
 func (s *Set) preserveCopy(d *Disk, why string) error {
 	if err := d.finishReplacement(); err != nil {
 		return err
@@ -230,16 +239,16 @@ func (s *Set) moveAside(d *Disk, dir, why string) error {
 	if err := d.move(dir, aside); err != nil {
 		return err
 	}
-	_ = d.FS.Remove(d.tree(aside).path(ballastName)) // it only takes space
+	_ = d.FS.Remove(d.tree(aside).path(ballastName)) // The ballast holds no data and only takes space.
 	s.opt.Logf("the copy of the metadata on %s was moved to %s, because %s. Remove it once you are sure that the store lacks nothing", d.Path, d.name(aside), why)
 	return nil
 }
 
-// asideName returns a free name for a copy that is kept.
+// asideName returns an unused directory name for a copy of the metadata that is moved aside.
 func (d *Disk) asideName() string {
 	for i := 1; ; i++ {
 		name := fmt.Sprintf("%s.old-%d", MetadataDir, i)
-		if there, _ := d.has(name); !there { // using it reports the error
+		if there, _ := d.has(name); !there { // A failed Stat is ignored, because using the name reports the error.
 			return name
 		}
 	}
@@ -260,8 +269,9 @@ func (d *Disk) has(name string) (bool, error) {
 	return err == nil, err
 }
 
-// finishReplacement leaves only MetadataDir, also after a crash within replaceCopy. A directory is
-// renamed before it is deleted, so that no partial one has a name that a start would use.
+// finishReplacement removes the temporary directories of replaceCopy. If a crash came between its
+// two renames, it restores the previous copy. A directory is renamed before it is deleted, so that
+// a start never uses a partly deleted one.
 func (d *Disk) finishReplacement() error {
 	if err := d.FS.RemoveAll(d.name(nextDir)); err != nil {
 		return err
@@ -281,18 +291,20 @@ func (d *Disk) finishReplacement() error {
 	return d.FS.RemoveAll(d.name(nextDir))
 }
 
-// UseOnly makes the coordinator directory of one disk the only current copy, for a restore.
+// UseOnly records the coordinator directory on d as the only current copy of the metadata. It is
+// used after restoring a backup.
 func (s *Set) UseOnly(d *Disk) error {
 	return s.commitTo(true, func(r *Record) {
 		r.Metadata, r.Clean, r.Stamp = true, false, Generation{}
 		for i := range r.Disks {
 			r.Disks[i].Current = r.Disks[i].ID == d.ID
-			r.Disks[i].Replaces = 0 // the restored metadata may give that number to another volume
+			// The restored metadata may give the replaced volume's number to another volume.
+			r.Disks[i].Replaces = 0
 		}
 	})
 }
 
-// SetRank says how much a disk is preferred for a copy of the metadata.
+// SetRank sets how suitable a disk is for a copy of the metadata.
 func (s *Set) SetRank(id string, rank Rank) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -302,14 +314,15 @@ func (s *Set) SetRank(id string, rank Rank) {
 	}
 }
 
-// CopiesWanted returns how many copies of the metadata there should be; 0 without a coordinator.
+// CopiesWanted returns how many copies of the metadata there should be. It returns 0 if the process
+// has no coordinator.
 func (s *Set) CopiesWanted() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return min(s.wanted, len(s.Record().Disks))
 }
 
-// SetCopiesWanted changes that number.
+// SetCopiesWanted sets how many copies of the metadata there should be.
 func (s *Set) SetCopiesWanted(copies int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -319,7 +332,8 @@ func (s *Set) SetCopiesWanted(copies int) {
 	}
 }
 
-// allowCopies lets each disk get a new copy at once, except those that are being removed.
+// allowCopies cancels the delays set by postpone, so that each disk can get a new copy of the
+// metadata immediately. Disks that are being removed stay excluded.
 func (s *Set) allowCopies() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -338,14 +352,15 @@ func (s *Set) wakeUp() {
 	}
 }
 
-// postpone keeps a disk from getting a new copy at once.
+// postpone keeps a disk from getting a new copy of the metadata for the duration of
+// Options.Timeout.
 func (s *Set) postpone(d *Disk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stateOf(d.ID).renewAt = time.Now().Add(s.opt.Timeout)
 }
 
-// maintainCopies replaces dropped copies until the set is closed.
+// maintainCopies adds and drops copies of the metadata as needed, until the Set is closed.
 func (s *Set) maintainCopies() {
 	t := time.NewTicker(s.opt.probeEvery())
 	defer t.Stop()
@@ -361,7 +376,9 @@ func (s *Set) maintainCopies() {
 	}
 }
 
-// improveCopies adds a missing or better copy, or drops a surplus one. It reports whether it tried.
+// improveCopies makes one change to the copies of the metadata. It drops a failed or surplus copy,
+// or adds one that is missing or on a better disk. It reports whether it attempted a change, so
+// that the caller should call it again.
 func (s *Set) improveCopies() bool {
 	s.copying.Lock()
 	defer s.copying.Unlock()
@@ -369,7 +386,8 @@ func (s *Set) improveCopies() bool {
 	if m.err() != nil {
 		return false
 	}
-	m.changing.Lock() // the change that woke this goroutine may not be finished
+	// The lock waits for the change that woke this goroutine, which may not have finished.
+	m.changing.Lock()
 	current := m.current()
 	m.changing.Unlock()
 	for _, r := range current {
@@ -394,13 +412,17 @@ func (s *Set) improveCopies() bool {
 			m.drop(worst, errors.New("other disks are better suited")) != nil {
 			return false
 		}
-		_ = worst.disk.FS.RemoveAll(worst.disk.name(MetadataDir)) // it only takes space
+		_ = worst.disk.FS.RemoveAll(worst.disk.name(MetadataDir)) // The dropped copy only takes space.
 	case add:
 		d := spare[0]
-		s.postpone(d) // also on success: a copy that is dropped again and again would hold up writes
+		// The delay also applies after a success, because a copy that is dropped and recreated repeatedly
+		// would stall writes.
+		s.postpone(d)
 		if u, err := d.FS.GetDiskUsage(d.Path); err != nil ||
 			int64(u.AvailBytes)+d.tree(MetadataDir).size() < current[0].disk.tree(MetadataDir).size() {
-			break // an attempt would take the space that its volume needs for deletes
+			// The copy does not fit, and trying would use up the space that the disk's volume needs for
+			// deletes.
+			break
 		}
 		if err := s.prepareForCopy(d); err != nil {
 			if s.ctx.Err() == nil {
@@ -424,8 +446,8 @@ func (s *Set) improveCopies() bool {
 	return surplus || add
 }
 
-// verifiedSource verifies and repairs the current copies, before one of them is copied or another
-// one is removed (K7). It returns one of them, or an error if damage is left.
+// verifiedSource verifies and repairs the current copies of the metadata, before one of them is
+// copied or another copy is removed (K7). It returns the newest, or an error if damage remains.
 func (s *Set) verifiedSource() (inspectedCopy, error) {
 	all, found, err := s.scrubCopies(s.ctx, integrity.Reading{}, true)
 	if err != nil || len(all) == 0 {
@@ -446,8 +468,8 @@ func (s *Set) verifiedSource() (inspectedCopy, error) {
 	return all[0], nil
 }
 
-// prepareForCopy returns nil if a new copy may overwrite what a disk has. It moves aside a copy
-// that may have writes that the current ones lack.
+// prepareForCopy returns nil if the metadata directory on d may be overwritten. If the directory
+// may have writes that the current copies lack, it is moved aside first.
 func (s *Set) prepareForCopy(d *Disk) error {
 	if !s.Record().Metadata {
 		return nil
@@ -457,7 +479,7 @@ func (s *Set) prepareForCopy(d *Disk) error {
 		return err
 	}
 	if there, _ := d.has(MetadataDir); !there {
-		return nil // or the copy fails
+		return nil // If the Stat has failed, copying fails too.
 	}
 	switch old, err := s.opt.Inspect(d.FS, d.name(MetadataDir), integrity.Start); {
 	case d.FS.Err() != nil:
@@ -472,7 +494,7 @@ func (s *Set) prepareForCopy(d *Disk) error {
 }
 
 // RemoveStaleCopies removes the copies of the metadata that are not current from the disks in use.
-// One that may have writes that the current ones lack is moved aside instead (K7).
+// A copy that may have writes that the current copies lack is moved aside instead (K7).
 func (s *Set) RemoveStaleCopies() error {
 	s.copying.Lock()
 	defer s.copying.Unlock()

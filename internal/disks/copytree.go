@@ -14,16 +14,17 @@ import (
 	"minikv/internal/vfs"
 )
 
-// MetadataDir is the coordinator's directory, on each disk that has a copy and in the Mirror.
+// MetadataDir is the name of the coordinator's directory, both in the Mirror and on each disk that
+// has a copy.
 const MetadataDir = "coordinator"
 
-// ballastName is a file of the coordinator that only holds space. Its content is not copied.
+// ballastName is the coordinator's file that only reserves disk space. Its content is not copied.
 const ballastName = "BALLAST"
 
 // isTable reports whether a file is one of Pebble's tables, which never change once complete.
 func isTable(name string) bool { return path.Ext(name) == ".sst" }
 
-// tree is a directory with everything below it.
+// tree is a directory and everything below it.
 type tree struct {
 	fs   vfs.FS
 	root string
@@ -31,8 +32,8 @@ type tree struct {
 
 func (t tree) path(name string) string { return t.fs.PathJoin(t.root, name) }
 
-// list returns all files and directories by their relative names. The root is ".". What is removed
-// meanwhile is left out.
+// list returns all files and directories of the tree by their relative names, with "." for the
+// root. Entries that are removed during the listing are left out.
 func (t tree) list() (map[string]vfs.FileInfo, error) {
 	all := map[string]vfs.FileInfo{}
 	var walk func(name string) error
@@ -58,7 +59,8 @@ func (t tree) list() (map[string]vfs.FileInfo, error) {
 	return all, walk(".")
 }
 
-// size returns the bytes of all files, counting each table once. It is 0 if they cannot be listed.
+// size returns the total size of the tree's files. A table that has several hard links counts once.
+// Files that cannot be listed do not count.
 func (t tree) size() (total int64) {
 	all, _ := t.list()
 	tables := map[string]bool{}
@@ -112,7 +114,7 @@ func sameBytes(a, b tree, name string) bool {
 	}
 }
 
-// sync makes all of the tree durable.
+// sync syncs every file and directory of the tree.
 func (t tree) sync() error {
 	all, err := t.list()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -131,23 +133,25 @@ func (t tree) sync() error {
 	return err
 }
 
-// sourceError is a failure of the tree that is copied from.
+// sourceError wraps an error from the source of a copy, as opposed to its target.
 type sourceError struct{ error }
 
 func (e sourceError) Unwrap() error { return e.error }
 
-// inode identifies a table that has several names: snapshots are hard links.
+// inode identifies a Pebble table that may have several names, because snapshots consist of hard
+// links.
 type inode struct {
 	base               string
 	number             uint64
 	size, modifiedNano int64
 }
 
-// copier makes one tree equal to another, in as many passes as its caller likes.
+// copier makes one directory tree equal to another. It can run several passes, to catch up with a
+// source that keeps changing.
 type copier struct {
 	from, to tree
-	// former is an earlier current copy on the target's disk, whose tables are linked. Its fs is nil
-	// if there is none.
+	// former is an earlier current copy on the target's disk, whose tables are hard-linked instead of
+	// copied. Its fs is nil if there is none.
 	former tree
 	// reusable, if not nil, names the only tables of former that may be linked.
 	reusable map[string]bool
@@ -160,8 +164,8 @@ func newCopier(from, to tree) *copier {
 	return &copier{from: from, to: to, copied: map[string]bool{}, inodes: map[inode]string{}, buf: make([]byte, readSmall)}
 }
 
-// pass copies the files that no earlier pass has copied, and those at or below the changed names.
-// The target is durable afterwards.
+// pass copies the files that no earlier pass has copied, and again those at or below the names in
+// changed. It removes files that the source lacks. The target is durable afterward.
 func (c *copier) pass(ctx context.Context, changed map[string]bool) error {
 	for name := range c.copied {
 		for p := path.Join(MetadataDir, name); p != "."; p = path.Dir(p) {
@@ -219,7 +223,7 @@ func (c *copier) file(ctx context.Context, name string, info vfs.FileInfo) error
 	}
 	if same := c.existing(name, info, id); same == "" || c.to.fs.Link(same, c.to.path(name)) != nil {
 		src, err := c.from.fs.Open(c.from.path(name))
-		if vfs.IsNotExist(err) { // removed since it was listed
+		if vfs.IsNotExist(err) { // The file was removed after it was listed.
 			return nil
 		} else if err != nil {
 			return sourceError{err}
@@ -248,8 +252,9 @@ func (c *copier) file(ctx context.Context, name string, info vfs.FileInfo) error
 	return nil
 }
 
-// existing returns the path of an equal file on the target's disk, or "". A table that Pebble uses
-// was synced on all current copies, so its name, size and end identify it there.
+// existing returns the path of an identical file on the target's disk that can be hard-linked, or
+// "". A table that Pebble uses was synced on all current copies, so its name, size and last bytes
+// are enough to identify it in the former copy.
 func (c *copier) existing(name string, info vfs.FileInfo, id inode) string {
 	if other, ok := c.inodes[id]; ok {
 		return c.to.path(other)
@@ -266,7 +271,7 @@ func (c *copier) existing(name string, info vfs.FileInfo, id inode) string {
 	return ""
 }
 
-// bytesBefore returns up to limit bytes of a file that end at an offset.
+// bytesBefore returns up to limit bytes of a file that end at the offset end.
 func (t tree) bytesBefore(name string, end, limit int64) ([]byte, error) {
 	f, err := t.fs.Open(t.path(name))
 	if err != nil {
@@ -280,7 +285,8 @@ func (t tree) bytesBefore(name string, end, limit int64) ([]byte, error) {
 	return b, nil
 }
 
-// syncEvery bounds the unsynced bytes of a copy, so that no sync outlasts the disk's timeout.
+// syncEvery is the most unsynced bytes while a file is copied, so that no single sync exceeds the
+// disk's timeout.
 const syncEvery = 32 << 20
 
 func (c *copier) content(ctx context.Context, src, dst vfs.File) error {

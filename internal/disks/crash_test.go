@@ -21,23 +21,24 @@ import (
 
 var crashEvery = flag.Int("crash.every", 150, "cut the power at one in so many writes")
 
-// powerCut is what a power failure left.
+// powerCut is the state of the disks after a simulated power failure.
 type powerCut struct {
 	fs       *vfs.Mem
 	op       vfs.Op
 	acked    int64
-	key      bool // the key was in use
+	key      bool // the key file had been written
 	allInUse bool // no disk was out of use
 }
 
-// TestPowerCuts (I26) cuts the power at the writes of a run in which the disks are formatted, fail,
-// come back, are added and removed, and in which the process crashes and stops. A start with each
-// subset of the disks then has every acknowledged write and the key, or refuses. Where no disk was
-// out of use, any one may be lost. Use -crash.every 1 for every write.
+// TestPowerCuts simulates power failures during a run in which disks are formatted, fail, come
+// back, and are removed and added, and in which the process crashes and stops (I26). After each
+// failure, a start with any subset of the disks must either have every acknowledged write and the
+// key file, or be refused. If no disk was out of use, the store must survive the loss of any one
+// disk. Use -crash.every 1 to cut the power at every write.
 //
 //ci:part mirror
 func TestPowerCuts(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // each start allocates more than stays alive
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // Each start allocates much short-lived memory.
 	for _, disks := range []int{2, 3, 4} {
 		t.Run(fmt.Sprint(disks, " disks"), func(t *testing.T) {
 			seed := rand.Uint64()
@@ -103,7 +104,7 @@ func cutsOfRun(t *testing.T, disks int, rng *rand.Rand) []powerCut {
 	allWell.Store(true)
 	j.append(t, 5)
 
-	// The copies differ in what was not synced, so the next start replaces them.
+	// After the crash, the copies differ in their unsynced bytes, so the next start must replace them.
 	_, err := j.log.WriteAt(make([]byte, 5*entryBytes), acked.Load()*entryBytes)
 	require.NoError(t, err)
 	boot(live.Load().mem.CrashClone(vfs.Survival{Percent: 50, Torn: true, Seed: 1}))
@@ -113,7 +114,7 @@ func cutsOfRun(t *testing.T, disks int, rng *rand.Rand) []powerCut {
 	allWell.Store(false)
 	for _, path := range paths[:2] {
 		live.Load().fail(path)
-		j.append(t, 3) // while a spare disk gets a copy
+		j.append(t, 3) // These writes race with the creation of a copy on a spare disk.
 		awaitRetired(t, s, path)
 		settled()
 		live.Load().repair(path)
@@ -147,7 +148,8 @@ func cutsOfRun(t *testing.T, disks int, rng *rand.Rand) []powerCut {
 	return cuts
 }
 
-// checkCut starts with the disks of a subset, and with empty directories in place of the others.
+// checkCut starts the store with the disks in the bit mask subset, and with empty directories in
+// place of the others. If the start succeeds, it checks that nothing was lost.
 func checkCut(c powerCut, disks int, subset uint) (started bool, err error) {
 	fs, paths := c.fs.CrashClone(vfs.Survival{Percent: 100}), diskPaths(disks)
 	var absent []string
@@ -160,7 +162,7 @@ func checkCut(c powerCut, disks int, subset uint) (started bool, err error) {
 		}
 	}
 	if c.key && !slices.ContainsFunc(paths, func(path string) bool { _, err := fs.Stat(path + "/" + RecordName); return err == nil }) {
-		return false, nil // only empty directories are left, which make a new store
+		return false, nil // Only empty directories are left, which would form a new store.
 	}
 	opt := testOptions(fs)
 	oneLost := c.allInUse && bits.OnesCount(subset) == disks-1
@@ -207,8 +209,9 @@ func sameContent(a, b tree) bool {
 	return err == nil && sameFiles(a, b)
 }
 
-// TestTheFirstStartWaitsForASlowDisk (I26): a disk whose record does not say that the store has
-// metadata would start as an empty store after the loss of the other disk.
+// TestTheFirstStartWaitsForASlowDisk checks that even a slow disk records that the store has
+// metadata before the first write (I26). Otherwise that disk would start as an empty store after
+// the loss of the other one.
 func TestTheFirstStartWaitsForASlowDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	slow := vfs.NewInject(mem, vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {

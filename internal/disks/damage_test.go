@@ -15,7 +15,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// corruptFile overwrites some bytes of a file of a disk's copy.
+// corruptFile overwrites three bytes of a file in a disk's copy of the metadata.
 func corruptFile(t *testing.T, fs vfs.FS, disk, name string, off int64) {
 	t.Helper()
 	f, err := vfs.OpenFile(fs, disk+"/"+MetadataDir+"/"+strings.TrimPrefix(name, MetadataDir+"/"), os.O_RDWR, 0)
@@ -24,7 +24,7 @@ func corruptFile(t *testing.T, fs vfs.FS, disk, name string, off int64) {
 	require.NoError(t, errors.Join(err, f.Sync(), f.Close()))
 }
 
-// captureLog makes opt collect its log.
+// captureLog redirects the log of opt, and returns a function that returns the text logged so far.
 func captureLog(opt *Options) (text func() string) {
 	var mu sync.Mutex
 	var all strings.Builder
@@ -40,7 +40,8 @@ func captureLog(opt *Options) (text func() string) {
 	}
 }
 
-// killedStore returns disks after kill -9, and a clone from earlier in the same run.
+// killedStore returns the disks of a store as kill -9 leaves them, and a clone of them from earlier
+// in the same run.
 func killedStore(t *testing.T, disks int) (fs, earlier *vfs.Mem, paths []string, acked *atomic.Int64) {
 	fs, paths, acked = vfs.NewMem(), diskPaths(disks), new(atomic.Int64)
 	_, m := mustStart(t, paths, testOptions(fs))
@@ -63,8 +64,8 @@ func requireAllIntact(t *testing.T, fs vfs.FS, paths []string, acked *atomic.Int
 	}
 }
 
-// TestCopiesAreChosenByContent (I26, I30): the best copy wins, even against all others, and each
-// other one is logged.
+// TestCopiesAreChosenByContent checks that a start uses the one good copy of the metadata even if
+// all others are damaged or behind, and logs each of the others (I26, I30).
 func TestCopiesAreChosenByContent(t *testing.T) {
 	for _, good := range diskPaths(3) {
 		for _, harm := range []string{"is damaged", "is behind"} {
@@ -96,7 +97,8 @@ func TestAStartCombinesTheIntactFilesOfAllCopies(t *testing.T) {
 	requireAllIntact(t, fs, paths, acked)
 }
 
-// TestAnOldCopyDoesNotReplaceADamagedOne (I29, I32): the start is refused, and changes no copy.
+// TestAnOldCopyDoesNotReplaceADamagedOne checks that a start is refused, and changes no copy, if
+// one copy of the metadata is damaged and the other is outdated (I29, I32).
 func TestAnOldCopyDoesNotReplaceADamagedOne(t *testing.T) {
 	fs, earlier, paths, _ := killedStore(t, 2)
 	corruptFile(t, fs, "/d0", "log", 5*entryBytes)
@@ -111,13 +113,15 @@ func TestAnOldCopyDoesNotReplaceADamagedOne(t *testing.T) {
 	}
 }
 
-// TestScrubRepairsEveryCopy (I31), although none of them is intact.
+// TestScrubRepairsEveryCopy checks that a scrub repairs all copies of the metadata although each
+// has a different damaged file (I31).
 func TestScrubRepairsEveryCopy(t *testing.T) {
 	fs, paths, acked := stoppedStore(t, 3)
 	s, m := mustStart(t, paths, testOptions(fs))
 	require.NoError(t, s.WriteFile(keyName, []byte("key")))
 	j := openJournal(t, m, acked)
-	// The start waits for the record on most disks only. A late write must not undo the damage.
+	// The start waits for only a quorum of the disks to write the record. Wait for all, so that a late
+	// write cannot undo the damage.
 	require.NoError(t, s.commitTo(true, func(*Record) {}))
 	corruptFile(t, fs, "/d0", tableName(0), 9)
 	corruptFile(t, fs, "/d1", "log", 0)
@@ -142,8 +146,8 @@ func TestScrubRepairsEveryCopy(t *testing.T) {
 	requireAllIntact(t, fs, paths, acked)
 }
 
-// TestDamageIsNotCopied (I31): no spare disk gets a damaged copy, and a disk that returns with the
-// last intact table repairs it.
+// TestDamageIsNotCopied checks that a spare disk gets no copy of damaged metadata, and that a
+// returning disk with the last intact table is used to repair it (I31).
 func TestDamageIsNotCopied(t *testing.T) {
 	fs, paths, acked := stoppedStore(t, 4)
 	opt := testOptions(fs)
@@ -167,7 +171,8 @@ func TestDamageIsNotCopied(t *testing.T) {
 	requireAllIntact(t, fs, copyPaths(s), acked)
 }
 
-// TestARefusedStartDeclaresNoDiskLost (I32), and does not advise what cannot work.
+// TestARefusedStartDeclaresNoDiskLost checks that a refused start with disks.lost leaves the named
+// disks usable (I32). The error must advise a restore, because disks.lost alone cannot help.
 func TestARefusedStartDeclaresNoDiskLost(t *testing.T) {
 	for _, disks := range []int{5, 7} {
 		fs, paths, acked := stoppedStore(t, disks)
@@ -189,7 +194,7 @@ func TestARefusedStartDeclaresNoDiskLost(t *testing.T) {
 	}
 }
 
-// A disk that was removed may still have a record, but a node cannot start from it.
+// A disk that was removed may still have a record, but a node cannot start from that disk alone.
 func TestStartFromRemovedDiskIsRefused(t *testing.T) {
 	fs, paths, _ := stoppedStore(t, 2)
 	opt := testOptions(fs)
@@ -213,14 +218,16 @@ func TestTheNumberOfCopiesChanges(t *testing.T) {
 	require.Len(t, copyPaths(startWriteStop(t, paths, testOptions(fs), acked)), 5, "a start drops none")
 }
 
-// TestRolledBackCopyIsRefused (I26), although DISKS calls it current and none is newer.
+// TestRolledBackCopyIsRefused checks that a start refuses copies of the metadata that were rolled
+// back, although DISKS lists them as current and no newer copy is present (I26).
 func TestRolledBackCopyIsRefused(t *testing.T) {
 	for _, kill := range []bool{false, true} {
 		fs, paths, acked := stoppedStore(t, 3)
 		earlier := fs.CrashClone(vfs.Survival{Percent: 100})
 		s, m := mustStart(t, paths, testOptions(fs))
 		j := openJournal(t, m, acked)
-		if !kill { // a clean stop also reveals a copy from the same run
+		// After a clean stop, the stamp also reveals a copy that was taken during the same run.
+		if !kill {
 			earlier = fs.CrashClone(vfs.Survival{Percent: 100})
 		}
 		j.append(t, 3)
@@ -252,7 +259,8 @@ func advisedLost(t *testing.T, err error) []string {
 	return strings.Split(ids, ",")
 }
 
-// TestOutdatedDisksAreNamed (I32), and the start that the refusal advises goes on using them.
+// TestOutdatedDisksAreNamed checks that a refused start names the disks that were rolled back, and
+// that the start which it advises keeps using them (I32).
 func TestOutdatedDisksAreNamed(t *testing.T) {
 	fs, paths, acked := stoppedStore(t, 3)
 	earlier := fs.CrashClone(vfs.Survival{Percent: 100})
@@ -269,7 +277,8 @@ func TestOutdatedDisksAreNamed(t *testing.T) {
 	requireAllIntact(t, fs, paths, acked)
 }
 
-// TestAStoreWithoutAnyRecordCanBeStarted (I32), but only on an operator's word.
+// TestAStoreWithoutAnyRecordCanBeStarted checks that a store whose DISKS files are all missing
+// starts again, but only if an operator confirms that with disks.lost (I32).
 func TestAStoreWithoutAnyRecordCanBeStarted(t *testing.T) {
 	fs, paths, acked := stoppedStore(t, 3)
 	earlier := fs.CrashClone(vfs.Survival{Percent: 100})
@@ -293,7 +302,8 @@ func TestAStoreWithoutAnyRecordCanBeStarted(t *testing.T) {
 	requireAllIntact(t, fs, paths, acked)
 }
 
-// TestAStartCombinesAFileThatIsDamagedOnAllDisks (I29), and keeps the damaged ones.
+// TestAStartCombinesAFileThatIsDamagedOnAllDisks checks that a start reconstructs a file that is
+// damaged in every copy of the metadata, and keeps the damaged version (I29).
 func TestAStartCombinesAFileThatIsDamagedOnAllDisks(t *testing.T) {
 	fs, _, paths, acked := killedStore(t, 2)
 	corruptFile(t, fs, "/d0", "log", 0)

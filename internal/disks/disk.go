@@ -17,33 +17,37 @@ import (
 	"minikv/internal/vfs"
 )
 
-// idPrefix begins the name of a file that ends with the id of the disk. While the file is there,
-// the path leads to that disk. The probe writes to it.
+// idPrefix, followed by the disk's ID, is the name of a file on each disk. Its presence shows that
+// the path still leads to that disk. Disk.probe writes to this file.
 const idPrefix = "DISK-"
 
-// Format is the format of a data directory that is one of several disks.
+// Format is the format number of a data directory that belongs to a store with several disks.
 const Format = 2
 
-// Disk is an open directory. A disk that comes back after a failure is a new Disk with the same ID.
+// Disk is an open data directory. A disk that comes back after a failure is a new Disk with the
+// same ID.
 type Disk struct {
-	ID   string // "": the directory is not a disk of any store
+	ID   string // empty if the directory has not been formatted as a disk
 	Path string
 	FS   *Guard
 
 	readErr      error    // why the directory cannot be read
-	format       int      // by its marker; 0: it has none
-	foreignFiles []string // its entries, apart from those that formatting creates
+	format       int      // the format number in the marker file; 0 if there is no such file
+	foreignFiles []string // the directory's entries, except those that formatting creates
 	lock         io.Closer
 
 	location    location
-	hasMetadata bool     // it had MetadataDir when it was inspected
+	hasMetadata bool     // the directory contained MetadataDir when it was inspected
 	ballast     []string // see Options.Ballast
 
-	mirrorCalls atomic.Int64               // of the Mirror that have not returned
-	synced      atomic.Pointer[Generation] // of the last record that was written
+	mirrorCalls atomic.Int64               // the number of the Mirror's operations in flight on this disk
+	synced      atomic.Pointer[Generation] // the generation of the last record written to this disk
 
-	writing chan struct{} // full while DISKS is written; a mutex would stop simulated time
-	label   label         // Record is nil if DISKS is missing or damaged
+	// writing is a semaphore that is held while DISKS is written. A mutex would stop simulated time in
+	// tests.
+	writing chan struct{}
+	// the content of DISKS; its Record is nil if the file is missing or damaged
+	label label
 }
 
 func (d *Disk) name(name string) string { return d.FS.PathJoin(d.Path, name) }
@@ -56,11 +60,11 @@ func newID(bytes int) string {
 	return hex.EncodeToString(b)
 }
 
-// inspect reads a directory, and changes nothing in it.
+// inspect reads a data directory without changing it. An error is stored in the Disk's readErr.
 func (o *Options) inspect(path string) *Disk {
 	d := &Disk{Path: path, FS: newGuard(o.FS, path, o.Timeout), writing: make(chan struct{}, 1), ballast: o.Ballast}
 	d.readErr = d.read(o)
-	d.location, _ = guarded(d.FS, func() (location, error) { return o.mounts().locationOf(path), nil }) // of a failed disk, it is unknown
+	d.location, _ = guarded(d.FS, func() (location, error) { return o.mounts().locationOf(path), nil }) // The location of a failed disk stays unknown.
 	return d
 }
 
@@ -89,7 +93,8 @@ func (d *Disk) read(o *Options) error {
 	return d.readLabel()
 }
 
-// readLabel leaves the record nil if DISKS is missing or damaged. Such a disk counts in no quorum.
+// readLabel reads the file DISKS. If the file is missing or damaged, it leaves the record nil and
+// returns no error. Such a disk counts in no quorum.
 func (d *Disk) readLabel() error {
 	b, err := vfs.ReadFile(d.FS, d.name(RecordName), 2*slotBytes)
 	if err == nil {
@@ -104,17 +109,18 @@ func (d *Disk) readLabel() error {
 	return err
 }
 
-// NewerOrDamaged adds advice to the refusal of a file whose format number is too high and is not
-// covered by a checksum. An empty file counts as damaged, and the next start writes it again.
+// NewerOrDamaged adds advice to the error for a file whose format number is too high. No checksum
+// covers that number, so the file may be damaged rather than newer. The advice is to empty the
+// file, because the next start treats an empty file as damaged and writes it again.
 func NewerOrDamaged(refusal error, file string) error {
 	return fmt.Errorf("%w. If no newer version has opened it, %s is damaged: move it aside, run touch %s, and start again",
 		refusal, file, errs.ShellWord(file))
 }
 
-// locate records where the disk is.
+// locate stores the disk's path and the depth of its mount point in e.
 func (d *Disk) locate(e *Entry) { e.Path, e.Mount = d.Path, depth(d.location.mount.point) }
 
-// newEntry returns the entry of a directory that becomes a disk.
+// newEntry returns a record entry with a new ID for a directory that becomes a disk.
 func (d *Disk) newEntry() Entry {
 	e := Entry{ID: newID(4)}
 	d.locate(&e)
@@ -129,7 +135,8 @@ func (d *Disk) isSingleDiskStore() bool {
 	return d.readErr == nil && d.format == 1 && d.label.Record == nil
 }
 
-// describe says what a directory is that is not a usable disk of the store.
+// describe returns an error that explains why the directory is not a usable disk of the given
+// store.
 func (d *Disk) describe(store string) error {
 	switch r := d.label.Record; {
 	case vfs.IsNotExist(d.readErr):
@@ -153,7 +160,7 @@ func errRemoved(id string) error { return fmt.Errorf("the directory holds the re
 
 var errEmpty = errors.New("the directory is empty")
 
-// device returns the number of the directory's file system; false if it is unknown.
+// device returns the device number of the directory's file system, or false if it is unknown.
 func (d *Disk) device() (uint64, bool) {
 	info, err := d.FS.Stat(d.Path)
 	if err != nil {
@@ -166,7 +173,8 @@ func (d *Disk) device() (uint64, bool) {
 	return uint64(st.Dev), true //nolint:unconvert // its type depends on the system
 }
 
-// takeLock locks the directory, and reads DISKS again: its last holder may have changed it.
+// takeLock locks the directory and reads DISKS again, because the previous holder of the lock may
+// have changed it.
 func (d *Disk) takeLock() (err error) {
 	if d.lock, err = vfs.LockDir(d.FS, d.Path); err != nil || d.ID == "" {
 		return err
@@ -176,13 +184,14 @@ func (d *Disk) takeLock() (err error) {
 
 func (d *Disk) close() {
 	if d.lock != nil {
-		_ = d.lock.Close() // nothing was written through it
+		_ = d.lock.Close() // Nothing was written to the lock file, so the error does not matter.
 	}
 	d.FS.Fail(errClosed)
 }
 
-// initialize makes the locked directory the disk id, with a record. The marker is written last, so
-// that a store with one disk stays one until its record is durable.
+// initialize formats the locked directory as the disk with the given ID, and writes the record r to
+// it. The format marker is written last, so that a single-disk store keeps its old format until its
+// record is durable.
 func (d *Disk) initialize(o *Options, id string, r *Record) error {
 	if d.ID != "" {
 		d.FS.marker.Store(nil)
@@ -205,7 +214,8 @@ func (d *Disk) initialize(o *Options, id string, r *Record) error {
 	return d.writeMarker(o)
 }
 
-// writeMarker gives the directory the format that older programs refuse.
+// writeMarker sets the directory's format to Format, which releases without support for several
+// disks refuse.
 func (d *Disk) writeMarker(o *Options) error {
 	if d.format == Format {
 		return nil
@@ -214,8 +224,8 @@ func (d *Disk) writeMarker(o *Options) error {
 	return o.WriteMarker(d.FS, d.Path)
 }
 
-// write syncs a record, unless a later one was written since the disk was opened. With a nil
-// record, it only reserves an epoch.
+// write writes and syncs a record in the file DISKS, unless a later record was written since the
+// disk was opened. It also raises the reserved epoch to reserve. If r is nil, it does only that.
 func (d *Disk) write(r *Record, reserve uint64) error {
 	d.writing <- struct{}{}
 	defer func() { <-d.writing }()
@@ -233,7 +243,7 @@ func (d *Disk) write(r *Record, reserve uint64) error {
 		return d.overwrite(RecordName, next.encode(), next.offset())
 	}
 	err := store()
-	for vfs.IsNoSpace(err) && d.releaseBallast() { // on btrfs and ZFS, overwriting needs space too
+	for vfs.IsNoSpace(err) && d.releaseBallast() { // On btrfs and ZFS, even overwriting needs free space.
 		err = store()
 	}
 	if err != nil {
@@ -246,7 +256,7 @@ func (d *Disk) write(r *Record, reserve uint64) error {
 	return nil
 }
 
-// createLabel replaces the file DISKS by one with a single label.
+// createLabel atomically replaces the file DISKS with a new one that holds only l.
 func (d *Disk) createLabel(l label) error {
 	file := make([]byte, 2*slotBytes)
 	copy(file[l.offset():], l.encode())

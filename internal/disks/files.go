@@ -11,10 +11,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// fileBytesMax bounds the files that are kept on every disk.
+// fileBytesMax is the maximum size of the files that are kept on every disk (Options.Files).
 const fileBytesMax = 64 << 10
 
-// ReadFile returns one of Options.Files, or nil if no disk has it.
+// ReadFile returns the content of one of Options.Files, or nil if no disk has it.
 func (s *Set) ReadFile(name string) ([]byte, error) {
 	s.mu.Lock()
 	content := s.files[name]
@@ -27,8 +27,8 @@ func (s *Set) ReadFile(name string) ([]byte, error) {
 	return s.distribute(name)
 }
 
-// WriteFile creates one of Options.Files on every disk in use. A disk that is absent gets it when
-// it comes back.
+// WriteFile creates one of Options.Files on every disk in use. An absent disk gets the file when it
+// comes back.
 func (s *Set) WriteFile(name string, content []byte) error {
 	if err := s.writePostponed(); err != nil {
 		return err
@@ -38,8 +38,8 @@ func (s *Set) WriteFile(name string, content []byte) error {
 	return s.writeToAll(name, content)
 }
 
-// distributeFiles gives each disk the files that it lacks. An unusable file is left to ReadFile to
-// report. joining is held.
+// distributeFiles copies each of Options.Files to the disks that lack it. It ignores unusable
+// files, which ReadFile reports later. The caller must hold s.joining.
 func (s *Set) distributeFiles() error {
 	for _, name := range slices.Sorted(maps.Keys(s.opt.Files)) {
 		if content, err := s.distribute(name); content != nil && err != nil {
@@ -49,8 +49,9 @@ func (s *Set) distributeFiles() error {
 	return nil
 }
 
-// distribute finds the content that most sound disks have, and puts it on the others. The disks
-// that are not sound may have one that was never used. If no content has the most, nothing changes.
+// distribute finds the version of a file that most voting disks have, and writes it to the other
+// disks. Non-voting disks only break ties, because they may have a version that was never used. If
+// a tie remains, distribute changes nothing and returns an error.
 func (s *Set) distribute(name string) (content []byte, problem error) {
 	votes, most := map[string]int{}, 0
 	for _, d := range s.InUse() {
@@ -83,7 +84,8 @@ func (s *Set) distribute(name string) (content []byte, problem error) {
 	return content, s.writeToAll(name, content)
 }
 
-// writeToAll fails unless two disks, or the only one, have the content afterwards.
+// writeToAll writes a file to all disks in use. It returns an error unless at least two disks, or
+// the only one, have the file afterward.
 func (s *Set) writeToAll(name string, content []byte) error {
 	disks := s.InUse()
 	var failures []error
@@ -102,7 +104,8 @@ func (s *Set) writeToAll(name string, content []byte) error {
 	return nil
 }
 
-// put writes a file, and keeps a different one under another name: it may be a key.
+// put writes a file to one disk. An existing file with different content is kept under another
+// name, because it may hold a key.
 func (s *Set) put(d *Disk, name string, content []byte) error {
 	old, err := vfs.ReadFile(d.FS, d.name(name), fileBytesMax)
 	if err == nil && bytes.Equal(old, content) {
@@ -118,7 +121,8 @@ func (s *Set) put(d *Disk, name string, content []byte) error {
 	return vfs.AtomicWriteFile(d.FS, d.name(name), content, 0o600)
 }
 
-// copyFilesTo gives a disk that joins all files. joining is held.
+// copyFilesTo writes all of Options.Files to a disk that joins the Set. The caller must hold
+// s.joining.
 func (s *Set) copyFilesTo(d *Disk) error {
 	s.mu.Lock()
 	files := maps.Clone(s.files)
@@ -131,7 +135,8 @@ func (s *Set) copyFilesTo(d *Disk) error {
 	return nil
 }
 
-// AnyDisk returns a file system for files that may be lost. They are on the first disk that works.
+// AnyDisk returns a file system for files that may be lost. It stores them on the first working
+// disk only.
 func (s *Set) AnyDisk() vfs.FS {
 	last := s.InUse()[0]
 	return &Mirror{lag: lagMax, files: map[*mirrorFile]struct{}{}, soleDisk: func() *Disk { return append(s.InUse(), last)[0] }}

@@ -15,12 +15,15 @@ import (
 )
 
 const (
-	// timeoutTicks is the timeout in ticks of the watchdog. Ticks are counted instead of time, so
-	// that a process that was suspended does not find all of its disks hung.
+	// timeoutTicks is the timeout of a disk operation in ticks of the watchdog. The watchdog counts
+	// ticks instead of measuring time, so that a process that was suspended does not consider all its
+	// disks hung.
 	timeoutTicks = 30
-	// stalledTicks is the age of an operation from which requests should prefer other disks.
+	// stalledTicks is how long an operation must have been running for its disk to count as stalled,
+	// so that requests prefer other disks.
 	stalledTicks = 2
-	// callsMax bounds the threads that one hung disk can block.
+	// callsMax is the most concurrent operations on a disk. It limits the threads that a hung disk can
+	// block.
 	callsMax = 128
 )
 
@@ -29,7 +32,7 @@ var (
 	errClosed    = errors.New("it is closed")
 )
 
-// FailedError is the error of every operation on a disk that is out of use.
+// FailedError is returned by every operation on a disk that is out of use.
 type FailedError struct {
 	Path  string
 	Cause error
@@ -39,23 +42,24 @@ func (e *FailedError) Error() string {
 	return fmt.Sprintf("the disk %s is out of use: %v", e.Path, e.Cause)
 }
 
-// Guard is the file system of one disk. Operations run on their own goroutines, so that callers
-// get an error as soon as the disk has failed, even if the kernel never returns. Files cannot be
-// mapped, because a page fault that hangs would stop Go's garbage collector.
+// Guard wraps the file system of one disk with a watchdog, and takes the disk out of use when it
+// fails or hangs. Each operation runs on its own goroutine, so that the caller gets an error as
+// soon as the disk has failed, even if the system call never returns. Files cannot be
+// memory-mapped, because a page fault that hangs would stop Go's garbage collector.
 type Guard struct {
 	vfs.FS
 	path   string
-	marker atomic.Pointer[string] // a file that only this disk has; nil: not known yet
+	marker atomic.Pointer[string] // the path of a file that only this disk has; nil until it is known
 	slots  chan struct{}
 	failed chan struct{}
 
 	stalled    atomic.Bool
-	limitTicks atomic.Int64 // in ticks
+	limitTicks atomic.Int64 // the current timeout, in ticks
 
 	mu      sync.Mutex
 	err     *FailedError
 	tick    int64
-	running map[int64]int // operations by the tick in which they began
+	running map[int64]int // the number of operations in flight, by the tick in which they began
 	files   map[*guardFile]struct{}
 }
 
@@ -71,7 +75,7 @@ func newGuard(fs vfs.FS, path string, timeout time.Duration) *Guard {
 	return g
 }
 
-// watch fails the disk when an operation has taken too long.
+// watch is the watchdog. It fails the disk when an operation exceeds the timeout.
 func (g *Guard) watch(every time.Duration) {
 	t := time.NewTicker(every)
 	defer t.Stop()
@@ -110,17 +114,17 @@ func (g *Guard) Fail(cause error) {
 	clear(g.files)
 }
 
-// discard closes a file without waiting. mu is held.
+// discard closes a file in the background. The caller must hold g.mu.
 func (g *Guard) discard(f io.Closer) {
 	began := g.tick
 	g.running[began]++
 	go func() {
 		defer g.leave(began)
-		_ = f.Close() // nothing on a failed disk counts
+		_ = f.Close() // Errors of a failed disk do not matter.
 	}()
 }
 
-// Err is nil while the disk is in use.
+// Err returns nil while the disk is in use, and a *FailedError afterward.
 func (g *Guard) Err() error {
 	select {
 	case <-g.failed:
@@ -133,7 +137,8 @@ func (g *Guard) Err() error {
 // Stalled reports whether an operation has been running for a noticeable part of the timeout.
 func (g *Guard) Stalled() bool { return g.stalled.Load() }
 
-// idle reports whether all operations have returned, also the abandoned ones.
+// idle reports whether all operations have returned, including those that their callers have
+// abandoned.
 func (g *Guard) idle() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -162,7 +167,7 @@ type outcome[T any] struct {
 	err   error
 }
 
-// guarded runs op, and returns when op does or the disk fails.
+// guarded runs op on a new goroutine, and returns when op returns or the disk fails.
 func guarded[T any](g *Guard, op func() (T, error)) (zero T, err error) {
 	select {
 	case g.slots <- struct{}{}:
@@ -189,11 +194,11 @@ func guarded[T any](g *Guard, op func() (T, error)) (zero T, err error) {
 	}
 }
 
-// deviceErrors mean that the device or its file system is broken.
+// deviceErrors are the errors that indicate a broken device or file system.
 var deviceErrors = []error{syscall.EIO, syscall.EROFS, syscall.ENODEV, syscall.ENXIO, syscall.ESTALE, syscall.ENOTCONN}
 
-// check fails the disk if err is a device error. Reads of data are not checked: one bad sector is
-// a case for repair.
+// check fails the disk if err is a device error, and returns err. It is not applied to reads of
+// file data, because one bad sector calls for a repair, not for giving up the disk.
 func (g *Guard) check(err error) error {
 	if err != nil && slices.ContainsFunc(deviceErrors, func(e error) bool { return errors.Is(err, e) }) {
 		g.Fail(err)
@@ -201,7 +206,8 @@ func (g *Guard) check(err error) error {
 	return err
 }
 
-// checkMounted fails the disk if its path leads elsewhere, such as to the empty mount point.
+// checkMounted fails the disk if its path no longer leads to it, for example because only the empty
+// mount point is left.
 func (g *Guard) checkMounted() error {
 	if marker := g.marker.Load(); marker != nil {
 		if _, err := g.FS.Stat(*marker); vfs.IsNotExist(err) {
@@ -213,7 +219,8 @@ func (g *Guard) checkMounted() error {
 	return g.Err()
 }
 
-// byName is guarded for an operation that takes a path (K4).
+// byName is like guarded, for an operation that takes a path. It first checks that the disk is
+// still mounted, so that nothing is written to an empty mount point (K4).
 func byName[T any](g *Guard, op func() (T, error)) (T, error) {
 	return guarded(g, func() (value T, err error) {
 		if err = g.checkMounted(); err == nil {
@@ -251,7 +258,7 @@ func (g *Guard) open(op func() (vfs.File, error)) (vfs.File, error) {
 	})
 }
 
-// The methods of vfs.FS and vfs.Opener.
+// The following methods implement vfs.FS and vfs.Opener.
 
 func (g *Guard) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, error) {
 	return g.open(func() (vfs.File, error) { return vfs.OpenFile(g.FS, name, flag, perm) })
@@ -304,7 +311,8 @@ func (g *Guard) Lock(name string) (io.Closer, error) {
 	})
 }
 
-// lockFile lets a lock be released with the open files. It can only be closed.
+// lockFile wraps a lock as a vfs.File, so that Guard.Fail releases it with the open files. Only its
+// Close method may be called.
 type lockFile struct {
 	vfs.File
 	lock io.Closer

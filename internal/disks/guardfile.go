@@ -9,14 +9,15 @@ import (
 
 // guardFile is an open file of a Guard.
 //
-// An abandoned write may still read its caller's buffer. That is harmless: the write was not
-// acknowledged, and its bytes are checked like those that a crash has torn.
+// A write that was abandoned after a timeout may still read its caller's buffer. That is harmless,
+// because the write was not acknowledged, and its bytes are verified like those of a write that a
+// crash has torn.
 type guardFile struct {
 	g   *Guard
 	raw vfs.File
 }
 
-// Reads that may wait for the disk use buffers of these sizes.
+// The sizes of the pooled buffers for reads that may have to wait for the disk.
 const (
 	readSmall = 128 << 10
 	readLarge = 1<<20 + readSmall
@@ -27,8 +28,9 @@ var readBuffers = [2]sync.Pool{
 	{New: func() any { return new(vfs.AlignedBuffer(readLarge)) }},
 }
 
-// readDetached fills p by way of other buffers. read reports whether it has finished with the one
-// it got; if not, that buffer is left to it (K5).
+// readDetached fills p through a pooled buffer, so that an abandoned read cannot write to p later
+// (K5). read reports whether it has finished with the buffer. If it has not, the buffer is not
+// returned to the pool.
 func readDetached(p []byte, off int64, read func(b []byte, off int64) (n int, finished bool, err error)) (total int, err error) {
 	pool := &readBuffers[0]
 	if len(p) > readSmall {
@@ -57,7 +59,7 @@ func (f *guardFile) ReadCached(p []byte, off int64) int {
 
 // DropCache implements the optional interface of vfs.DropCache.
 func (f *guardFile) DropCache() {
-	_ = f.change(func() error { vfs.DropCache(f.raw); return nil }) // the next read reports a failed disk
+	_ = f.change(func() error { vfs.DropCache(f.raw); return nil }) // If the disk has failed, the next read reports that.
 }
 
 func (f *guardFile) ReadAt(p []byte, off int64) (int, error) {
@@ -125,12 +127,12 @@ func (f *guardFile) Fallocate(length int64) error {
 
 func (f *guardFile) Stat() (vfs.FileInfo, error) { return guarded(f.g, f.raw.Stat) }
 
-// Prefetch is only a hint, and could block.
+// Prefetch does nothing, because it is only a hint, and could block on a hung disk.
 func (f *guardFile) Prefetch(int64, int64) error { return nil }
 
 func (f *guardFile) Fd() uintptr { return f.raw.Fd() }
 
-// Close returns nil on a failed disk, whose files are closed already.
+// Close closes the file. It returns nil on a failed disk, whose files are already closed.
 func (f *guardFile) Close() error {
 	err := f.change(func() error {
 		f.g.mu.Lock()

@@ -20,7 +20,8 @@ import (
 
 const keyName = "ring.key"
 
-// testOptions have a timeout that no test reaches, so disks fail only when the test says so.
+// testOptions returns Options with a timeout that no test reaches, so that disks fail only when a
+// test injects a fault.
 func testOptions(fs vfs.FS) Options {
 	return Options{
 		FS: fs, Timeout: time.Hour, Shared: true, MarkerName: "marker", Inspect: inspectJournal,
@@ -50,9 +51,9 @@ func diskPaths(n int) (paths []string) {
 type machine struct {
 	*vfs.Inject
 	mem   *vfs.Mem
-	after func(vfs.Op) // nil: nothing
+	after func(vfs.Op) // if not nil, is called after each operation that changes a file
 
-	faults sync.Map // by the path of a disk: an error, or a channel to wait for
+	faults sync.Map // by disk path, an error to return or a channel to block on
 }
 
 func newMachine(mem *vfs.Mem, after func(vfs.Op)) *machine {
@@ -82,7 +83,7 @@ func newMachine(mem *vfs.Mem, after func(vfs.Op)) *machine {
 func (m *machine) fail(path string)   { m.faults.Store(path, error(syscall.EIO)) }
 func (m *machine) repair(path string) { m.faults.Delete(path) }
 
-// start opens the disks as a server does.
+// start opens the disks, their Mirror and the background work, as a server does.
 func start(paths []string, opt Options) (*Set, *Mirror, error) {
 	s, err := Open(paths, opt)
 	if err != nil {
@@ -115,7 +116,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	require.Eventually(t, ok, time.Minute, time.Millisecond, what)
 }
 
-// copyPaths are the disks with a current copy.
+// copyPaths returns the paths of the disks that have a current copy of the metadata.
 func copyPaths(s *Set) (paths []string) {
 	for _, e := range s.Record().Disks {
 		if e.Current {
@@ -130,16 +131,16 @@ func awaitRetired(t *testing.T, s *Set, path string) {
 	eventually(t, "the disk is retired", func() bool { return s.canInspect(path) })
 }
 
-// journal writes like a coordinator: it appends to a log that stays open, and now and then makes a
-// table, which it links into a snapshot.
+// journal writes files like a coordinator. It appends entries to a log that stays open, and
+// periodically creates a table, which it hard-links into a snapshot directory.
 type journal struct {
 	fs    vfs.FS
 	log   vfs.File
-	acked *atomic.Int64 // entries
+	acked *atomic.Int64 // the number of acknowledged entries
 }
 
 const (
-	entryBytes = 700 // not a divisor of a block, so that entries tear
+	entryBytes = 700 // not a divisor of the block size, so that a crash can tear an entry
 	tableEvery = 4
 )
 
@@ -174,7 +175,8 @@ func (j *journal) append(t *testing.T, entries int) {
 	}
 }
 
-// checkJournal returns an error if an acknowledged entry is missing in a directory.
+// checkJournal returns an error if the journal below root lacks one of the first acked entries or
+// their tables.
 func checkJournal(fs vfs.FS, root string, acked int64) error {
 	return checkJournalIn(fs, fs.PathJoin(root, MetadataDir), acked)
 }
@@ -197,8 +199,8 @@ func checkJournalIn(fs vfs.FS, root string, acked int64) error {
 	return nil
 }
 
-// inspectJournal is the Inspector of a journal. An entry that does not fit is damage if a later one
-// does, and a table must hold its entry.
+// inspectJournal is the integrity.Inspector for a journal. A wrong log entry counts as damage only
+// if a later entry is intact. Each table must contain its entry.
 func inspectJournal(fs vfs.FS, dir string, _ integrity.Mode) (*integrity.Report, error) {
 	r := &integrity.Report{ID: "node", Intact: map[string]bool{}}
 	note := func(name string, intact bool) {

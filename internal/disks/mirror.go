@@ -18,7 +18,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// replica is one copy of a Mirror.
+// replica is one disk's copy of the metadata in a Mirror.
 type replica struct {
 	disk    *Disk
 	dropped atomic.Bool
@@ -26,26 +26,28 @@ type replica struct {
 
 func (r *replica) name(name string) string { return r.disk.FS.PathJoin(r.disk.Path, name) }
 
-// Mirror is a file system that applies each change to all current copies (K1). Names are relative
-// to the data directories, and below MetadataDir.
+// Mirror is a file system that applies each change to all current copies of the metadata (K1). File
+// names are relative to the data directories, and lie below MetadataDir.
 type Mirror struct {
-	lag time.Duration // how long a copy may take after another one has finished
+	lag time.Duration // how much longer than the fastest copy another copy may take
 	// record makes a new list of current copies durable.
 	record func(current []*replica) error
 	logf   func(format string, args ...any)
-	// soleDisk, if not nil, chooses the only copy for each call.
+	// soleDisk, if not nil, chooses the only disk to use for each call; see Set.AnyDisk.
 	soleDisk func() *Disk
 
-	gate     sync.RWMutex // shared by changes, and exclusive while a new copy catches up
-	naming   pace.Mutex   // gives changes of names the same order on all copies
+	gate     sync.RWMutex // held shared by changes, and exclusively to pause them
+	naming   pace.Mutex   // makes changes of names happen in the same order on all copies
 	changing pace.Mutex   // held while the list of copies changes
 
-	mu       sync.Mutex
-	copies   []*replica // replaced, never modified
-	files    map[*mirrorFile]struct{}
-	touched  map[string]bool // names that changed since a renewal last looked; nil: none is running
-	diverged bool            // a failed change may have left different bytes on the copies
-	broken   error           // the record could not be written, or the mirror is closed
+	mu     sync.Mutex
+	copies []*replica // the slice is replaced, never modified
+	files  map[*mirrorFile]struct{}
+	// touched holds the names that have changed since the last pass of a running renewal. It is nil if
+	// no renewal is running.
+	touched  map[string]bool
+	diverged bool  // a failed change may have left different bytes on the copies
+	broken   error // set if the record could not be written or the Mirror is closed
 }
 
 var _ interface {
@@ -68,7 +70,8 @@ func (m *Mirror) err() error {
 	return m.broken
 }
 
-// setCopies records a new list of copies, and then uses it. changing is held.
+// setCopies makes a new list of current copies durable, and then uses it. The caller must hold
+// m.changing.
 func (m *Mirror) setCopies(copies []*replica) error {
 	err := m.err()
 	if err == nil {
@@ -83,7 +86,7 @@ func (m *Mirror) setCopies(copies []*replica) error {
 	return err
 }
 
-// drop stops using a copy. It returns cause if that is the last one.
+// drop stops using a copy of the metadata. If it is the last copy, drop keeps it and returns cause.
 func (m *Mirror) drop(r *replica, cause error) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
@@ -115,15 +118,17 @@ func (m *Mirror) detach(r *replica) {
 	}
 }
 
-// lagSteps divides the lag, so that a suspension of the process costs only one step.
+// lagSteps is the number of ticks in which Mirror.lag is counted, so that a suspension of the
+// process uses up only one tick.
 const lagSteps = 10
 
 func (m *Mirror) errLagging() error {
 	return fmt.Errorf("it is more than %v slower than another copy", m.lag.Round(100*time.Millisecond))
 }
 
-// runOnCopies runs op for all copies at once. Once one has answered, the others get m.lag to
-// follow. The values of those that are later go to late, if that is not nil.
+// runOnCopies runs op for all copies concurrently, and returns the outcomes. Once one copy has
+// succeeded or returned a benign error, the others have m.lag to finish, or their outcome is an
+// error. late, if not nil, is called with the results that arrive after that.
 func runOnCopies[T any](m *Mirror, copies []*replica, op func(i int) (T, error), late func(T)) []outcome[T] {
 	type answer struct {
 		i int
@@ -171,20 +176,22 @@ func runOnCopies[T any](m *Mirror, copies []*replica, op func(i int) (T, error),
 	return out
 }
 
-// isExhausted reports whether an operation lacked space or file descriptors.
+// isExhausted reports whether an operation failed for lack of disk space or file descriptors.
 func isExhausted(err error) bool {
 	return vfs.IsNoSpace(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// isBenign reports whether a healthy disk can return err.
+// isBenign reports whether err is an error that a healthy disk can return.
 func isBenign(err error) bool {
 	return vfs.IsNotExist(err) || errors.Is(err, os.ErrExist) || isExhausted(err) ||
 		errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.EISDIR)
 }
 
-// reconcile returns the result of a change, after it has dropped the copies that had another one.
-// Copies without space are dropped only if two others have made the change; otherwise, if the
-// caller can take the change back (undoable), it fails.
+// reconcile returns the overall result of a change, after dropping the copies whose outcome
+// differed from it.
+//
+// Copies that ran out of space are dropped if two other copies have made the change, or if one has
+// and the caller cannot undo it. Otherwise the change fails, and those copies stay.
 func reconcile[T any](m *Mirror, copies []*replica, out []outcome[T], undoable bool) error {
 	var exists, short, usual error
 	done := 0
@@ -192,7 +199,8 @@ func reconcile[T any](m *Mirror, copies []*replica, out []outcome[T], undoable b
 		switch {
 		case o.err == nil:
 			done++
-		case errors.Is(o.err, os.ErrExist): // a copy on which the name is free has lost a file
+		// The name exists on this copy, so any copy on which it was free has lost a file.
+		case errors.Is(o.err, os.ErrExist):
 			exists = o.err
 		case isExhausted(o.err):
 			short = o.err
@@ -235,8 +243,8 @@ func (m *Mirror) noteDiverged() {
 	m.diverged = true
 }
 
-// queryCopies runs an operation that changes nothing on all copies, and returns the values of those
-// that succeeded. It drops the copies that are broken or slow.
+// queryCopies runs a read-only operation on all copies, and returns the results of those that
+// succeeded. It drops the copies that are broken or slow, unless all of them are.
 func queryCopies[T any](m *Mirror, copies []*replica, op func(i int) (T, error)) (values []T, err error) {
 	out := runOnCopies(m, copies, op, nil)
 	if !slices.ContainsFunc(out, func(o outcome[T]) bool { return o.err == nil || isBenign(o.err) }) {
@@ -249,7 +257,7 @@ func queryCopies[T any](m *Mirror, copies []*replica, op func(i int) (T, error))
 		case isBenign(o.err):
 			err = o.err
 		default:
-			_ = m.drop(copies[i], o.err) // the next change reports it
+			_ = m.drop(copies[i], o.err) // If the record cannot be written, the next change reports that.
 		}
 	}
 	if len(values) > 0 {
@@ -270,14 +278,15 @@ func first[T any](values []T, err error) (value T, _ error) {
 	return value, err
 }
 
-// lockNames begins an operation that changes or resolves names.
+// lockNames takes the locks for an operation that changes or resolves file names.
 func (m *Mirror) lockNames() (unlock func()) {
 	m.gate.RLock()
 	m.naming.Lock()
 	return func() { m.naming.Unlock(); m.gate.RUnlock() }
 }
 
-// touch tells a running renewal that names have changed, with everything below them.
+// touch marks names, and everything below them, as changed, so that a running renewal copies them
+// again.
 func (m *Mirror) touch(names ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -288,7 +297,8 @@ func (m *Mirror) touch(names ...string) {
 	}
 }
 
-// rename gives the open files at or below from their new names. With to "", they have none.
+// rename updates the names of the open files at or below from. If to is empty, the files were
+// removed and have no name.
 func (m *Mirror) rename(from, to string) {
 	from = path.Clean(from)
 	m.mu.Lock()
@@ -303,7 +313,7 @@ func (m *Mirror) rename(from, to string) {
 	}
 }
 
-// apply runs a change of names on all copies. Names are locked.
+// apply runs a change of names on all copies. The caller must have called lockNames.
 func (m *Mirror) apply(op func(r *replica) error) ([]*replica, []outcome[struct{}]) {
 	copies := m.current()
 	broken := m.err()
@@ -315,9 +325,10 @@ func (m *Mirror) apply(op func(r *replica) error) ([]*replica, []outcome[struct{
 	}, nil)
 }
 
-// undoCreation removes a new name from the copies that had space for it.
+// undoCreation removes a new file from the copies that had space for it, after its creation has
+// failed on others.
 func (m *Mirror) undoCreation(name string) {
-	_ = m.remove(name, vfs.FS.Remove) // the caller reports the lack of space
+	_ = m.remove(name, vfs.FS.Remove) // The caller reports the original lack of space.
 }
 
 func (m *Mirror) remove(name string, op func(vfs.FS, string) error) error {
@@ -325,7 +336,7 @@ func (m *Mirror) remove(name string, op func(vfs.FS, string) error) error {
 	copies, out := m.apply(func(r *replica) error { return op(r.disk.FS, r.name(name)) })
 	if slices.ContainsFunc(out, func(o outcome[struct{}]) bool { return o.err == nil }) {
 		for i := range out {
-			if vfs.IsNotExist(out[i].err) { // the outcome is the same
+			if vfs.IsNotExist(out[i].err) { // The name is gone on this copy too, which counts as success.
 				out[i].err = nil
 			}
 		}
@@ -337,7 +348,7 @@ func (m *Mirror) remove(name string, op func(vfs.FS, string) error) error {
 	return err
 }
 
-// The methods of vfs.FS. Those that open files are in mirrorfile.go.
+// The following methods implement vfs.FS. Those that open files are in mirrorfile.go.
 
 func (m *Mirror) Remove(name string) error {
 	defer m.lockNames()()
@@ -375,10 +386,10 @@ func (m *Mirror) Link(from, to string) error {
 func (m *Mirror) MkdirAll(dir string, perm os.FileMode) error {
 	defer m.lockNames()()
 	copies, out := m.apply(func(r *replica) error { return r.disk.FS.MkdirAll(r.name(dir), perm) })
-	return reconcile(m, copies, out, true) // a spare empty directory is harmless
+	return reconcile(m, copies, out, true) // There is no undo, because a leftover empty directory is harmless.
 }
 
-// Lock only creates the file: the Set has locked the data directories.
+// Lock only creates the file, because the Set has already locked the data directories.
 func (m *Mirror) Lock(name string) (io.Closer, error) {
 	return m.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o666)
 }

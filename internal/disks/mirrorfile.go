@@ -11,7 +11,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-// handle is an open file of one copy.
+// handle is a mirrored file's open file on one copy of the metadata.
 type handle struct {
 	*replica
 	file vfs.File
@@ -20,12 +20,12 @@ type handle struct {
 // mirrorFile is an open file of a Mirror.
 type mirrorFile struct {
 	m      *Mirror
-	reopen func(fs vfs.FS, name string) (vfs.File, error) // on a new copy
-	pos    int64                                          // of Read and Write
+	reopen func(fs vfs.FS, name string) (vfs.File, error) // opens the file on a newly added copy
+	pos    int64                                          // the offset for Read and Write
 
-	// Guarded by m.mu.
-	name    string   // "": it was removed
-	handles []handle // replaced, never modified
+	// The following fields are guarded by m.mu.
+	name    string   // empty if the file was removed
+	handles []handle // the slice is replaced, never modified
 }
 
 var errNoCopy = errors.New("no current copy of the metadata has this file")
@@ -36,7 +36,7 @@ func withFlags(flag int, perm os.FileMode) opener {
 	return func(fs vfs.FS, name string) (vfs.File, error) { return vfs.OpenFile(fs, name, flag, perm) }
 }
 
-// open opens a file on all copies. Names are locked.
+// open opens a file on all copies. The caller must have called lockNames.
 func (m *Mirror) open(name string, open, reopen opener) (vfs.File, error) {
 	if err := m.err(); err != nil {
 		return nil, err
@@ -62,7 +62,8 @@ func (m *Mirror) open(name string, open, reopen opener) (vfs.File, error) {
 	return f, nil
 }
 
-// create is open for a call that may create or empty the file.
+// create is like open, for a call that may create or truncate the file. replaces is true if the
+// call always creates a new file.
 func (m *Mirror) create(name string, replaces bool, open opener) (vfs.File, error) {
 	defer m.lockNames()()
 	defer m.touch(name)
@@ -127,7 +128,8 @@ func (f *mirrorFile) current() (handles []handle, copies []*replica, err error) 
 	return handles, copies, err
 }
 
-// change applies op to the file on all copies. writes says that op changes the content.
+// change applies op to the file on all copies. writes must be true if op changes the file's
+// content.
 func (f *mirrorFile) change(writes bool, op func(vfs.File) error) error {
 	m := f.m
 	m.gate.RLock()
@@ -149,7 +151,7 @@ func (f *mirrorFile) change(writes bool, op func(vfs.File) error) error {
 }
 
 func (f *mirrorFile) WriteAt(p []byte, off int64) (int, error) {
-	own := slices.Clone(p) // a slow copy may outlast the call
+	own := slices.Clone(p) // A slow copy may still read the buffer after the call returns.
 	err := f.change(true, func(file vfs.File) error {
 		_, err := file.WriteAt(own, off)
 		return err
@@ -179,7 +181,7 @@ func (f *mirrorFile) Fallocate(length int64) error {
 	return f.change(true, func(file vfs.File) error { return vfs.Preallocate(file, length) })
 }
 
-// ReadAt reads from the first copy that works, and drops those that do not.
+// ReadAt reads from the first copy that works, and drops copies whose read fails or is too slow.
 func (f *mirrorFile) ReadAt(p []byte, off int64) (int, error) {
 	for {
 		handles, _, err := f.current()

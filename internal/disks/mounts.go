@@ -9,10 +9,12 @@ import (
 	"strings"
 )
 
-// Mounts is what is mounted, and what /etc/fstab says should be. A nil Mounts knows nothing.
+// Mounts lists the mounted file systems, and the mount points in /etc/fstab. A nil *Mounts is
+// valid, and means that the mounts are unknown.
 type Mounts struct {
 	mounted []mount // in the order of mounting
-	listed  []string
+	// the mount points in /etc/fstab
+	listed []string
 }
 
 type mount struct{ point, kind, source string }
@@ -23,11 +25,11 @@ func ReadMounts() *Mounts {
 	if err != nil {
 		return nil
 	}
-	fstab, _ := os.ReadFile("/etc/fstab") // a container may have none
+	fstab, _ := os.ReadFile("/etc/fstab") // A container may have no fstab.
 	return ParseMounts(string(mountinfo), string(fstab))
 }
 
-// ParseMounts reads the formats of proc_pid_mountinfo(5) and fstab(5).
+// ParseMounts parses text in the formats of proc_pid_mountinfo(5) and fstab(5).
 func ParseMounts(mountinfo, fstab string) *Mounts {
 	m := &Mounts{}
 	for line := range strings.Lines(mountinfo) {
@@ -48,12 +50,12 @@ var octalEscape = regexp.MustCompile(`\\[0-3][0-7]{2}`)
 
 func unescape(field string) string {
 	return octalEscape.ReplaceAllStringFunc(field, func(s string) string {
-		b, _ := strconv.ParseUint(s[1:], 8, 8) // the pattern has checked it
+		b, _ := strconv.ParseUint(s[1:], 8, 8) // octalEscape matches only valid numbers.
 		return string([]byte{byte(b)})
 	})
 }
 
-// resolve follows the symbolic links in that part of a path that exists.
+// resolve follows the symbolic links in the longest prefix of path that exists.
 func resolve(path string) string {
 	if resolved, err := filepath.EvalSymlinks(path); err == nil {
 		return resolved
@@ -66,8 +68,8 @@ func resolve(path string) string {
 
 const linksMax = 4
 
-// resolveOnRoot follows up to so many symbolic links in an absolute path, as far as they are on the
-// root file system. It touches no other file system.
+// resolveOnRoot follows the symbolic links in an absolute path that are on the root file system, to
+// a depth of at most links. It accesses no other file system, because that one may hang.
 func (m *Mounts) resolveOnRoot(path string, links int) string {
 	if path == "/" {
 		return path
@@ -89,10 +91,10 @@ func (m *Mounts) resolveOnRoot(path string, links int) string {
 
 func within(path, dir string) bool { return dir == "/" || strings.HasPrefix(path+"/", dir+"/") }
 
-// depth counts the names in an absolute path.
+// depth returns the number of elements in an absolute path.
 func depth(path string) int { return strings.Count(strings.TrimSuffix(path, "/"), "/") }
 
-// mountOf returns the mount that holds a resolved path.
+// mountOf returns the mount that contains a path without symbolic links.
 func (m *Mounts) mountOf(path string) mount {
 	best := mount{point: "/"}
 	for _, x := range m.mounted {
@@ -103,8 +105,9 @@ func (m *Mounts) mountOf(path string) mount {
 	return best
 }
 
-// device names what fails as a whole, for file systems that give each subvolume or dataset its own
-// device number. It is "" for all others.
+// device identifies the btrfs device or ZFS pool of a mount. These file systems give each subvolume
+// or dataset its own device number, although all of them fail together. For other file systems,
+// device returns "".
 func (x mount) device() string {
 	switch x.kind {
 	case "btrfs":
@@ -116,12 +119,14 @@ func (x mount) device() string {
 	return ""
 }
 
-// location is where a directory is mounted.
+// location describes which mount a directory is on.
 type location struct {
-	known  bool
-	path   string // without symbolic links
-	mount  mount
-	listed string // a mount point of /etc/fstab that should hold it, and is not mounted
+	known bool
+	path  string // without symbolic links
+	mount mount
+	// listed is a mount point in /etc/fstab that should contain the directory but is not mounted. It
+	// is empty if there is none.
+	listed string
 }
 
 func (m *Mounts) locationOf(path string) location {
@@ -131,7 +136,8 @@ func (m *Mounts) locationOf(path string) location {
 	p := location{known: true, path: resolve(path)}
 	p.mount = m.mountOf(p.path)
 	for _, point := range m.listed {
-		if within(path, point) { // only then is it safe to touch: another disk may hang
+		// Only a mount point that contains path is safe to access, because another disk may hang.
+		if within(path, point) {
 			point = resolve(point)
 		} else {
 			point = m.resolveOnRoot(point, linksMax)
@@ -143,8 +149,8 @@ func (m *Mounts) locationOf(path string) location {
 	return p
 }
 
-// Unmounted returns the mount point of /etc/fstab that should hold an absolute path and is not
-// mounted, or "".
+// Unmounted returns the mount point in /etc/fstab that should contain an absolute path but is not
+// mounted. It returns "" if there is none.
 func (m *Mounts) Unmounted(path string) string { return m.locationOf(path).listed }
 
 // SameDevice reports whether two absolute paths are subvolumes or datasets of one device or pool.
@@ -156,7 +162,8 @@ func (p location) sharesDevice(q location) bool {
 
 func (p location) onRoot() bool { return p.known && p.mount.point == "/" }
 
-// formerMount returns the mount point that a disk had at this path, if nothing is mounted there.
+// formerMount returns the mount point that the disk e had when it was at this path, if nothing is
+// mounted there any more. Otherwise it returns "".
 func (p location) formerMount(e Entry) string {
 	names := strings.Split(p.path, "/")
 	if !p.known || e.Mount <= depth(p.mount.point) || e.Mount >= len(names) {

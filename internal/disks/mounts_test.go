@@ -11,7 +11,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// mountinfo lists the root, and further mounts as "POINT TYPE SOURCE".
+// mountinfo returns the text of /proc/self/mountinfo for a root file system and further mounts,
+// each given as "POINT TYPE SOURCE".
 func mountinfo(mounts ...string) string {
 	var text strings.Builder
 	for i, m := range append([]string{"/ ext4 /dev/root"}, mounts...) {
@@ -51,7 +52,8 @@ func TestSubvolumesAreOneDevice(t *testing.T) {
 	}
 }
 
-// TestAnUnmountedDiskIsNotFormatted (I27).
+// TestAnUnmountedDiskIsNotFormatted checks that neither a first start nor Add formats the mount
+// point of a disk that is not mounted (I27).
 func TestAnUnmountedDiskIsNotFormatted(t *testing.T) {
 	all := []string{"/d0 xfs /dev/sda", "/d1 xfs /dev/sdb", "/d2 xfs /dev/sdc"}
 	fs, paths := vfs.NewMem(), diskPaths(3)

@@ -14,8 +14,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// SingleError is the error of Open if one of the directories holds a store with one disk, and no
-// other belongs to a store.
+// SingleError is returned by Open if one of the directories holds a store with one disk, and no
+// other directory belongs to a store.
 type SingleError struct {
 	Path   string
 	Unused []Status // the other directories
@@ -23,12 +23,12 @@ type SingleError struct {
 
 func (e *SingleError) Error() string { return e.Path + " holds a store with one disk" }
 
-// lostEpochs is added to the epoch by a start that an operator has forced, so that its records
-// outrank those of a lost disk that comes back.
+// lostEpochs is added to the epoch when an operator forces a start with disks.lost, so that the new
+// records outrank those of a lost disk that comes back.
 const lostEpochs = 1 << 20
 
-// Open opens the disks at the absolute paths, and those that their record names. If all directories
-// are empty, it formats them.
+// Open opens the disks at the given absolute paths, and any further disks that their record lists.
+// If all directories are empty, it formats them as a new store.
 func Open(paths []string, opt Options) (*Set, error) {
 	s := newSet(paths, opt)
 	found := s.inspectAll(paths)
@@ -40,14 +40,14 @@ func Open(paths []string, opt Options) (*Set, error) {
 		err = s.updateVoters()
 	}
 	if err != nil {
-		_ = s.Close() // without a mirror it writes nothing
+		_ = s.Close() // Without a Mirror, Close writes nothing.
 		return nil, err
 	}
 	s.logWarnings(s.InUse()...)
 	return s, nil
 }
 
-// inspectAll reads directories in parallel, since each may take the timeout.
+// inspectAll inspects directories concurrently, because each may hang until the timeout.
 func (s *Set) inspectAll(paths []string) []*Disk {
 	found := make([]*Disk, len(paths))
 	var wg sync.WaitGroup
@@ -63,7 +63,7 @@ func (s *Set) inspectAll(paths []string) []*Disk {
 	return found
 }
 
-// newest returns the disk with the highest record, or nil.
+// newest returns the disk whose record has the highest generation, or nil if no disk has a record.
 func newest(found []*Disk) (best *Disk) {
 	for _, d := range found {
 		if r := d.label.Record; d.readErr == nil && r != nil && (best == nil || r.Generation.compare(best.label.Record.Generation) > 0) {
@@ -118,7 +118,8 @@ func twoStores(a, b *Disk) error {
 		"or mount the right disk there", a.Path, b.Path)
 }
 
-// withRecorded adds the disks that the settings do not name, from where they were last seen.
+// withRecorded adds to found the disks that are in the record but not in the settings. It looks for
+// them at the paths where they were last seen.
 func (s *Set) withRecorded(found []*Disk) []*Disk {
 	has := func(id string) bool { return slices.ContainsFunc(found, func(d *Disk) bool { return d.ID == id }) }
 	for best := newest(found); best != nil; best = newest(found) {
@@ -143,7 +144,7 @@ func (s *Set) withRecorded(found []*Disk) []*Disk {
 	return found
 }
 
-// reject closes a directory that is not used, and remembers why.
+// reject closes a directory that is not going to be used, and remembers the cause for Status.
 func (s *Set) reject(d *Disk, cause error) {
 	d.close()
 	s.mu.Lock()
@@ -158,7 +159,8 @@ func checkPath(path string) error {
 	return nil
 }
 
-// checkSeparate refuses a directory on the file system of another disk.
+// checkSeparate returns an error if a directory is nested with one of the other disks or, unless
+// Options.Shared is set, on the same file system.
 func (s *Set) checkSeparate(d *Disk, others []*Disk) error {
 	dev, known := d.device()
 	for _, o := range others {
@@ -173,7 +175,8 @@ func (s *Set) checkSeparate(d *Disk, others []*Disk) error {
 	return nil
 }
 
-// formatNew is the first start. It also repeats one that was interrupted.
+// formatNew formats the directories at the first start of a store. It also repeats a first start
+// that was interrupted.
 func (s *Set) formatNew(found []*Disk) error {
 	if err := s.findSingle(found); err != nil {
 		return err
@@ -251,7 +254,8 @@ func (s *Set) findSingle(found []*Disk) error {
 	return single
 }
 
-// resume begins a new epoch with the highest record (K2, K3).
+// resume starts an existing store from the newest record, which is on the disk best. It checks that
+// a majority of the voting disks is present, and begins a new epoch (K2, K3).
 func (s *Set) resume(best *Disk, found []*Disk) error {
 	next := best.label.Record.clone()
 	s.record.Store(best.label.Record)
@@ -314,13 +318,14 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 	return nil
 }
 
-// hasCurrentRecord reports whether DISKS is intact, and as new as the disk's entry in another
-// record says.
+// hasCurrentRecord reports whether the disk's DISKS file is intact, and at least as new as
+// e.Synced, where e is the disk's entry in the newest record.
 func (d *Disk) hasCurrentRecord(e *Entry) bool {
 	return d.label.Record != nil && d.label.Record.Generation.compare(e.Synced) >= 0
 }
 
-// ErrDeclaredLost is the cause of a disk that is there, but that a start has declared lost.
+// ErrDeclaredLost is the Status.Cause of a disk that is present, but that an earlier start has
+// declared lost.
 var ErrDeclaredLost = errors.New("it was declared lost (disks.lost)")
 
 func (d *Disk) errDeclaredLost() error {
@@ -330,8 +335,8 @@ func (d *Disk) errDeclaredLost() error {
 	return ErrDeclaredLost
 }
 
-// declareLost marks the absent disks that the operator has named, and returns them. forced says
-// that one of them was sound.
+// declareLost gives up the absent or outdated disks that Options.Lost names, and returns their
+// entries. forced reports whether any of them was a voting disk.
 func (s *Set) declareLost(r *Record) (declared []Entry, forced bool) {
 	for _, name := range s.opt.Lost {
 		used := false
@@ -376,7 +381,7 @@ func (s *Set) errTooFewDisks(have int, voters []string) error {
 	case len(absent) == 0:
 		return errs.E("", errs.StorageFull, "more than half of the disks have no space left for the file %s", RecordName)
 	case s.Record().Metadata && !s.opt.MetadataOptional && !slices.ContainsFunc(s.Status(), usable):
-		return s.errNoCurrentCopy(absent) // disks.lost would not help
+		return s.errNoCurrentCopy(absent) // Advising disks.lost would not help, because no usable copy is left.
 	case len(absent) == len(voters):
 		return errs.E("", errs.Unavailable, "none of the disks that were in use is available. Missing: %s. Mount them and start again. %s",
 			strings.Join(texts, ", "), startEmpty)
@@ -385,7 +390,8 @@ func (s *Set) errTooFewDisks(have int, voters []string) error {
 		"Missing: %s. %s, start once with --disks.lost %s", have, len(voters), strings.Join(texts, ", "), advice, strings.Join(absent, ","))
 }
 
-// updateVoters makes the disks in use the sound ones, one in each record.
+// updateVoters makes exactly the disks in use the voting disks (Entry.Sound). It writes a separate
+// record for each disk that changes (K2).
 func (s *Set) updateVoters() error {
 	for _, sound := range []bool{true, false} {
 		for _, st := range s.Status() {
@@ -403,8 +409,9 @@ func (s *Set) updateVoters() error {
 	return nil
 }
 
-// Adopt makes the directory of a store with one disk, which the caller has locked and goes on
-// using, the first disk of a Set. Other disks can then be added for the next start.
+// Adopt returns a Set whose first disk is the directory of a single-disk store. The caller has
+// locked that directory, and continues to use it. Other disks can then be added, and are used from
+// the next start on.
 func Adopt(path, volume string, metadata bool, opt Options) (*Set, error) {
 	s := newSet([]string{path}, opt)
 	d := s.inspectAll(s.listed)[0]

@@ -9,13 +9,15 @@ import (
 	"minikv/internal/integrity"
 )
 
-// lacksRecord reports whether a directory is a disk with data, whose DISKS is missing or damaged.
+// lacksRecord reports whether a directory is a disk that has data, but whose DISKS file is missing
+// or damaged.
 func (d *Disk) lacksRecord() bool {
 	return d.readErr == nil && d.ID != "" && d.label.Record == nil && !d.blank() && !d.isSingleDiskStore()
 }
 
-// rebuildRecord makes a new record for disks of which none has one. Nothing tells whether the store
-// has further disks, so the operator must name all that it is to go on with.
+// rebuildRecord creates a new record when no disk has an intact one. It cannot know whether the
+// store has further disks, so the operator must confirm by naming every remaining disk in
+// disks.lost.
 func (s *Set) rebuildRecord(found []*Disk) error {
 	disks := slices.DeleteFunc(slices.Clone(found), func(d *Disk) bool { return !d.lacksRecord() })
 	var ids, paths []string
@@ -70,7 +72,8 @@ func (s *Set) rebuildRecord(found []*Disk) error {
 	return nil
 }
 
-// checkOneCoordinator refuses disks whose copies belong to different coordinators.
+// checkOneCoordinator returns an error if the copies of the metadata on the disks belong to
+// different coordinators.
 func (s *Set) checkOneCoordinator(disks []*Disk) error {
 	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return !d.hasMetadata })
 	all, err := s.inspectCopies(disks, integrity.Start, identityFS)

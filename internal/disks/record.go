@@ -11,12 +11,12 @@ import (
 	"minikv/internal/errs"
 )
 
-// The file DISKS has two slots that are overwritten in turn, so that it can change on a full disk
-// and a torn write leaves the previous content. A slot is a line
+// The file DISKS has two slots that are overwritten in turn, so that it can be updated on a full
+// disk, and a torn write leaves the previous content intact. A slot consists of the line
 //
 //	mkvdisks VERSION LENGTH CRC32C
 //
-// followed by LENGTH bytes of JSON, a label.
+// followed by LENGTH bytes of JSON that encode a label.
 const (
 	RecordName    = "DISKS"
 	recordMagic   = "mkvdisks"
@@ -24,13 +24,14 @@ const (
 	slotBytes     = 64 << 10
 )
 
-// Limits that keep a record within its slot.
+// Limits that keep a record within its slot of the file DISKS.
 const (
 	DisksMax   = 100
-	pathLenMax = 400 // bytes, as JSON
+	pathLenMax = 400 // in bytes, encoded as JSON
 )
 
-// Generation orders records. Each start begins an epoch.
+// Generation orders records. Each start of the process begins a new Epoch, and each later record
+// increments Change.
 type Generation struct {
 	Epoch  uint64 `json:"epoch"`
 	Change uint64 `json:"change"`
@@ -40,30 +41,32 @@ func (g Generation) compare(h Generation) int {
 	return cmp.Or(cmp.Compare(g.Epoch, h.Epoch), cmp.Compare(g.Change, h.Change))
 }
 
-// Record describes all disks of a process.
+// Record describes all disks of a process. Every disk stores it in the file DISKS.
 type Record struct {
 	Store      string     `json:"store"`
 	Generation Generation `json:"generation"`
 	Forming    bool       `json:"forming,omitempty"`  // the first start has not formatted all disks yet
-	Metadata   bool       `json:"metadata,omitempty"` // the current copies hold a coordinator
-	Clean      bool       `json:"clean,omitempty"`    // the current copies are equal, byte for byte
-	Stamp      Generation `json:"stamp,omitzero"`     // the current copies have this stamp or a later one
+	Metadata   bool       `json:"metadata,omitempty"` // the current copies hold a coordinator's metadata
+	Clean      bool       `json:"clean,omitempty"`    // a clean stop has left the current copies equal, byte for byte
+	Stamp      Generation `json:"stamp,omitzero"`     // every current copy has this stamp or a later one; see stamp.go
 	Disks      []Entry    `json:"disks"`
 }
 
 // Entry is one disk in a Record.
 type Entry struct {
-	ID      string     `json:"id"`
-	Path    string     `json:"path"`              // where it was last seen
-	Volume  string     `json:"volume,omitempty"`  // id of its volume, once that exists
-	Sound   bool       `json:"sound,omitempty"`   // it counts in the quorums
-	Current bool       `json:"current,omitempty"` // its copy of the metadata is current
-	Lost    bool       `json:"lost,omitempty"`    // an operator has started the store without it
-	Mount   int        `json:"mount,omitempty"`   // how many names the mount point of that path had; 0: the root, or unknown
-	Synced  Generation `json:"synced"`            // it has had this record or a later one
+	ID      string `json:"id"`
+	Path    string `json:"path"`              // where the disk was last seen
+	Volume  string `json:"volume,omitempty"`  // the ID of the disk's volume, once that exists
+	Sound   bool   `json:"sound,omitempty"`   // it is a voting disk, which counts in the quorums for records
+	Current bool   `json:"current,omitempty"` // the disk's copy of the metadata is current
+	Lost    bool   `json:"lost,omitempty"`    // an operator has started the store without this disk (disks.lost)
+	// Mount is the number of path elements in the mount point that contained Path. It is 0 for the
+	// root file system, or if the mount point is unknown.
+	Mount  int        `json:"mount,omitempty"`
+	Synced Generation `json:"synced"` // the disk has synced a record of this generation or a later one
 
-	// Added is set until the store has taken in a disk that an operator added. Replaces is then the
-	// number of the volume whose place it takes, or 0.
+	// Added is set from when an operator adds a disk until Set.Settle is called for it. During that
+	// time, Replaces is the number of the volume that the disk replaces, or 0.
 	Added    bool   `json:"added,omitempty"`
 	Replaces uint32 `json:"replaces,omitempty"`
 }
@@ -74,7 +77,7 @@ func (r *Record) clone() *Record {
 	return &c
 }
 
-// entry returns nil if the record has no such disk.
+// entry returns the entry of the disk with the given ID, or nil if there is none.
 func (r *Record) entry(id string) *Entry {
 	if i := slices.IndexFunc(r.Disks, func(e Entry) bool { return e.ID == id }); i >= 0 {
 		return &r.Disks[i]
@@ -91,10 +94,10 @@ func (r *Record) sound() (ids []string) {
 	return ids
 }
 
-// label is the content of a slot.
+// label is the content of one slot of the file DISKS.
 type label struct {
-	Writes   uint64  `json:"writes"`   // to this file; the slot with more is the newer one
-	Reserved uint64  `json:"reserved"` // the highest epoch that a start has reserved here
+	Writes   uint64  `json:"writes"`   // counts the writes to the file; the slot with the higher count is newer
+	Reserved uint64  `json:"reserved"` // the highest epoch that a start has reserved on this disk
 	Record   *Record `json:"record"`
 }
 
@@ -103,12 +106,12 @@ func (l label) offset() int64 { return int64(l.Writes%2) * slotBytes }
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (l label) encode() []byte {
-	body, _ := json.Marshal(l) // of plain values
+	body, _ := json.Marshal(l) // These plain values cannot fail to marshal.
 	return fmt.Appendf(nil, "%s %d %d %08x\n%s\n", recordMagic, recordVersion, len(body), crc32.Checksum(body, castagnoli), body)
 }
 
-// decodeLabel returns the newer intact slot of the file. errs.Corrupt: neither is intact.
-// errs.Unsupported: a newer program wrote it.
+// decodeLabel returns the newer intact slot of a DISKS file. It returns errs.Corrupt if neither
+// slot is intact, and errs.Unsupported if a newer release wrote the file.
 func decodeLabel(file []byte) (newest label, err error) {
 	for slot := range slices.Chunk(file, slotBytes) {
 		line, rest, _ := bytes.Cut(slot, []byte("\n"))

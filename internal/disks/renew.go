@@ -11,10 +11,11 @@ import (
 	"minikv/internal/vfs"
 )
 
-// openPasses is how often a new copy catches up before changes have to wait for it.
+// openPasses is the number of passes in which a new copy of the metadata catches up while changes
+// continue. A final pass then blocks changes.
 const openPasses = 2
 
-// renew makes a new current copy on a disk, while the mirror is in use.
+// renew creates a new current copy of the metadata on a disk, while the Mirror is in use.
 func (m *Mirror) renew(ctx context.Context, d *Disk) error {
 	source := m.current()[0]
 	c := newCopier(source.disk.tree(MetadataDir), d.tree(MetadataDir))
@@ -27,12 +28,13 @@ func (m *Mirror) renew(ctx context.Context, d *Disk) error {
 		err = m.finishRenewal(ctx, c, source, &replica{disk: d})
 	}
 	if errors.As(err, new(sourceError)) {
-		_ = m.drop(source, err) // the last copy stays
+		_ = m.drop(source, err) // drop refuses to drop the last copy, which is fine here.
 	}
 	return err
 }
 
-// takeTouched returns the names that have changed, and collects further ones in next.
+// takeTouched returns the names that have changed since its last call, and collects further changes
+// in next. If next is nil, changes are no longer tracked.
 func (m *Mirror) takeTouched(next map[string]bool) map[string]bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,7 +43,8 @@ func (m *Mirror) takeTouched(next map[string]bool) map[string]bool {
 	return touched
 }
 
-// finishRenewal copies the rest while changes wait, for no longer than a slow copy may delay them.
+// finishRenewal blocks changes, copies the files that have changed since the last pass, and makes
+// the new copy current. It gives up after m.lag, or one second if that is longer.
 func (m *Mirror) finishRenewal(ctx context.Context, c *copier, source, r *replica) error {
 	m.gate.Lock()
 	defer m.gate.Unlock()
@@ -64,7 +67,7 @@ func (m *Mirror) finishRenewal(ctx context.Context, c *copier, source, r *replic
 	}()
 	select {
 	case o := <-done:
-		defer closeAll(o.value) // those that were not attached
+		defer closeAll(o.value) // This closes only the files that attach has not taken.
 		if o.err != nil {
 			return o.err
 		}
@@ -81,7 +84,7 @@ func closeAll(files map[*mirrorFile]vfs.File) {
 	}
 }
 
-// reopenFiles opens all open files on a new copy.
+// reopenFiles opens each of the Mirror's open files on a new copy of the metadata.
 func (m *Mirror) reopenFiles(r *replica) (map[*mirrorFile]vfs.File, error) {
 	names := map[*mirrorFile]string{}
 	m.mu.Lock()
@@ -102,7 +105,8 @@ func (m *Mirror) reopenFiles(r *replica) (map[*mirrorFile]vfs.File, error) {
 	return opened, nil
 }
 
-// attach makes a complete copy current, and removes the files that it uses from opened.
+// attach makes a complete new copy current. It adds the files in opened to the Mirror's open files,
+// and deletes them from that map.
 func (m *Mirror) attach(source, r *replica, opened map[*mirrorFile]vfs.File) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
@@ -124,7 +128,8 @@ func (m *Mirror) attach(source, r *replica, opened map[*mirrorFile]vfs.File) err
 	return nil
 }
 
-// close refuses further changes, and reports whether the copies are equal and durable.
+// close syncs all copies, and makes the Mirror refuse further changes. It reports whether the
+// copies are equal and durable.
 func (m *Mirror) close() (clean bool) {
 	m.gate.Lock()
 	defer m.gate.Unlock()

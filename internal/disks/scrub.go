@@ -16,18 +16,21 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Scrub verifies every current copy of the metadata while the coordinator runs, and returns what
-// is damaged. With repair, it takes each damaged file from a disk on which it is intact (K7).
+// Scrub verifies every current copy of the metadata while the coordinator runs, and returns the
+// damage that it finds. If repair is true, it replaces each damaged file from a disk on which that
+// file is intact (K7).
 func (s *Set) Scrub(ctx context.Context, reading integrity.Reading, repair bool) ([]integrity.Finding, error) {
 	_, found, err := s.scrubCopies(ctx, reading, repair)
-	s.allowCopies() // one may have been dropped, or a new one have waited for the repair
+	// The scrub may have dropped a copy, or repaired damage that kept a new copy from being created.
+	s.allowCopies()
 	return found, err
 }
 
-// Suspect receives when the set has found damage that no other disk can repair.
+// Suspect returns a channel that receives a value when the Set has found damage in the metadata
+// that no other disk can repair.
 func (s *Set) Suspect() <-chan struct{} { return s.suspect }
 
-// scrubCopies also returns the copies that are current afterwards.
+// scrubCopies implements Scrub. It also returns the inspected copies that are current afterward.
 func (s *Set) scrubCopies(ctx context.Context, reading integrity.Reading, repair bool) (all []inspectedCopy, found []integrity.Finding, err error) {
 	m := s.mirror.Load()
 	wrapFS := func(fs vfs.FS) vfs.FS { return reading.FS(ctx, fs) }
@@ -44,16 +47,17 @@ func (s *Set) scrubCopies(ctx context.Context, reading integrity.Reading, repair
 			now = append(now, c.findings()...)
 		}
 		found = integrity.Update(found, now)
-		// A repaired file can reveal damage in those that it names.
+		// Repairing a file can reveal damage in the files that it references, so several rounds may be
+		// needed.
 		if !repair || round == 3 || !s.repairRunning(m, all, wrapFS) {
 			return all, found, nil
 		}
 	}
 }
 
-// repairRunning repairs files in place, so that open handles and hard links get the repair too. It
-// drops a copy that it cannot repair in this way, if another one is intact. It reports whether it
-// has changed anything.
+// repairRunning repairs damaged metadata files in place, so that open handles and hard links see
+// the repair too. It drops a copy that it cannot repair in this way, if another copy is intact. It
+// reports whether it changed anything.
 func (s *Set) repairRunning(m *Mirror, all []inspectedCopy, wrapFS func(vfs.FS) vfs.FS) (changed bool) {
 	stale := sync.OnceValue(func() []inspectedCopy { return s.staleCopies(all, wrapFS) })
 	for _, c := range all {
@@ -81,20 +85,21 @@ func (s *Set) repairRunning(m *Mirror, all []inspectedCopy, wrapFS func(vfs.FS) 
 
 var errNoIntactFile = errors.New("no disk has an intact copy of the file")
 
-// staleCopies returns the copies of the same coordinator that are not current. Their tables are as
-// good as any.
+// staleCopies returns the copies of the same coordinator's metadata that are no longer current.
+// Tables never change, so the intact tables of these copies can still be used for repairs.
 func (s *Set) staleCopies(current []inspectedCopy, wrapFS func(vfs.FS) vfs.FS) []inspectedCopy {
 	disks := slices.DeleteFunc(s.InUse(), func(d *Disk) bool {
 		there, _ := d.has(MetadataDir)
 		return !there || slices.ContainsFunc(current, func(c inspectedCopy) bool { return c.disk == d })
 	})
-	all, _ := s.inspectCopies(disks, integrity.Deep, wrapFS) // one that cannot be read gives nothing
+	all, _ := s.inspectCopies(disks, integrity.Deep, wrapFS) // A copy that cannot be read is left out.
 	id := commonID(current)
 	return slices.DeleteFunc(all, func(c inspectedCopy) bool { return c.ID != id })
 }
 
-// repairTable overwrites a damaged table with the same one of a donor. A snapshot that the donor
-// lacks may link to a table that it has under another path.
+// repairTable overwrites a damaged table with an intact one from one of the donors. The donor may
+// have the table under another path, because the damaged file may be a hard link in a snapshot that
+// the donor lacks.
 func (c inspectedCopy) repairTable(name string, donors []inspectedCopy) error {
 	own := c.disk.tree(MetadataDir)
 	for _, donor := range donors {
@@ -124,7 +129,8 @@ func mostlyEqual(a tree, nameA string, b tree, nameB string) bool {
 	return false
 }
 
-// repairFile makes a file that can change equal on two current copies, while changes wait.
+// repairFile overwrites a mutable metadata file on the disk to with its content on the disk from.
+// Changes to the Mirror are blocked during the repair.
 func (m *Mirror) repairFile(name string, from, to *Disk) error {
 	m.gate.Lock()
 	defer m.gate.Unlock()
@@ -136,8 +142,8 @@ func (m *Mirror) repairFile(name string, from, to *Disk) error {
 	return overwrite(from.tree(MetadataDir), name, to.tree(MetadataDir), name, false)
 }
 
-// overwrite writes those parts of a file that differ from the source or cannot be read. A crash
-// leaves the file no worse than it was. With create, a missing file is created.
+// overwrite rewrites the parts of a file that differ from the source or cannot be read, so that a
+// crash leaves the file no worse than it was. If create is true, a missing file is created.
 func overwrite(from tree, source string, to tree, name string, create bool) error {
 	src, err := from.fs.Open(from.path(source))
 	if err != nil {
@@ -170,8 +176,8 @@ func overwrite(from tree, source string, to tree, name string, create bool) erro
 	}
 }
 
-// ScrubFiles verifies the small files that every disk has: the record, the marker and
-// Options.Files.
+// ScrubFiles verifies the small files that every disk has: DISKS, the format marker and
+// Options.Files. If repair is true, it rewrites the damaged ones.
 func (s *Set) ScrubFiles(repair bool) (found []integrity.Finding) {
 	s.joining.Lock()
 	defer s.joining.Unlock()
@@ -195,7 +201,9 @@ func (s *Set) ScrubFiles(repair bool) (found []integrity.Finding) {
 			if err == nil && !bytes.Equal(own, content) {
 				err = errs.E("", errs.Corrupt, "it differs from the file that the server started with")
 			}
-			if err != nil && s.mostHave(name, content) { // otherwise an operator is replacing it
+			// If most disks no longer have the known content, an operator is replacing the file, which is
+			// not damage.
+			if err != nil && s.mostHave(name, content) {
 				check(name, err, func() error { return s.put(d, name, content) })
 			}
 		}
@@ -214,7 +222,7 @@ func (s *Set) mostHave(name string, content []byte) bool {
 	return 2*have >= len(disks)
 }
 
-// checkLabel returns an error unless DISKS has what was last written to it.
+// checkLabel returns an error unless the file DISKS contains the label that was last written to it.
 func (d *Disk) checkLabel(fs vfs.FS) error {
 	d.writing <- struct{}{}
 	defer func() { <-d.writing }()
@@ -236,7 +244,8 @@ func (d *Disk) rewriteLabel() error {
 }
 
 // CheckMarker interprets the result of Options.ReadMarker for a directory that this process has
-// locked. No other version can have written there, so a newer format means damage.
+// locked. No other release can have written there, so a newer format number means that the marker
+// is damaged.
 func CheckMarker(format int, err error) error {
 	switch {
 	case errs.Is(err, errs.Unsupported):

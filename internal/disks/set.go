@@ -18,14 +18,15 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Options of a Set. FS, Timeout, the marker, Inspect, Logf and Fatal are required.
+// Options configures a Set. FS, Timeout, Inspect, MarkerName, ReadMarker, WriteMarker, Logf and
+// Fatal are required.
 type Options struct {
 	FS      vfs.FS
-	Timeout time.Duration // of an operation on a disk; other periods are fractions of it
-	Shared  bool          // disks may be on the same file system
-	Lost    []string      // ids or paths of disks that the start does not wait for
-	// MetadataOptional says that the process can start without the metadata, because other
-	// coordinators or a backup have it.
+	Timeout time.Duration // for one operation on a disk; other periods are derived from it
+	Shared  bool          // allows several disks on the same file system
+	Lost    []string      // IDs or paths of disks to start without (disks.lost)
+	// MetadataOptional allows a start without any copy of the metadata, because other coordinators or
+	// a backup have it.
 	MetadataOptional bool
 	// Inspect verifies a copy of the metadata.
 	Inspect integrity.Inspector
@@ -33,27 +34,30 @@ type Options struct {
 	Combine integrity.Combiner
 	// Mounts, if not nil, reads the mounts of the process.
 	Mounts func() *Mounts
-	// Ballast are files, relative to a disk, that only hold space and may be removed when it is full.
+	// Ballast lists files, relative to a disk, that only reserve space and may be removed when the
+	// disk is full.
 	Ballast []string
 
-	// The marker is the file that tells the format of a data directory. ReadMarker returns 0 if there
-	// is none, and WriteMarker writes Format.
+	// The marker is the file that holds the format number of a data directory. ReadMarker returns 0 if
+	// there is no marker, and WriteMarker writes Format.
 	MarkerName  string
 	ReadMarker  func(fs vfs.FS, dir string) (int, error)
 	WriteMarker func(fs vfs.FS, dir string) error
 
-	// Files are kept on every disk. The function returns an error if the file in dir is unusable.
+	// Files names the small files that are kept on every disk. Each function returns an error if its
+	// file in dir is unusable.
 	Files map[string]func(fs vfs.FS, dir string) error
-	// CheckNew can refuse the first start before anything is written.
+	// CheckNew, if not nil, is called before a new store is formatted, and can refuse that.
 	CheckNew func(disks int) error
 
 	Logf  func(format string, args ...any)
-	Fatal func(error) // too few disks are left to go on safely
+	Fatal func(error) // is called when too few disks are left to continue safely
 }
 
 func (o *Options) probeEvery() time.Duration { return o.Timeout / 6 }
 
-// Set is the disks of one process.
+// Set manages the disks of one process. It tracks which of them are in use, keeps their Record, and
+// maintains the copies of the metadata.
 type Set struct {
 	opt    Options
 	listed []string // the paths that the settings name
@@ -61,43 +65,45 @@ type Set struct {
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	wake    chan struct{} // 1: the copies should be looked at
-	suspect chan struct{} // 1: see Suspect
+	wake    chan struct{} // wakes maintainCopies; capacity 1
+	suspect chan struct{} // see Suspect; capacity 1
 
-	record atomic.Pointer[Record] // the newest that counts; never modified
-	mirror atomic.Pointer[Mirror] // nil: the process has no coordinator, or not yet
+	record atomic.Pointer[Record] // the newest committed record, which is never modified
+	mirror atomic.Pointer[Mirror] // nil before Set.Mirror is called, or without a coordinator
 
-	// Only the goroutine that starts the process uses these.
-	starting   bool            // between Mirror and Watch
-	wasCurrent map[string]bool // the disks that this start has declared lost had a current copy
+	// Only the goroutine that starts the process uses the following two fields.
+	starting bool // true between the calls of Mirror and Watch
+	// wasCurrent records, for each disk that this start has declared lost, whether it had a current
+	// copy of the metadata.
+	wasCurrent map[string]bool
 
-	// postponed writes the record of a start that declares disks lost; nil: it is written. It is
-	// guarded by committing.
+	// postponed, if not nil, writes the record of a start that declares disks lost; see
+	// writePostponed. It is guarded by committing.
 	postponed func() error
 
-	copying    pace.Mutex // held while a copy of the metadata is made or removed
-	joining    pace.Mutex // held while a disk joins or leaves, or a file is put on all disks
-	adopting   bool       // the first disk has no record yet; guarded by joining
+	copying    pace.Mutex // held while a copy of the metadata is created or removed
+	joining    pace.Mutex // held while a disk joins or leaves, or a file is written to all disks
+	adopting   bool       // the disk passed to Adopt has no record yet; guarded by joining
 	committing pace.Mutex // held while a record is written
-	broken     error      // a record did not count; guarded by committing
+	broken     error      // set if a record could not be committed; guarded by committing
 
 	mu       sync.Mutex
-	open     map[string]*Disk      // by id; some may have failed just now
-	states   map[string]*diskState // by id
-	visited  map[string]*Disk      // the last use of each path, which may have abandoned calls
-	unused   map[string]error      // why a path is not in use
+	open     map[string]*Disk      // by ID; may include disks that have just failed
+	states   map[string]*diskState // by ID
+	visited  map[string]*Disk      // the last Disk opened at each path, which may have hung calls
+	unused   map[string]error      // by path, the reason why it is not in use
 	files    map[string][]byte     // the content of Options.Files
-	wanted   int                   // copies of the metadata
+	wanted   int                   // the desired number of copies of the metadata
 	watching bool
 }
 
-// diskState is what the process remembers of a disk.
+// diskState is the in-memory state of a disk, which outlasts its failures.
 type diskState struct {
-	cause    error // why it is out of use; nil: it was not found
+	cause    error // why the disk has failed; nil if it is in use or was not found
 	failures uint64
-	recent   []time.Time // failures within a day
+	recent   []time.Time // the times of its failures in the last 24 hours
 	retryAt  time.Time
-	renewAt  time.Time // not before then does it get a copy of the metadata
+	renewAt  time.Time // the earliest time at which it may get a new copy of the metadata
 	rank     Rank
 }
 
@@ -111,7 +117,7 @@ func newSet(paths []string, opt Options) *Set {
 	return s
 }
 
-// stateOf needs mu.
+// stateOf returns the state of a disk, and creates it if necessary. The caller must hold s.mu.
 func (s *Set) stateOf(id string) *diskState {
 	if s.states[id] == nil {
 		s.states[id] = &diskState{}
@@ -122,7 +128,7 @@ func (s *Set) stateOf(id string) *diskState {
 // Record returns the current record, which the caller must not modify.
 func (s *Set) Record() *Record { return s.record.Load() }
 
-// InUse returns the disks that work, in the order of the record.
+// InUse returns the disks that are open and have not failed, in the order of the record.
 func (s *Set) InUse() (disks []*Disk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,8 +140,9 @@ func (s *Set) InUse() (disks []*Disk) {
 	return disks
 }
 
-// writeAll writes to the disks at once, and reports whether need of the voters have synced. It
-// waits for the other disks only if all is set.
+// writeAll calls write for all disks concurrently, and reports whether it succeeded on at least
+// need of the voters. It waits for the remaining disks only if all is true. A disk whose write
+// fails is taken out of use, unless it merely ran out of space or file descriptors.
 func writeAll(disks []*Disk, voters []string, need int, all bool, write func(*Disk) error) bool {
 	votes := make(chan bool, len(disks))
 	for _, d := range disks {
@@ -158,8 +165,8 @@ func writeAll(disks []*Disk, voters []string, need int, all bool, write func(*Di
 	return need <= 0
 }
 
-// commit writes the next record, and returns once it counts (K2). If it does not, nobody knows
-// which record a start will find, so no later one is written.
+// commit writes the next record, and returns once enough disks have synced it (K2). If that fails,
+// it is unknown which record the next start will find, so no further record is written.
 func (s *Set) commit(change func(*Record)) error { return s.commitTo(false, change) }
 
 func (s *Set) commitTo(all bool, change func(*Record)) error {
@@ -194,7 +201,7 @@ func (s *Set) commitTo(all bool, change func(*Record)) error {
 }
 
 // writePostponed writes the record that Open has postponed, if any. A start that is refused before
-// this leaves the disks that it was to declare lost as they were (K8).
+// this call therefore declares no disk lost (K8).
 func (s *Set) writePostponed() error {
 	s.committing.Lock()
 	write := s.postponed
@@ -228,7 +235,7 @@ func (s *Set) update(id string, change func(*Entry)) error {
 	})
 }
 
-// VolumeOf returns the id of a disk's volume, or "" if none was recorded.
+// VolumeOf returns the ID of a disk's volume, or "" if none was recorded.
 func (s *Set) VolumeOf(id string) string {
 	if e := s.Record().entry(id); e != nil {
 		return e.Volume
@@ -236,28 +243,30 @@ func (s *Set) VolumeOf(id string) string {
 	return ""
 }
 
-// SetVolume records the id of a disk's volume.
+// SetVolume records the ID of a disk's volume.
 func (s *Set) SetVolume(id, volume string) error {
 	return s.update(id, func(e *Entry) { e.Volume = volume })
 }
 
-// Settle records that the store has taken in a disk that was added.
+// Settle clears Entry.Added and Entry.Replaces, once the store has finished integrating an added
+// disk.
 func (s *Set) Settle(id string) error {
 	return s.update(id, func(e *Entry) { e.Added, e.Replaces = false, 0 })
 }
 
-// Status is a disk, or a directory in the settings that is not one.
+// Status describes a disk, or a directory in the settings that is not a disk of the store.
 type Status struct {
-	Entry    // of a directory that is no disk, only Path
+	Entry    // only Path is set for a directory that is not a disk
 	InUse    bool
-	Missing  bool  // it is not where it was last seen, as opposed to failed
-	Cause    error // why it is not in use
-	Listed   bool  // the settings name its path
+	Missing  bool  // the disk is absent from its last path, as opposed to having failed
+	Cause    error // why the disk is not in use
+	Listed   bool  // the settings name the disk's path
 	Failures uint64
-	Warning  string // about a disk in use
+	Warning  string // a warning about a disk that is in use, or empty
 }
 
-// Status returns all disks, followed by the directories in the settings that are none.
+// Status returns the status of all disks, followed by the directories in the settings that are not
+// disks of the store.
 func (s *Set) Status() (all []Status) {
 	inUse := s.InUse()
 	s.mu.Lock()
@@ -272,7 +281,8 @@ func (s *Set) Status() (all []Status) {
 		}
 		if !st.InUse && (st.Cause == nil || st.Cause == errUnmounted) {
 			last := s.visited[e.Path]
-			st.Missing = s.unused[e.Path] == nil || last == nil || last.ID != e.ID // or it is there, and cannot be used
+			// A disk that is at its path but cannot be used does not count as missing.
+			st.Missing = s.unused[e.Path] == nil || last == nil || last.ID != e.ID
 			st.Cause = cmp.Or(s.unused[e.Path], st.Cause, errors.New("another disk is at its path"))
 		}
 		all = append(all, st)
@@ -285,7 +295,7 @@ func (s *Set) Status() (all []Status) {
 	return all
 }
 
-// absentText names those of the disks that are not in use.
+// absentText describes, for an error message, the disks among ids that are not in use.
 func (s *Set) absentText(ids []string) string {
 	var texts []string
 	for _, st := range s.Status() {
@@ -296,7 +306,8 @@ func (s *Set) absentText(ids []string) string {
 	return strings.Join(texts, ", ")
 }
 
-// Stopping shortens the timeout, so that a disk that hangs cannot outlast the shutdown.
+// Stopping shortens the timeout of disk operations to at most 10 seconds, so that a hung disk
+// cannot block the shutdown.
 func (s *Set) Stopping() {
 	const patience = 10 * time.Second
 	for _, d := range s.InUse() {

@@ -17,14 +17,16 @@ import (
 	"minikv/internal/vfs"
 )
 
-// stoppedStore returns disks with some entries, after a clean stop.
+// stoppedStore returns the disks of a store that has written some journal entries and stopped
+// cleanly.
 func stoppedStore(t *testing.T, disks int) (*vfs.Mem, []string, *atomic.Int64) {
 	fs, paths, acked := vfs.NewMem(), diskPaths(disks), new(atomic.Int64)
 	startWriteStop(t, paths, testOptions(fs), acked)
 	return fs, paths, acked
 }
 
-// startWriteStop starts, checks what was acknowledged, adds to it and stops.
+// startWriteStop starts the store, checks the acknowledged journal entries, appends five more, and
+// stops the store.
 func startWriteStop(t *testing.T, paths []string, opt Options, acked *atomic.Int64) *Set {
 	t.Helper()
 	s, m := mustStart(t, paths, opt)
@@ -64,7 +66,8 @@ func TestForeignDisksAreRefused(t *testing.T) {
 	require.ErrorContains(t, err, "does not exist")
 }
 
-// TestOutdatedMetadataNeedsDisksLost (I26): the disk that failed first still calls itself current.
+// TestOutdatedMetadataNeedsDisksLost checks that a start from only the disk that failed first is
+// refused without disks.lost, although that disk's own record lists its metadata as current (I26).
 func TestOutdatedMetadataNeedsDisksLost(t *testing.T) {
 	fs, paths, acked := stoppedStore(t, 2)
 	old := acked.Load()
@@ -79,7 +82,7 @@ func TestOutdatedMetadataNeedsDisksLost(t *testing.T) {
 	require.ErrorContains(t, err, "start once with --disks.lost "+s.Record().Disks[0].ID)
 
 	mount0()
-	for range 3 { // its epochs run ahead
+	for range 3 { // Each start takes the epoch of /d0 further ahead of /d1.
 		mount1 = unmount(t, fs, "/d1")
 		startWriteStop(t, paths, testOptions(fs), acked)
 		mount1()
@@ -139,8 +142,9 @@ func TestNoStartWithoutMetadata(t *testing.T) {
 	require.ErrorContains(t, err, "minikv restore")
 }
 
-// TestHungDiskDoesNotBlockCallers: callers go on, the abandoned read keeps its own buffer, and the
-// disk is used again only after the read has returned.
+// TestHungDiskDoesNotBlockCallers checks that calls to a hung disk time out, that an abandoned read
+// does not write to its caller's buffer, and that the disk is used again only after that read has
+// returned.
 func TestHungDiskDoesNotBlockCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, acked := newMachine(vfs.NewMem(), nil), new(atomic.Int64)
@@ -258,7 +262,8 @@ func FuzzLabel(f *testing.F) {
 	})
 }
 
-// TestFormatVersion1 pins the bytes of DISKS, and the bound on its size.
+// TestFormatVersion1 checks that a DISKS file of version 1 still decodes, and that the largest
+// record fits into a slot.
 func TestFormatVersion1(t *testing.T) {
 	l := label{Writes: 3, Reserved: 2, Record: &Record{Store: "s", Generation: Generation{2, 5}, Metadata: true, Clean: true, Disks: []Entry{
 		{ID: "a", Path: "/d", Volume: "v", Sound: true, Current: true, Lost: true, Synced: Generation{2, 4}, Added: true, Replaces: 7},

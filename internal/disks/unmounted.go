@@ -18,8 +18,8 @@ func (o *Options) mounts() *Mounts {
 	return o.Mounts()
 }
 
-// checkMounted refuses to format a directory that is known to be the mount point of a disk that is
-// not mounted. r may be nil.
+// checkMounted returns an error if /etc/fstab or the record r shows that path belongs on a disk
+// that is not mounted, so that it must not be formatted. r may be nil.
 func checkMounted(path string, p location, r *Record) error {
 	const harm = "Nothing was written: the data would go to another disk, and mounting would hide it"
 	if p.listed != "" {
@@ -36,15 +36,16 @@ func checkMounted(path string, p location, r *Record) error {
 	return nil
 }
 
-// searchTimeout bounds the search for the other disks of a store, and searchDirsMax its
-// directories.
+// Limits of the search for the other disks of a store: its duration, and the entries examined in
+// each parent directory.
 const (
 	searchTimeout = 2 * time.Second
 	searchDirsMax = 1000
 )
 
-// CheckNewStore refuses to create a store in a directory that stands for a missing disk: one that
-// /etc/fstab lists, or one of a store whose other disks are mounted nearby.
+// CheckNewStore returns an error if a new store must not be created at path, because a missing disk
+// belongs there. That is the case if /etc/fstab lists an unmounted disk there, or if a disk mounted
+// nearby has a record that lists the path.
 func CheckNewStore(path string, opt Options) error {
 	m := opt.mounts()
 	p := m.locationOf(path)
@@ -52,7 +53,7 @@ func CheckNewStore(path string, opt Options) error {
 		return err
 	}
 	found := make(chan error, 1)
-	go func() { found <- searchOwner(opt.FS, path, m) }() // a directory may hang
+	go func() { found <- searchOwner(opt.FS, path, m) }() // The search runs on its own goroutine, because a directory may hang.
 	select {
 	case err := <-found:
 		if err != nil {
@@ -66,13 +67,14 @@ func CheckNewStore(path string, opt Options) error {
 	return nil
 }
 
-// searchOwner looks for a disk whose record names path: beside it, beside its parent, and at the
-// other mount points.
+// searchOwner returns an error if it finds a disk whose record lists path. It looks in the siblings
+// of path, in directories of the same name below the siblings of its parent, and at the other mount
+// points.
 func searchOwner(fs vfs.FS, path string, m *Mounts) error {
 	var candidates []string
 	parent, name := filepath.Dir(path), filepath.Base(path)
 	for _, level := range [][2]string{{parent, ""}, {filepath.Dir(parent), name}} {
-		names, _ := fs.List(level[0]) // what cannot be read is no evidence
+		names, _ := fs.List(level[0]) // A directory that cannot be read is skipped.
 		for _, other := range names[:min(len(names), searchDirsMax)] {
 			candidates = append(candidates, filepath.Join(level[0], other, level[1]))
 		}
@@ -92,7 +94,9 @@ func searchOwner(fs vfs.FS, path string, m *Mounts) error {
 		at := func(path string) bool {
 			return slices.ContainsFunc(l.Record.Disks, func(e Entry) bool { return e.Path == path })
 		}
-		if at(path) && at(dir) && dir != path { // a copy elsewhere says nothing of this path
+		// The record must also list the directory where it was found, because a copy of a disk elsewhere
+		// proves nothing about path.
+		if at(path) && at(dir) && dir != path {
 			return errs.E("", errs.Invalid, "%s is empty, but %s is a disk of a store that had another disk there. Mount that disk again, or add --data %s "+
 				"to start without it. For a new store, move the other disks away, or choose another directory", path, dir, errs.ShellWord(dir))
 		}
@@ -100,7 +104,8 @@ func searchOwner(fs vfs.FS, path string, m *Mounts) error {
 	return nil
 }
 
-// warning says why a disk in use may fail together with another one, or is not what was meant.
+// warning returns a message if a disk in use may fail together with another disk, or seems not to
+// be mounted. Otherwise it returns "".
 func (s *Set) warning(d *Disk, all []*Disk) string {
 	i := slices.IndexFunc(all, func(o *Disk) bool { return o != d && o.location.sharesDevice(d.location) })
 	switch {
@@ -115,7 +120,7 @@ func (s *Set) warning(d *Disk, all []*Disk) string {
 	return ""
 }
 
-// logWarnings logs the warnings of some disks in use.
+// logWarnings logs the warning of each given disk that has one.
 func (s *Set) logWarnings(disks ...*Disk) {
 	for _, d := range disks {
 		if w := s.warning(d, s.InUse()); w != "" {

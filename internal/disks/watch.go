@@ -10,19 +10,20 @@ import (
 	"minikv/internal/pace"
 )
 
-// retryMax bounds the wait before a failed disk is opened again.
+// retryMax is the longest wait before a failed disk is opened again.
 const retryMax = 6 * time.Hour
 
-// Watch probes the disks, opens those that come back and replaces dropped copies, until Close. If
-// Mirror was called, the coordinator must have opened it.
+// Watch starts the background work, which runs until Close. It probes the disks, reopens those that
+// come back, and replaces dropped copies of the metadata. If Mirror was called, the coordinator
+// must have been opened first.
 func (s *Set) Watch() error {
 	if err := s.writePostponed(); err != nil {
 		return err
 	}
 	if s.starting {
 		if !s.Record().Metadata {
-			// Every disk must have this before the first write. One that lacks it would start as an
-			// empty store after the loss of the others.
+			// Every disk must record that the store has metadata before the first write. Otherwise a disk
+			// could start as an empty store after the loss of the others.
 			if err := s.commitTo(true, func(r *Record) { r.Metadata = true }); err != nil {
 				return err
 			}
@@ -38,7 +39,8 @@ func (s *Set) Watch() error {
 		}
 		s.starting = false
 		s.allowCopies()
-		for s.improveCopies() { // before the first write is acknowledged
+		// All copies of the metadata are created before the first write is acknowledged.
+		for s.improveCopies() {
 		}
 		s.wg.Go(s.maintainCopies)
 	}
@@ -75,7 +77,7 @@ func (s *Set) watchDisk(d *Disk) {
 	}
 }
 
-// dropCopy drops the copy on a disk, if it has one.
+// dropCopy stops using the copy of the metadata on a disk, if it has one.
 func (s *Set) dropCopy(d *Disk, cause error) error {
 	if m := s.mirror.Load(); m != nil {
 		for _, r := range m.current() {
@@ -87,8 +89,9 @@ func (s *Set) dropCopy(d *Disk, cause error) error {
 	return nil
 }
 
-// retire takes a failed disk out of the record. The wait before it is tried again doubles with each
-// failure within a day.
+// retire drops a failed disk's copy of the metadata, and records that the disk no longer votes. The
+// wait before the disk is tried again doubles with each failure within a day. A disk that was only
+// unmounted does not have to wait.
 func (s *Set) retire(d *Disk) {
 	cause := d.FS.err.Cause
 	if cause == errClosed {
@@ -99,7 +102,7 @@ func (s *Set) retire(d *Disk) {
 		s.opt.Fatal(errs.E("", errs.Unavailable, "no current copy of the metadata is left in use: %v", err))
 		return
 	}
-	_ = s.update(d.ID, func(e *Entry) { e.Sound = false }) // a failure is fatal
+	_ = s.update(d.ID, func(e *Entry) { e.Sound = false }) // If the record cannot be written, commit calls Options.Fatal.
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,8 +116,7 @@ func (s *Set) retire(d *Disk) {
 	}
 }
 
-// canInspect reports whether a path can be inspected: no disk is open there, and no call to it
-// hangs.
+// canInspect reports whether no disk is open at path, and no earlier call to that path still hangs.
 func (s *Set) canInspect(path string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +124,7 @@ func (s *Set) canInspect(path string) bool {
 	return d == nil || s.open[d.ID] != d && d.FS.idle()
 }
 
-// lookForDisks opens the absent disks that have come back, at any known path.
+// lookForDisks reopens the absent disks that have come back, at any known path.
 func (s *Set) lookForDisks() {
 	var paths []string
 	all := s.Status()
@@ -146,14 +148,16 @@ func (s *Set) lookForDisks() {
 	}
 }
 
-// rejoin takes a disk of the record into use again. asked says that an operator wants it. joining
-// is held.
+// rejoin takes a disk that is in the record into use again. If byOperator is true, it also accepts
+// a disk that was declared lost or has failed recently. The caller must hold s.joining.
 func (s *Set) rejoin(d *Disk, byOperator bool) error {
 	r := s.Record()
 	e := r.entry(d.ID)
 	s.mu.Lock()
 	busy, st := s.open[d.ID] != nil, s.stateOf(d.ID)
-	if (d.ID == "" || e == nil) && d.readErr == nil { // what failed at this path is gone
+	// The path holds no disk of this store, so a disk that failed there counts as missing from here
+	// on.
+	if (d.ID == "" || e == nil) && d.readErr == nil {
 		for _, gone := range r.Disks {
 			if gone.Path == d.Path {
 				s.stateOf(gone.ID).cause = nil
@@ -161,7 +165,7 @@ func (s *Set) rejoin(d *Disk, byOperator bool) error {
 		}
 	}
 	early := time.Now().Before(st.retryAt)
-	for _, last := range s.visited { // it may have hung at another path
+	for _, last := range s.visited { // The same disk may still have hung calls at another path.
 		busy = busy || last != d && last.ID == d.ID && !last.FS.idle()
 	}
 	s.mu.Unlock()
@@ -190,7 +194,7 @@ func (s *Set) rejoin(d *Disk, byOperator bool) error {
 	return s.use(d)
 }
 
-// use starts using a disk of the record. joining is held.
+// use starts using a disk that is in the record. The caller must hold s.joining.
 func (s *Set) use(d *Disk) error {
 	if err := s.copyFilesTo(d); err != nil {
 		return err
@@ -209,7 +213,8 @@ func (s *Set) use(d *Disk) error {
 		s.wg.Add(1)
 	}
 	s.mu.Unlock()
-	// Without Watch, the disk is for the next start, which makes it sound.
+	// Before Watch is called, the disk is only prepared for the next start, which makes it a voting
+	// disk.
 	err := s.commitTo(!watching, func(r *Record) {
 		e := r.entry(d.ID)
 		d.locate(e)
@@ -226,8 +231,9 @@ func (s *Set) use(d *Disk) error {
 	return err
 }
 
-// Add formats an empty directory and takes it into use, or opens a disk of the store again at once.
-// replaces is kept in the new disk's entry. It returns the id of the disk.
+// Add formats an empty directory as a new disk and takes it into use, or immediately reopens a disk
+// of the store. replaces is stored in the new disk's Entry.Replaces. Add returns the ID of the
+// disk.
 func (s *Set) Add(path string, replaces uint32) (string, error) {
 	s.joining.Lock()
 	defer s.joining.Unlock()
@@ -306,7 +312,8 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 	return s.use(d)
 }
 
-// Remove takes a disk out of the record for good. Its directory is left as it is.
+// Remove permanently deletes a disk from the record. It leaves the files in the disk's directory in
+// place.
 func (s *Set) Remove(id string) error {
 	s.joining.Lock()
 	defer s.joining.Unlock()
