@@ -86,8 +86,8 @@ func (p *planner) zoneShares(code object.Code) map[int]int {
 	return shares
 }
 
-// mayReplace reports whether the state machine's limit on the slots in a zone allows the volume to
-// to replace the member from; see meta.ZoneTakes.
+// mayReplace reports whether the state machine's limit on the slots in a zone allows a slot to move
+// between two volumes; see meta.ZoneTakes. It is always true for a replicated shard.
 func (p *planner) mayReplace(shard uint32, from, to *volume) bool {
 	if !layout.IsSlot(shard) || from.zone == to.zone || from.row.State == meta.VolumeRemoved {
 		return true

@@ -131,8 +131,8 @@ func (c *census) memberPriority(s *seat) int64 {
 }
 
 // candidates returns the non-members that hold more of a shard's blobs than the seat's member, best
-// first. A member that may still report is displaced only by a volume that holds most blobs, which
-// is the highest count on any volume.
+// first. A member that may still report is displaced only by a volume that holds as many blobs as
+// any other. The caller passes that count as most.
 func (c *census) candidates(s *seat, most int64) (better []uint32) {
 	row, least := layout.Shard(c.t.Layout, s.shard), c.held[holder{s.shard, s.member}]+1
 	if !c.responded[s.member] && c.presences[s.member] < Down {

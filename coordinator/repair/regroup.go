@@ -113,8 +113,8 @@ func (g *regrouping) direct(r route) route {
 	return r
 }
 
-// detour searches for a sequence of depth moves after which direct moves reduce the number of
-// misplaced slots below misplaced.
+// detour searches for a sequence of depth moves after which direct moves leave fewer slots away
+// from their goals than the given number.
 func (g *regrouping) detour(r route, misplaced, depth int) (route, bool) {
 	if depth == 0 {
 		g.tries++

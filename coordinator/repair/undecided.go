@@ -38,8 +38,8 @@ func (c *Comparer) excludeNotAlive(ctx context.Context, t *topology, digests map
 	return nil
 }
 
-// excludeNotAliveOn does the work of excludeNotAlive for one volume. It examines no more blobs than
-// most, and returns how much of that budget is left.
+// excludeNotAliveOn does the work of excludeNotAlive for one volume. The parameter most is the
+// number of blobs that it may examine, and it returns how much of that budget is left.
 func (c *Comparer) excludeNotAliveOn(ctx context.Context, t *topology, at *metapb.VolumeRow, digests []object.ShardDigest, of map[uint32]bool, most int) (int, error) {
 	var after object.BlobID
 	for {

@@ -68,8 +68,9 @@ func resolve(path string) string {
 
 const linksMax = 4
 
-// resolveOnRoot follows the symbolic links in an absolute path that are on the root file system, to
-// a depth of at most links. It accesses no other file system, because that one may hang.
+// resolveOnRoot follows those symbolic links in an absolute path that are on the root file system.
+// The parameter links limits their nesting. It accesses no other file system, because any of them
+// may hang.
 func (m *Mounts) resolveOnRoot(path string, links int) string {
 	if path == "/" {
 		return path

@@ -129,8 +129,8 @@ func mostlyEqual(a tree, nameA string, b tree, nameB string) bool {
 	return false
 }
 
-// repairFile overwrites a mutable metadata file on the disk to with its content on the disk from.
-// Changes to the Mirror are blocked during the repair.
+// repairFile copies the content of a mutable metadata file from one disk's current copy to
+// another's. Changes to the Mirror are blocked during the repair.
 func (m *Mirror) repairFile(name string, from, to *Disk) error {
 	m.gate.Lock()
 	defer m.gate.Unlock()
