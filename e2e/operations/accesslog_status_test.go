@@ -15,8 +15,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestStatusNamesBucketThatRefusesAccessLogs: the setting is accepted, and status names the target
-// for as long as it refuses.
+// TestStatusNamesBucketThatRefusesAccessLogs enables access logging before the target bucket's
+// policy allows the deliveries. The setting must be accepted, and minikv status must name the
+// target bucket for as long as it refuses the logs.
 func TestStatusNamesBucketThatRefusesAccessLogs(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {

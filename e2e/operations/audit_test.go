@@ -28,7 +28,8 @@ import (
 	"minikv/gateway/audit"
 )
 
-// readAuditLog reads an audit log, each line of which must be whole.
+// readAuditLog parses an audit log file. It fails the test if a line is incomplete or has an
+// unknown field.
 func readAuditLog(t *testing.T, name string) (all []audit.Record) {
 	t.Helper()
 	text, err := os.ReadFile(name)
@@ -43,8 +44,9 @@ func readAuditLog(t *testing.T, name string) (all []audit.Record) {
 	return all
 }
 
-// TestAudit: a session of all kinds of clients is in the audit log, and none of their secrets is in
-// that or in the ordinary log.
+// TestAudit checks that S3, presigned, form, REST, IAM, STS and admin requests all appear in the
+// audit file and at the audit webhook, and that neither the audit log nor the server log contains a
+// secret.
 func TestAudit(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -58,7 +60,8 @@ func TestAudit(t *testing.T) {
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		sent.Lock()
 		defer sent.Unlock()
-		_, _ = sent.ReadFrom(r.Body) // what is missing is found below
+		// A failed read shows up when the test compares the received lines with the audit file.
+		_, _ = sent.ReadFrom(r.Body)
 	}))
 	defer hook.Close()
 	n := harness.Start(t, harness.Options{
@@ -185,8 +188,8 @@ func TestAudit(t *testing.T) {
 	}
 }
 
-// TestAuditLogSurvivesCrashAndRotation: all that was acknowledged before a kill is in the file,
-// also after rotation.
+// TestAuditLogSurvivesCrashAndRotation rotates the audit file and then kills the server under load.
+// The new file must have a record of every acknowledged write.
 func TestAuditLogSurvivesCrashAndRotation(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -228,7 +231,8 @@ func TestAuditLogSurvivesCrashAndRotation(t *testing.T) {
 	require.NotEmpty(t, readAuditLog(t, file+".1"))
 }
 
-// TestAuditBucket: the audit log comes into a bucket, and its objects make no lines of their own.
+// TestAuditBucket checks that the audit log is delivered to a bucket, and that writing these log
+// objects produces no further audit records.
 func TestAuditBucket(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--audit.bucket", "minikv/audit/", "--access-logs.interval", "1s"}})

@@ -20,8 +20,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// backgroundWriter puts key after key until it is stopped, and knows how many were acknowledged.
+// backgroundWriter writes numbered keys in order until it is stopped.
 type backgroundWriter struct {
+	// number of acknowledged writes
 	done  atomic.Int64
 	stop  context.CancelFunc
 	ended sync.WaitGroup
@@ -51,12 +52,14 @@ func (w *backgroundWriter) end() { w.stop(); w.ended.Wait() }
 
 func keyOf(i int64) string { return fmt.Sprintf("k-%06d", i) }
 
-// valueOf is in turn inline, staged, and written to volumes at once.
+// valueOf returns the body of the ith object. Its size cycles through an inline object, a staged
+// object, and an object that is written directly to the volumes.
 func valueOf(i int64) []byte {
 	return fmt.Appendf(nil, "value %*d of the backup test", []int{1, 1000, 5000}[i%3], i)
 }
 
-// requireFirstKeys reads the first n keys.
+// requireFirstKeys checks that the first n keys of a backgroundWriter are listed and have the right
+// bodies.
 func requireFirstKeys(t *testing.T, node *harness.Node, bucket string, n int64) {
 	t.Helper()
 	client := node.AWS(harness.Retries)
@@ -70,8 +73,8 @@ func requireFirstKeys(t *testing.T, node *harness.Node, bucket string, n int64) 
 	}
 }
 
-// backupDuringWrites makes a backup while writes go on, and says how many of them were
-// acknowledged before it began.
+// backupDuringWrites takes a metadata backup while w is writing, and then stops w. It returns the
+// backup file and the number of writes that were acknowledged before the backup began.
 func backupDuringWrites(t *testing.T, n *harness.Node, w *backgroundWriter) (file string, before int64) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "some writes", func() error {
@@ -96,8 +99,9 @@ func backupDuringWrites(t *testing.T, n *harness.Node, w *backgroundWriter) (fil
 	return file, before
 }
 
-// TestBackup of a single process that encrypts, made while writing, restored beside the volume that
-// was kept. The backup does not have the key.
+// TestBackup backs up an encrypting single-process store under load, and restores the backup into a
+// new directory with the original volume. The backup does not contain ring.key, so the test has to
+// move that file too. A truncated backup must be refused.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -143,7 +147,8 @@ func TestBackup(t *testing.T) {
 	restored := harness.Start(t, harness.Options{Data: data})
 	requireFirstKeys(t, restored, bucket, before)
 	require.NoError(t, harness.PutKey(t.Context(), restored.AWS(), bucket, "new", []byte("v")))
-	restored.Kill() // and it stays
+	// The restored state must survive a crash.
+	restored.Kill()
 	restored.Restart()
 	requireFirstKeys(t, restored, bucket, before)
 	require.Equal(t, large, harness.Get(t, restored.AWS(), bucket, "large"))
@@ -158,8 +163,8 @@ func TestBackup(t *testing.T) {
 	})
 }
 
-// TestBackupOfACluster: all coordinators are lost; one comes back from the backup, the others join
-// it, the volumes are kept.
+// TestBackupOfACluster deletes the metadata of all three coordinators and keeps the volumes. One
+// coordinator is restored from a backup, and the other two must join it.
 func TestBackupOfACluster(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -194,14 +199,15 @@ func TestBackupOfACluster(t *testing.T) {
 	for i, n := range c.Nodes {
 		require.NoError(t, harness.PutKey(t.Context(), n.AWS(harness.Retries), bucket, fmt.Sprint("new-", i), []byte("v")))
 	}
-	c.Nodes[1].Kill() // the one that was restored is not needed any more
+	// The cluster must no longer depend on the coordinator that was restored.
+	c.Nodes[1].Kill()
 	harness.Eventually(t, 2*time.Minute, "the others go on", func() error {
 		return harness.PutKey(t.Context(), c.Nodes[0].AWS(), bucket, "later", []byte("v"))
 	})
 }
 
-// TestRestoreFromTheLastCoordinator: two of three coordinators are gone for good and there is no
-// backup; the one that is left has everything.
+// TestRestoreFromTheLastCoordinator loses two of three coordinators permanently, without a backup.
+// A restore from the surviving coordinator must recover every object.
 func TestRestoreFromTheLastCoordinator(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -235,7 +241,7 @@ func TestRestoreFromTheLastCoordinator(t *testing.T) {
 	requireFirstKeys(t, c.Nodes[2], bucket, 30)
 	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[2].AWS(harness.Retries), bucket, "new", []byte("v")))
 
-	// Everything of the others is lost: of each object one replica is left.
+	// Next, the other two nodes lose their volumes too, so only one replica of each object is left.
 	healthy := func() (st ops.StatusAnswer) {
 		harness.Eventually(t, time.Minute, "a healthy cluster", func() error {
 			if st, _ = harness.StatusOf(t, survivor); st.Cluster == "" || st.Health != ops.Healthy {

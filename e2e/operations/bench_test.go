@@ -21,7 +21,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestBench measures a server, names what goes wrong, and leaves nothing behind.
+// TestBench checks that minikv bench measures each kind of operation without errors, and deletes
+// the buckets and objects that it created.
 func TestBench(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -65,7 +66,7 @@ func TestBench(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, left.Contents)
 
-	// Of a bucket that is there only what this run writes goes.
+	// In an existing bucket, minikv bench deletes only the objects that it wrote.
 	_, err = c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("mine")})
 	require.NoError(t, err)
 	_, err = c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String("mine"), Key: aws.String("keep/this"), Body: strings.NewReader("x")})
@@ -79,14 +80,15 @@ func TestBench(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, out.Contents, 1)
 
-	// Two ways to one store do not disturb each other.
+	// With --against, two runs against the same store do not disturb each other.
 	both := run("put", "delete", "--against", n.S3, "--bucket", "both")
 	require.Len(t, both.Results, 4)
 	require.NotEmpty(t, both.Differences)
 	requireClean("mine")
 }
 
-// TestInterruptedBenchReportsAndCleansUp shows what it has measured, and cleans up.
+// TestInterruptedBenchReportsAndCleansUp checks that after SIGINT, minikv bench prints the results
+// so far and deletes its bucket.
 func TestInterruptedBenchReportsAndCleansUp(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -113,7 +115,8 @@ func TestInterruptedBenchReportsAndCleansUp(t *testing.T) {
 	harness.RequireStatus(t, err, 404, "NotFound")
 }
 
-// TestBenchReportsCauseOfFailure of what keeps it from measuring.
+// TestBenchReportsCauseOfFailure checks the exit code and the message of minikv bench for wrong
+// endpoints, credentials, certificates and arguments.
 func TestBenchReportsCauseOfFailure(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

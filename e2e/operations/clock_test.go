@@ -11,7 +11,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestClockCommands of a store whose clock is right.
+// TestClockCommands checks that minikv clock show and minikv clock accept print the trusted time,
+// without a note, if the store's clock is correct.
 func TestClockCommands(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -18,10 +18,12 @@ import (
 	"minikv/internal/testenv"
 )
 
-// composeVariables are those that a reader must set.
+// composeVariables holds values for the environment variables that a user of the compose files must
+// set.
 var composeVariables = map[string]string{"MINIKV_ROOT_PASSWORD": "change-me-please", "MINIKV_CLUSTER_SECRET": strings.Repeat("0123456789", 4)}
 
-// TestComposeFiles: `minikv serve` takes the settings of each node in deploy/compose*.yaml.
+// TestComposeFiles checks that minikv serve accepts the settings of each node in
+// deploy/compose*.yaml without warnings, and that the files that other services mount exist.
 func TestComposeFiles(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../../deploy/compose*.yaml")
@@ -57,7 +59,8 @@ func TestComposeFiles(t *testing.T) {
 				continue
 			}
 			nodes++
-			environ := []string{"MINIKV_DATA=/data", "MINIKV_S3=:9000", "MINIKV_REST=:5000"} // as the image has it
+			// The container image sets these variables.
+			environ := []string{"MINIKV_DATA=/data", "MINIKV_S3=:9000", "MINIKV_REST=:5000"}
 			for key, value := range s.Environment {
 				environ = append(environ, key+"="+value)
 			}
@@ -71,7 +74,8 @@ func TestComposeFiles(t *testing.T) {
 	}
 }
 
-// TestDockerComposeAcceptsTheFiles needs no Docker engine: it only validates deploy/compose*.yaml.
+// TestDockerComposeAcceptsTheFiles validates deploy/compose*.yaml with docker-compose config, which
+// needs no Docker engine.
 func TestDockerComposeAcceptsTheFiles(t *testing.T) {
 	t.Parallel()
 	compose := testenv.Need(t, "docker-compose")
@@ -89,7 +93,8 @@ func TestDockerComposeAcceptsTheFiles(t *testing.T) {
 	}
 }
 
-// TestComposeHAProxyAndPrometheusConfigs: HAProxy and Prometheus accept their configuration files.
+// TestComposeHAProxyAndPrometheusConfigs checks that HAProxy and Prometheus accept their
+// configuration files in deploy/compose.
 func TestComposeHAProxyAndPrometheusConfigs(t *testing.T) {
 	t.Parallel()
 	for program, args := range map[string][]string{

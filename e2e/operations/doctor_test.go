@@ -16,8 +16,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestDoctorCAS finds nothing to complain about, on one endpoint and on three of a cluster; and
-// says what it can't check.
+// TestDoctorCAS checks that minikv doctor cas finds no violation of compare-and-swap on a single
+// server or across the three endpoints of a cluster. If the check cannot run, the command must
+// report the cause.
 func TestDoctorCAS(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -32,7 +33,8 @@ func TestDoctorCAS(t *testing.T) {
 		var report doctor.Report
 		require.NoError(t, json.Unmarshal([]byte(r.Out), &report))
 		require.Equal(t, 12, report.Generations)
-		require.GreaterOrEqual(t, report.Succeeded+report.Unknown, 12) // a cluster may change its leader meanwhile
+		// A write may have an unknown outcome, because a cluster can change its leader during the run.
+		require.GreaterOrEqual(t, report.Succeeded+report.Unknown, 12)
 		require.Empty(t, report.Violations)
 	}
 	run(n.S3)
@@ -52,8 +54,8 @@ func TestDoctorCAS(t *testing.T) {
 	run(c.Nodes[0].S3, c.Nodes[1].S3, c.Nodes[2].S3)
 }
 
-// TestDoctorOnOtherServers: one that ignores conditions, and one that is no S3 server,
-// end with their codes.
+// TestDoctorOnOtherServers checks that minikv doctor cas exits with 1 for a server that ignores
+// conditional headers, and with 5 for a server that does not speak S3.
 func TestDoctorOnOtherServers(t *testing.T) {
 	t.Parallel()
 	var key atomic.Value

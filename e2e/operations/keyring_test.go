@@ -18,8 +18,9 @@ import (
 	"minikv/gateway/keyring"
 )
 
-// TestKeyringAndAccounts by their commands: a tenant comes, is locked out with a lost ring.key,
-// gets in again with a copy of it, and goes.
+// TestKeyringAndAccounts exercises the keyring and account commands. It creates an account, which
+// is locked out when ring.key is lost, regains access when the key ring is unlocked with a copy of
+// that file, and is finally removed.
 func TestKeyringAndAccounts(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -39,7 +40,8 @@ func TestKeyringAndAccounts(t *testing.T) {
 		require.Contains(t, r.Err, text)
 	}
 	require.Contains(t, run("keyring", "status"), "no keys yet")
-	words := strings.Fields(run("account", "add", "acme")) // access key ID secret key SECRET
+	// The output has the form "access key ID secret key SECRET".
+	words := strings.Fields(run("account", "add", "acme"))
 	tenant := n.AWSAs(words[2], words[5])
 	_, err := tenant.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("acme-files")})
 	require.NoError(t, err)
@@ -66,7 +68,8 @@ func TestKeyringAndAccounts(t *testing.T) {
 	run("keyring", "rotate")
 	require.Contains(t, run("keyring", "status"), "ring.key unlocks 2 of 2 keys")
 
-	// A running server survives the loss of the file, if the operator follows the status.
+	// If ring.key is deleted while the server runs, minikv status reports it, and a rotation of the
+	// key ring lets the store survive the next restart.
 	require.NoError(t, os.Remove(filepath.Join(n.Data, "ring.key")))
 	require.Contains(t, n.CLI(t, "status").Out, "ring.key no longer unlocks the key ring: it is missing")
 	run("keyring", "rotate")

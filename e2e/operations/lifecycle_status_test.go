@@ -16,7 +16,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestStatusCountsExpiredObjectsAndUploads: what went by rules, and what unfinished uploads hold.
+// TestStatusCountsExpiredObjectsAndUploads checks that minikv status shows how many objects
+// lifecycle rules have expired, and how much data incomplete multipart uploads hold.
 func TestStatusCountsExpiredObjectsAndUploads(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})

@@ -41,22 +41,23 @@ import (
 
 const brokerPassword = "broker-t0ps3cret"
 
-// The states of a flakyLink.
+// These are the states of a flakyLink.
 const (
 	linkUp int32 = iota
 	linkDown
-	linkDropsResponses // it closes a connection instead of passing on an answer
+	linkDropsResponses // closes the connection instead of forwarding a response
 )
 
-// flakyLink is a proxy between the gateways and a target.
+// flakyLink is a TCP proxy between the gateways and a notification target. It can simulate an
+// outage, or drop the target's responses.
 type flakyLink struct {
 	address string
 	state   atomic.Int32
-	dropped atomic.Int32 // answers
-	open    sync.Map     // of net.Conn
+	dropped atomic.Int32 // number of dropped responses
+	open    sync.Map     // the open client connections, as keys of type net.Conn
 }
 
-// startLink ends TLS if it has a configuration.
+// startLink starts a flakyLink to the given address. If tlsc is not nil, the link terminates TLS.
 func startLink(t *testing.T, to string, tlsc *tls.Config) *flakyLink {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -108,7 +109,8 @@ func (l *flakyLink) set(state int32) {
 	}
 }
 
-// startBroker runs a program until kill or the end of the test, and waits for its port.
+// startBroker starts a program, and waits until it listens on address. The program runs until kill
+// is called or the test ends.
 func startBroker(t *testing.T, address string, env []string, program string, args ...string) (kill func()) {
 	log, err := os.CreateTemp(t.TempDir(), "log")
 	require.NoError(t, err)
@@ -130,9 +132,11 @@ func startBroker(t *testing.T, address string, env []string, program string, arg
 	return kill
 }
 
-// startRabbitMQ runs Debian's RabbitMQ and an epmd of its own, which listen only on loopback.
+// startRabbitMQ starts Debian's RabbitMQ with a private epmd (the Erlang port mapper), and returns
+// its AMQP address. Both listen only on loopback.
 func startRabbitMQ(t *testing.T) (address string) {
-	// Debian's program in PATH is a wrapper that changes the user.
+	// Debian's rabbitmq-server in PATH is a wrapper that switches to another user, so prefer the real
+	// script.
 	server, dir := testenv.Need(t, "rabbitmq-server", "/usr/lib/rabbitmq/bin/rabbitmq-server"), t.TempDir()
 	port := func(address string) string { return address[strings.IndexByte(address, ':')+1:] }
 	address, epmd := harness.FreePort(t), harness.FreePort(t)
@@ -154,7 +158,9 @@ func startRabbitMQ(t *testing.T) (address string) {
 	return address
 }
 
-// writeCertificates makes a directory with CAs/ca.crt and its key.pem, for servers and clients.
+// writeCertificates creates a directory with a self-signed certificate, CAs/ca.crt, and its key,
+// key.pem. It also returns TLS configurations for servers and clients, which both use that
+// certificate.
 func writeCertificates(t *testing.T) (dir string, server, client *tls.Config) {
 	s := httptest.NewTLSServer(nil)
 	s.Close()
@@ -170,10 +176,13 @@ func writeCertificates(t *testing.T) (dir string, server, client *tls.Config) {
 	return dir, &tls.Config{Certificates: both, ClientAuth: tls.RequireAnyClientCert}, &tls.Config{Certificates: both, RootCAs: roots}
 }
 
-// eventWriters write and delete keys through all gateways, and remember what was acknowledged.
+// eventWriters writes and deletes keys through all gateways, and records the acknowledged writes.
 type eventWriters struct {
+	// number of acknowledged writes
 	count atomic.Int64
-	acked sync.Map // by key, the sizes of its acknowledged writes in order; a size is used once
+	// acked maps each key to the sizes of its acknowledged writes, in order. Each write of a key has a
+	// different size, which identifies its event.
+	acked sync.Map
 	stop  func()
 }
 
@@ -187,14 +196,16 @@ func startEventWriters(t *testing.T, f *harness.Fleet, bucket string) *eventWrit
 		running.Go(func() {
 			sizes := map[string][]int{}
 			for size := 1; ctx.Err() == nil; size++ {
-				// Bursts to one key would show any reordering.
+				// Several consecutive writes go to the same key, so that reordered events would be noticed.
 				key := fmt.Sprintf("key-%d-%d", i, size/4%3)
 				if harness.PutKey(ctx, c, bucket, key, make([]byte, size)) == nil {
 					sizes[key] = append(sizes[key], size)
 					w.count.Add(1)
 				}
 				if size%4 == 3 {
-					_, _ = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key}) // its event has no size to look for
+					// The result is ignored, because a delete event has no size by which the test could identify
+					// it.
+					_, _ = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
 					harness.Pause(ctx, 500*time.Millisecond)
 				}
 			}
@@ -206,7 +217,7 @@ func startEventWriters(t *testing.T, f *harness.Fleet, bucket string) *eventWrit
 	return w
 }
 
-// awaitMore waits for further acknowledged writes.
+// awaitMore waits until 30 more writes have been acknowledged.
 func (w *eventWriters) awaitMore(t *testing.T) {
 	t.Helper()
 	want := w.count.Load() + 30
@@ -218,7 +229,8 @@ func (w *eventWriters) awaitMore(t *testing.T) {
 	})
 }
 
-// firstDeliveries returns the sequencers of all events, and checks the order of each key.
+// firstDeliveries returns the sequencers of all events in b. Ignoring repeated deliveries, it
+// checks that the events of each key arrived in order, and that no acknowledged write is missing.
 func (w *eventWriters) firstDeliveries(t *testing.T, target string, b *inbox) map[string]bool {
 	seen, last, sizes, repeated := map[string]bool{}, map[string]string{}, map[string][]int{}, 0
 	for _, m := range b.messages() {
@@ -242,8 +254,9 @@ func (w *eventWriters) firstDeliveries(t *testing.T, target string, b *inbox) ma
 	return seen
 }
 
-// TestBrokersReceiveEveryEvent checks I18 for all five types of targets at once, with TLS and
-// passwords, while acknowledgements are lost, the targets are down and nodes are killed.
+// TestBrokersReceiveEveryEvent checks at-least-once, ordered delivery (I18) to all five types of
+// notification targets together, with TLS and passwords. During the test, acknowledgments are lost,
+// the targets go down and nodes are killed.
 //
 //ci:part brokers
 func TestBrokersReceiveEveryEvent(t *testing.T) {
@@ -292,7 +305,7 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 		})
 	}
 
-	// A message that nothing would store does not count as delivered.
+	// A message that the broker would not store in any stream or queue does not count as delivered.
 	requireTest("_:nats", "no JetStream stream")
 	requireTest("_:amqp", "no queue is bound")
 	requireTest("WRONG:amqp", "no exchange 'missing'")
@@ -346,7 +359,7 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 	f.Leader().Restart()
 	writers.awaitMore(t)
 
-	// The targets are down while the leader is killed again. Writes do not wait for them.
+	// The targets are down while the leader is killed again. Writes must not wait for the targets.
 	setLinks(linkDown)
 	killNATS()
 	awaitAll(first, "the outage shows", fails)
@@ -355,7 +368,7 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 	startBroker(t, natsAddress, nil, brokers, "nats", natsConfig)
 	setLinks(linkUp)
 
-	// A gateway that runs workers is killed, and stays away.
+	// A gateway that runs notification workers is killed and not restarted.
 	dead := f.Nodes[awaitAll(first, "the targets catch up", works)[0].Node]
 	dead.Kill()
 	alive := slices.DeleteFunc(f.Gateways(), func(n *harness.Node) bool { return n == dead })[0]
@@ -366,7 +379,8 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 	writers.awaitMore(t)
 	writers.stop()
 	c = alive.AWS(harness.Retries)
-	harness.Eventually(t, time.Minute, "the bucket is deleted", func() error { // a cancelled write may still arrive
+	// Retry, because a canceled write may still take effect and keep the bucket from being empty.
+	harness.Eventually(t, time.Minute, "the bucket is deleted", func() error {
 		for _, key := range harness.ListKeys(t, c, bucket) {
 			_, _ = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
 		}
@@ -417,8 +431,9 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 	}
 }
 
-// TestBrokersWithAndWithoutTLS sends an event to each type of target in plaintext and over TLS. A
-// server that cannot be verified, or that lacks the TLS that its target asks for, gets none.
+// TestBrokersWithAndWithoutTLS sends a test event to each type of target, in plaintext and over
+// TLS. Delivery must fail if the server's certificate cannot be verified, or if the target requires
+// TLS and the server does not offer it.
 //
 //ci:part brokers
 func TestBrokersWithAndWithoutTLS(t *testing.T) {
@@ -462,7 +477,8 @@ func TestBrokersWithAndWithoutTLS(t *testing.T) {
 		{sqs + `url: "https://${queue-tls}` + sqsPath + `"` + trust, ""},
 		{sqs + `url: "https://${queue-tls}` + sqsPath + `"`, unknown},
 		{nats + `servers: "${nats}"`, ""},
-		{nats + `servers: "${nats}"` + trust, "the server does not offer it"}, // ca_file implies tls
+		// Setting ca_file implies tls: true.
+		{nats + `servers: "${nats}"` + trust, "the server does not offer it"},
 		{nats + `servers: "${nats}", tls: false` + trust, ""},
 		{nats + `servers: ["${nats}", "${nobody}"]`, ""},
 		{nats + `servers: "${nats}", tls: true`, "the server does not offer it"},

@@ -17,7 +17,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// Events wait while no gateway has their target, and a reload moves the worker to one that has.
+// TestNotificationTargetsDifferBetweenGateways checks that events wait while no gateway defines
+// their target. After a reload of the settings, the worker must move to a gateway that defines it.
 //
 //ci:part brokers
 func TestNotificationTargetsDifferBetweenGateways(t *testing.T) {

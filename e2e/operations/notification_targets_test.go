@@ -28,10 +28,10 @@ import (
 	"minikv/e2e/harness"
 )
 
-// notification is a message of either format, or a test event.
+// notification is a decoded event message in the format of AWS or MinIO, or an s3:TestEvent.
 type notification struct {
-	Event, Bucket  string // of a test event
-	EventName, Key string // in MinIO's format
+	Event, Bucket  string // set only in a test event
+	EventName, Key string // set only in MinIO's format
 	Records        []struct {
 		EventName, EventSource string
 		S3                     struct {
@@ -45,7 +45,8 @@ type notification struct {
 	}
 }
 
-// String is "EVENT KEY", with the key as the message has it.
+// String returns "EVENT KEY", where the key is URL-encoded as in the message. For a test event, it
+// returns "EVENT BUCKET".
 func (n notification) String() string {
 	if len(n.Records) == 0 {
 		return n.Event + " " + n.Bucket
@@ -53,11 +54,11 @@ func (n notification) String() string {
 	return n.Records[0].EventName + " " + n.Records[0].S3.Object.Key
 }
 
-// inbox has the messages that a target has taken.
+// inbox collects the messages that a notification target has accepted.
 type inbox struct {
 	t  *testing.T
 	mu sync.Mutex
-	// refuse, if set, decides whether a message is refused.
+	// refuse, if not nil, reports whether the target should refuse a message.
 	refuse func(notification) bool
 	all    []notification
 }
@@ -86,6 +87,7 @@ func (b *inbox) messages() []notification {
 	return slices.Clone(b.all)
 }
 
+// lines returns the String form of each accepted message, in order and without duplicates.
 func (b *inbox) lines() (all []string) {
 	for _, n := range b.messages() {
 		if !slices.Contains(all, n.String()) {
@@ -95,7 +97,7 @@ func (b *inbox) lines() (all []string) {
 	return all
 }
 
-// await waits for a message, and returns the first such.
+// await waits for a message whose String form is line, and returns the first match.
 func (b *inbox) await(line string) (found notification) {
 	b.t.Helper()
 	harness.Eventually(b.t, time.Minute, "the target receives "+line, func() error {
@@ -111,7 +113,7 @@ func (b *inbox) await(line string) (found notification) {
 
 const hookToken = "hook-t0ps3cret"
 
-// startWebhook runs a webhook that requires hookToken.
+// startWebhook starts a webhook server that requires hookToken as its bearer token.
 func startWebhook(t *testing.T) (*inbox, *httptest.Server) {
 	b := &inbox{t: t}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -135,10 +137,11 @@ const (
 	sqsDenied = "<ErrorResponse><Error><Code>SignatureDoesNotMatch</Code><Message>%s</Message></Error></ErrorResponse>"
 )
 
-// startSQS runs a FIFO queue at sqsPath, which verifies signatures with the SDK of AWS.
+// startSQS starts a mock SQS FIFO queue at sqsPath. It verifies request signatures with the AWS
+// SDK's signer.
 func startSQS(t *testing.T) (*inbox, *httptest.Server) {
 	b := &inbox{t: t}
-	var bodies sync.Map // by deduplication id
+	var bodies sync.Map // message bodies by deduplication ID
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
@@ -174,7 +177,8 @@ func startSQS(t *testing.T) (*inbox, *httptest.Server) {
 	return b, s
 }
 
-// queueRule is a rule with events, separated by spaces, and a prefix.
+// queueRule returns a notification rule for the target arn. events is a space-separated list of
+// event types, and prefix, if not empty, filters the keys.
 func queueRule(arn, events, prefix string) types.QueueConfiguration {
 	r := types.QueueConfiguration{QueueArn: &arn}
 	for e := range strings.FieldsSeq(events) {

@@ -27,7 +27,8 @@ const createAndRemoveEvents = "s3:ObjectCreated:* s3:ObjectRemoved:*"
 func awaitWorkers(t *testing.T, n *harness.Node, what string, ok func([]ops.BucketWorker) bool) (all []ops.BucketWorker) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, what, func() error {
-		harness.Pause(t.Context(), 100*time.Millisecond) // each call opens a connection
+		// Poll slowly, because each call opens a new connection.
+		harness.Pause(t.Context(), 100*time.Millisecond)
 		var a ops.WorkersAnswer
 		if err := n.Operate(ops.WorkerList.Name, ops.WorkerRequest{}, &a); err != nil {
 			return err
@@ -63,7 +64,9 @@ notify:
 	})
 	require.Contains(t, n.Log(), "ignoring MINIO_NOTIFY_REDIS_PASSWORD")
 	c, bucket, ctx := n.AWS(), n.Bucket(t), t.Context()
-	var printed strings.Builder // all that an operator or a client gets to see
+	// printed collects the command output and the errors that operators and clients see, which must
+	// not contain a secret.
+	var printed strings.Builder
 
 	for want, rules := range map[string][]types.QueueConfiguration{
 		"400 is not a target of this gateway": {queueRule(queueARN("unknown"), createAndRemoveEvents, "")},
@@ -83,7 +86,7 @@ notify:
 	}
 	require.NoError(t, putRules(t, c, bucket, true, queueRule(queueARN("denied"), createAndRemoveEvents, "")))
 
-	// Another account can use only the targets that name it.
+	// An account other than the store's root can use only the targets whose accounts setting lists it.
 	tenant := n.AWSAs("tenant", "tenant-secret")
 	_, err := tenant.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("tenant")})
 	require.NoError(t, err)
@@ -123,7 +126,7 @@ notify:
 	m := minio.await("s3:ObjectCreated:Put b%2Fx")
 	require.Equal(t, "s3:ObjectCreated:Put "+bucket+"/b/x", m.EventName+" "+m.Key)
 
-	// The refused event is visible until it is skipped.
+	// The event that the webhook refuses shows in minikv notify status until the operator skips it.
 	awaitWorkers(t, n, "the refusal shows", func(all []ops.BucketWorker) bool {
 		return len(all) == 3 && all[1].Worker == "notify/hook:webhook" && strings.Contains(all[1].Error, "503")
 	})
@@ -151,7 +154,9 @@ notify:
 	awaitWorkers(t, n, "the workers are gone", func(all []ops.BucketWorker) bool { return len(all) == 0 })
 }
 
-// A response counts as a delivery only if the target has the event.
+// TestNotificationResponses checks that an event counts as delivered only if it really reached the
+// target. Most redirects, an HTML page in place of an SQS response, and a wrong MD5 digest are
+// failures.
 func TestNotificationResponses(t *testing.T) {
 	t.Parallel()
 	hook, hookServer := startWebhook(t)
@@ -198,7 +203,9 @@ func TestNotificationResponses(t *testing.T) {
 	require.Len(t, hook.messages(), 2)
 }
 
-// A private address needs reach.allow, except in MinIO's variables.
+// TestPrivateNotificationTargetsNeedReachAllow checks that minikv does not connect to a target at a
+// private address unless reach.allow lists it. Targets that are defined by MinIO's environment
+// variables are exempt.
 func TestPrivateNotificationTargetsNeedReachAllow(t *testing.T) {
 	t.Parallel()
 	var connections atomic.Int32

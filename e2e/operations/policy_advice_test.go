@@ -12,7 +12,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// The commands that store and simulate policies name what would make a policy miss its purpose.
+// TestPolicyAdvice checks that the commands that store and simulate policies warn about likely
+// mistakes, such as a misspelled action or a condition key that has no value.
 func TestPolicyAdvice(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})

@@ -42,8 +42,9 @@ buckets:
     retention: {Mode: GOVERNANCE, Days: 1}
 `
 
-// TestSetup: whoever finds a gateway ready finds what the settings say there should be, also when
-// several start at once. A later start adds what is missing, and leaves what is there.
+// TestSetup checks that the users, groups, policies and buckets of a setup file exist by the time a
+// gateway is ready, even if several gateways start together. A later start creates only the missing
+// ones, and leaves existing ones unchanged.
 func TestSetup(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -147,7 +148,8 @@ func anonymousGetStatus(t *testing.T, n *harness.Node, path string) int {
 	return resp.StatusCode
 }
 
-// TestHealthcheck: the command finds the node as `serve` found its ports, also behind TLS.
+// TestHealthcheck checks that minikv healthcheck finds the node from the same settings as minikv
+// serve, also with TLS, and that it fails once the node is shutting down or gone.
 func TestHealthcheck(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -156,7 +158,9 @@ func TestHealthcheck(t *testing.T) {
 	n := harness.Start(t, harness.Options{TLS: true, Args: []string{"--shutdown-delay", "1h"}})
 	_, port, _ := strings.Cut(strings.TrimPrefix(n.REST, "https://"), ":")
 	env := map[string]string{"MINIKV_REST": ":" + port, "MINIKV_TLS_CERT": n.CertFile(), "MINIKV_TLS_KEY": n.CertFile(),
-		"MINIKV_ROOT_USER": "without-a-password"} // which a start would refuse, and the node runs on
+		// minikv serve would refuse a root user without a password, but the health check of a running
+		// node must ignore that setting.
+		"MINIKV_ROOT_USER": "without-a-password"}
 	require.Equal(t, harness.Ran{Out: "ready\n"}, harness.Command(t, env, "healthcheck"))
 	require.Equal(t, harness.Ran{Out: "live\n"}, harness.Command(t, env, "healthcheck", "--live"))
 	require.NoError(t, syscall.Kill(n.Pid(), syscall.SIGTERM))

@@ -15,7 +15,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestBackupRestoreFailsPendingUndoJob: the job would replace objects of the paused store.
+// TestBackupRestoreFailsPendingUndoJob checks that a point-in-time restore job that was unfinished
+// in a metadata backup fails after that backup is restored. Otherwise the job would replace objects
+// while the restored store is paused.
 //
 //ci:part undo
 func TestBackupRestoreFailsPendingUndoJob(t *testing.T) {
@@ -25,7 +27,8 @@ func TestBackupRestoreFailsPendingUndoJob(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", harness.Noise(1, 5000)))
 	runCLI(t, n, 0, "snapshot", "add", bucket, "large")
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", []byte("small")))
-	runCLI(t, n, 0, "quota", "set", bucket, "1KiB") // holds the job up
+	// The quota blocks the job, so that it is unfinished when the backup is taken.
+	runCLI(t, n, 0, "quota", "set", bucket, "1KiB")
 	runCLI(t, n, 0, "undo", "restore", bucket, "--to", "large", "--yes", "--no-wait")
 	runCLI(t, n, 0, "backup", file)
 	require.NoError(t, n.Stop())

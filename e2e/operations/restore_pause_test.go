@@ -20,8 +20,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestRestorePausesDeletion: after a restore, rules and the collector delete nothing until
-// minikv resume.
+// TestRestorePausesDeletion checks that after a metadata backup is restored, lifecycle rules and
+// garbage collection delete nothing until the operator runs minikv resume.
 func TestRestorePausesDeletion(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -75,8 +75,9 @@ func TestRestorePausesDeletion(t *testing.T) {
 	require.NotContains(t, strings.Join(st.Notes, "\n"), "restored")
 }
 
-// TestRestorePausesDeletionQueueOfBackup: the paused store frees only what its own clients delete,
-// so an older backup can still be restored.
+// TestRestorePausesDeletionQueueOfBackup checks that a restored, paused store keeps the blobs that
+// were in the backup's deletion queue, so that an older backup can still be restored. The store
+// frees only the data that clients delete after the restore.
 func TestRestorePausesDeletionQueueOfBackup(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -127,7 +128,8 @@ func TestRestorePausesDeletionQueueOfBackup(t *testing.T) {
 	harness.StatusShows(t, n, "the queue is collected", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 0 })
 }
 
-// TestRestoreAsRootKeepsTheOwner of the data directory, so that the service can start.
+// TestRestoreAsRootKeepsTheOwner checks that when root runs minikv restore, the new files belong to
+// the owner of the data directory, so that the service can still start.
 func TestRestoreAsRootKeepsTheOwner(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()

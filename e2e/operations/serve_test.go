@@ -116,7 +116,8 @@ func TestVirtualHostStyle(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--domain", "s3.localhost"}})
 	bucket := n.Bucket(t)
-	// The dialer sends every name to the node; the Host header is what the SDK makes of the endpoint.
+	// The client's dialer connects to the node for every host name, while the SDK still puts the
+	// bucket's name into the Host header.
 	endpoint := strings.Replace(n.S3, "127.0.0.1", "s3.localhost", 1)
 	c := n.AWS(func(o *s3.Options) {
 		o.UsePathStyle = false
@@ -129,8 +130,8 @@ func TestVirtualHostStyle(t *testing.T) {
 	require.Equal(t, "virtual", string(harness.Get(t, n.AWS(), bucket, "v/h")))
 }
 
-// TestServeKeepsServingDuringShutdownDelay: for shutdown-delay a gateway says that it is not ready,
-// and serves on.
+// TestServeKeepsServingDuringShutdownDelay checks that after SIGTERM, a gateway fails its readiness
+// checks but keeps serving requests for the duration of shutdown-delay.
 func TestServeKeepsServingDuringShutdownDelay(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -171,7 +172,8 @@ func TestServeKeepsServingDuringShutdownDelay(t *testing.T) {
 	require.Error(t, n.Stop(), "a second signal ends it at once")
 }
 
-// dialTo is a client that connects to the node whatever the name in the URL is.
+// dialTo returns an HTTP client that connects to the node's S3 port, regardless of the host in the
+// URL.
 func dialTo(n *harness.Node) *http.Client {
 	addr := n.S3[strings.LastIndex(n.S3, "/")+1:]
 	return &http.Client{Transport: &http.Transport{

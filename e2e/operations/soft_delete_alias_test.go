@@ -19,8 +19,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// sendUnsigned sends a request without credentials, and returns the response and its body. A pair
-// of strings is a header.
+// sendUnsigned sends an S3 request without credentials, and returns the response and its body.
+// headers holds alternating header names and values.
 func sendUnsigned(t *testing.T, n *harness.Node, method, path string, headers ...string) (*http.Response, string) {
 	req, err := http.NewRequestWithContext(t.Context(), method, n.S3+path, nil)
 	require.NoError(t, err)
@@ -35,8 +35,9 @@ func sendUnsigned(t *testing.T, n *harness.Node, method, path string, headers ..
 	return resp, string(body)
 }
 
-// A request to an alias is one to its bucket, and says nothing about the past before it is
-// authorized.
+// TestAliasIsPartOfItsBucket checks that a bucket's CORS rules, rate limit and access log also
+// apply to requests to its aliases. An unauthorized request must not learn whether a snapshot, a
+// moment or a past key exists.
 func TestAliasIsPartOfItsBucket(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{
@@ -114,7 +115,8 @@ func TestAliasIsPartOfItsBucket(t *testing.T) {
 	})
 }
 
-// Copying from an alias is how S3 clients get one object back.
+// TestCopyFromAnAliasToTheSameKey checks that an S3 client can recover a single object by copying
+// it from an alias to its original key.
 func TestCopyFromAnAliasToTheSameKey(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -34,7 +34,9 @@ func TestEraseOnFourDisks(t *testing.T) {
 	s.requireErased(t, n)
 }
 
-// The disk returns with a copy of the metadata that another disk has replaced meanwhile.
+// TestEraseNamesAMissingDisk checks that an erasure reports a missing disk and exits with 8. When
+// the disk returns with its outdated copy of the metadata, a second erasure must leave no trace of
+// the objects.
 //
 //ci:part undo
 func TestEraseNamesAMissingDisk(t *testing.T) {
@@ -76,7 +78,8 @@ func TestEraseNamesARemovedCoordinator(t *testing.T) {
 	require.Contains(t, erasePeople(t, leader, 8), removed.Node+": its coordinator is not a member")
 }
 
-// The node returns to a leader whose log no longer reaches back to its own.
+// TestEraseNamesANodeThatIsDown erases objects while one node is stopped. The erasure also
+// truncates the leader's Raft log, so the node cannot catch up from that log when it returns.
 //
 //ci:part undo
 func TestEraseNamesANodeThatIsDown(t *testing.T) {
@@ -104,7 +107,8 @@ func TestEraseWithSeparateRoles(t *testing.T) {
 	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
 }
 
-// Older nodes are named, and the format level stays.
+// TestEraseNamesAnOlderRelease checks that an erasure reports the nodes that run an older release,
+// and never raises the format level on its own.
 //
 //ci:part undo
 func TestEraseNamesAnOlderRelease(t *testing.T) {
@@ -193,7 +197,8 @@ func TestEraseNamesRemainingCopies(t *testing.T) {
 	require.Empty(t, s.filesByMarker(t, n))
 }
 
-// A download that has begun gets all its bytes.
+// TestEraseWaitsForReads checks that a download that began before an erasure receives all its
+// bytes. The erasure reports that it is incomplete until the download has ended.
 //
 //ci:part undo
 func TestEraseWaitsForReads(t *testing.T) {
@@ -230,7 +235,9 @@ func TestEraseRefusesAPausedStore(t *testing.T) {
 	require.Empty(t, s.filesByMarker(t, n))
 }
 
-// The server is killed when each step of an erasure has left its first file.
+// TestEraseSurvivesACrash kills the server as soon as an erasure has changed the files of the Raft
+// log, the database and the snapshots, in turn. No other object may be lost, and a repeated erasure
+// must succeed.
 //
 //ci:part undo
 func TestEraseSurvivesACrash(t *testing.T) {

@@ -26,13 +26,15 @@ import (
 	"minikv/internal/ops"
 )
 
-// These tests search the data directories for what undo purge --erase has removed.
+// The tests in this file search the data directories for traces of the objects that minikv undo
+// purge --erase has removed.
 
-// markedObjects are random texts in the objects below crm/people/, which compression hardly
-// changes.
+// markedObjects describes the test objects in the bucket crm. Those below people/ contain markers,
+// which are random strings that a test can search for in files. Compression hardly changes a random
+// string.
 type markedObjects struct {
-	markers map[string]string // by what they are in
-	live    map[string]string // the bodies of the other objects
+	markers map[string]string // by a description of where the marker is stored
+	live    map[string]string // the bodies of the objects that must survive, by key
 }
 
 func (s *markedObjects) marker(what string) string {
@@ -40,7 +42,8 @@ func (s *markedObjects) marker(what string) string {
 	return s.markers[what]
 }
 
-// body has its marker in every piece of a stripe.
+// body returns random data that repeats a new marker every 8 KiB, so that every data piece of a
+// stripe contains it.
 func (s *markedObjects) body(what string, size int) []byte {
 	b, marker := harness.Noise(uint64(size), size), s.marker(what)
 	for at := 0; at+len(marker) <= size; at += 8192 {
@@ -49,8 +52,9 @@ func (s *markedObjects) body(what string, size int) []byte {
 	return b
 }
 
-// writeMarkedObjects writes inline, staged, small, large and multipart objects between others, into
-// a bucket with a change feed.
+// writeMarkedObjects creates the bucket crm with a change feed. It writes inline, staged, small,
+// large and multipart objects with markers below people/, interleaved with objects that must
+// survive.
 func writeMarkedObjects(t *testing.T, n *harness.Node) *markedObjects {
 	s, c, ctx := &markedObjects{map[string]string{}, map[string]string{}}, n.AWS(harness.Retries), t.Context()
 	watchedBucket(t, n, "crm")
@@ -77,7 +81,8 @@ func writeMarkedObjects(t *testing.T, n *harness.Node) *markedObjects {
 	})
 	require.NoError(t, err)
 	deleteAll(t, c, "crm", key)
-	runCLI(t, n, 0, "undelete", "crm/"+key, "--exact", "--yes") // the job's record has the key
+	// The undelete leaves the marked key in the record of a restore job, which must be erased too.
+	runCLI(t, n, 0, "undelete", "crm/"+key, "--exact", "--yes")
 	return s
 }
 
@@ -102,14 +107,17 @@ func eachFile(t *testing.T, nodes []*harness.Node, f func(path string)) {
 	}
 }
 
-// filesByMarker returns the files that have each marker.
+// filesByMarker searches the nodes' data directories. It returns the paths of the files that
+// contain each marker, keyed by the marker's description.
 func (s *markedObjects) filesByMarker(t *testing.T, nodes ...*harness.Node) map[string][]string {
 	found := map[string][]string{}
 	eachFile(t, nodes, func(path string) {
-		b, _ := os.ReadFile(path) // it may be gone
+		// The running server may have deleted the file.
+		b, _ := os.ReadFile(path)
 		b = bytes.TrimRight(b, "\x00")
 		for what, marker := range s.markers {
-			// Tables share the prefixes of keys, and compression may replace a few bytes of a marker.
+			// Search for fragments of the marker, because Pebble's tables omit the prefix that a key shares
+			// with its predecessor, and compression may replace a few bytes.
 			if slices.ContainsFunc([]int{2, 10, 18}, func(at int) bool { return bytes.Contains(b, []byte(marker[at:at+8])) }) {
 				found[what] = append(found[what], path)
 			}
@@ -118,7 +126,8 @@ func (s *markedObjects) filesByMarker(t *testing.T, nodes ...*harness.Node) map[
 	return found
 }
 
-// metadataFiles returns the files in which compression could hide a marker.
+// metadataFiles returns the paths of the nodes' tables, logs and manifests. Compression could hide
+// a marker in these files, so tests check that an erasure deletes them.
 func metadataFiles(t *testing.T, nodes ...*harness.Node) (paths []string) {
 	eachFile(t, nodes, func(path string) {
 		if name := filepath.Base(path); strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".wal") || strings.HasPrefix(name, "MANIFEST") {
@@ -133,8 +142,9 @@ func erasePeople(t *testing.T, n *harness.Node, code int) string {
 	return runCLI(t, n, code, "undo", "purge", "crm/people/", "--erase", "--yes")
 }
 
-// requireErased erases while a client writes, and checks the files and the other objects, also
-// after a crash.
+// requireErased erases the objects below crm/people/ while a client writes. It checks that no file
+// contains a marker and that all other objects are intact, both before and after a crash of all
+// nodes.
 func (s *markedObjects) requireErased(t *testing.T, nodes ...*harness.Node) {
 	t.Helper()
 	n, c := nodes[0], nodes[0].AWS(harness.Retries)
@@ -179,6 +189,8 @@ func restartAll(t *testing.T, nodes []*harness.Node) {
 	harness.StatusShows(t, nodes[0], "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
 }
 
+// startSingleProcess marks the test as parallel, and starts a server whose data directory the test
+// can inspect. It skips the test if the harness would start a cluster instead.
 func startSingleProcess(t *testing.T, opts harness.Options) *harness.Node {
 	t.Parallel()
 	if harness.Tiers() {
@@ -191,8 +203,10 @@ func startSingleProcess(t *testing.T, opts harness.Options) *harness.Node {
 func TestEraseOnOneDisk(t *testing.T) {
 	n := startSingleProcess(t, harness.Options{})
 	s := writeMarkedObjects(t, n)
-	erasePeople(t, n, 8) // leaves a snapshot of the objects, which still exist
-	n.Restart()          // leaves a torn tail, and the results of a dead gateway
+	// The objects still exist, so this erasure writes a Raft snapshot that contains them.
+	erasePeople(t, n, 8)
+	// The crash leaves a torn log tail, and the stored command results of a dead gateway.
+	n.Restart()
 	deletePeople(t, n)
 	quarantined := filepath.Join(n.Data, "coordinator", "snapshots", fmt.Sprintf("%020d-%020d-1.bad", 1, 1))
 	require.NoError(t, errors.Join(os.Mkdir(quarantined, 0o700), os.WriteFile(filepath.Join(quarantined, "META"), []byte(s.marker("damaged snapshot")), 0o600)))
@@ -214,6 +228,8 @@ func TestEraseNamesVersionsBehindADeleteMarker(t *testing.T) {
 	require.Contains(t, erasePeople(t, n, 8), "1 versions of deleted keys")
 }
 
+// testEraseWithAbsentNode erases objects in a cluster after leave has made one node unavailable.
+// The erasure must report that node, and must succeed after comeBack.
 func testEraseWithAbsentNode(t *testing.T, leave, comeBack func(*harness.Node)) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
@@ -238,7 +254,8 @@ func TestCompactWithDeadZero(t *testing.T) {
 	makeBucket(t, c, "crm", map[string]string{"people/1": string(harness.ForVolumes("ann")), "orders/1": string(harness.Noise(1, 200_000))})
 	deletePeople(t, n)
 	harness.StatusShows(t, n, "the deletion", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 1 })
-	n.Restart() // seals the segment
+	// The restart seals the active segment, so that it can be compacted.
+	n.Restart()
 	require.Zero(t, runCLIJSON[ops.CompactAnswer](t, n, "compact").Volumes[0].CopiedBytes)
 	require.EqualValues(t, 200_000, runCLIJSON[ops.CompactAnswer](t, n, "compact", "--dead", "0").Volumes[0].CopiedBytes)
 }

@@ -17,7 +17,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// A purge of a key or a prefix leaves the rest of the history, and names what holds the objects.
+// TestPurgeOfAKeyOrPrefix checks that purging a key or a prefix leaves the rest of the soft delete
+// history intact, and that the command names the snapshots that still hold purged objects.
 func TestPurgeOfAKeyOrPrefix(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -47,7 +48,8 @@ func TestPurgeOfAKeyOrPrefix(t *testing.T) {
 	runCLI(t, n, 0, "undelete", "crm", "--yes")
 	require.Equal(t, map[string]string{"hr/1": "dee", "orders/1": "pen"}, bodiesOf(t, c, "crm"))
 
-	// A restore does not take the successor of a purged object for a new key, also after an overwrite.
+	// When the history of an overwritten key is purged, a point-in-time restore must not mistake the
+	// current object for a newly added key and delete it. That also holds after another overwrite.
 	moment := nextSecond(t)
 	putAll(t, c, "crm", map[string]string{"hr/1": "redacted", "new": ""})
 	runCLI(t, n, 0, "undo", "purge", "crm/hr/", "--yes")
@@ -59,8 +61,8 @@ func TestPurgeOfAKeyOrPrefix(t *testing.T) {
 	requireIntact(t, n)
 }
 
-// runOnTerminal runs a command on a pseudo-terminal, and answers its question. It returns the text
-// up to the question, and the exit code.
+// runOnTerminal runs a minikv command on a pseudo-terminal, and types answer at its confirmation
+// prompt. It returns the output up to the prompt, and the exit code.
 func runOnTerminal(t *testing.T, n *harness.Node, answer string, args ...string) (string, int) {
 	t.Helper()
 	screen, terminal := harness.OpenTerminal(t)
@@ -70,17 +72,20 @@ func runOnTerminal(t *testing.T, n *harness.Node, answer string, args ...string)
 	require.NoError(t, cmd.Start())
 	require.NoError(t, terminal.Close())
 	require.NoError(t, screen.SetDeadline(time.Now().Add(time.Minute)))
-	text, err := bufio.NewReader(screen).ReadString(']') // without a question, until the command ends
+	// The prompt ends with "]". If there is no prompt, this reads until the command exits.
+	text, err := bufio.NewReader(screen).ReadString(']')
 	if err == nil {
 		_, err = fmt.Fprintln(screen, answer)
 		require.NoError(t, err)
 	}
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
-	_ = cmd.Wait() // the exit code is the result
+	// The caller checks the exit code, so the error is not needed.
+	_ = cmd.Wait()
 	return text, cmd.ProcessState.ExitCode()
 }
 
-// A shorter period says what it erases, and on a terminal asks first.
+// TestAShorterPeriodAsksOnATerminal checks that shortening the soft delete period reports how many
+// kept objects that erases, and asks for confirmation on a terminal.
 func TestAShorterPeriodAsksOnATerminal(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -14,7 +14,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// Above the space limit, deletes push nothing out, and writes as much as they add.
+// TestUndoSpaceLimit checks that when the history exceeds soft-delete.limit, deletes evict no kept
+// objects, and a write evicts about as many bytes as it adds.
 //
 //ci:part undo
 func TestUndoSpaceLimit(t *testing.T) {
@@ -26,7 +27,8 @@ func TestUndoSpaceLimit(t *testing.T) {
 	}
 	deleteAll(t, c, bucket, strings.Fields("0 1 2 3 4 5 6 7")...)
 	nextSecond(t)
-	nextSecond(t) // the leader has looked
+	// Give the leader time to check the space limit.
+	nextSecond(t)
 	require.EqualValues(t, 8, runCLIJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0].Objects)
 	putAll(t, c, bucket, map[string]string{"new": body + body + body})
 	st := harness.StatusShows(t, n, "a shorter period", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Shortened == 1 })

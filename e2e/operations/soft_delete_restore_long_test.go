@@ -17,7 +17,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// A bucket that takes the name of a deleted one hides nothing.
+// TestUndoOfBucketWhoseNameWasReused checks that the objects of a deleted bucket can still be
+// recovered after a new bucket has taken its name.
 //
 //ci:part undo
 func TestUndoOfBucketWhoseNameWasReused(t *testing.T) {
@@ -50,7 +51,7 @@ func TestUndoOfBucketWhoseNameWasReused(t *testing.T) {
 	require.Equal(t, good, bodiesOf(t, c, "taken"))
 	require.Equal(t, note, bodiesOf(t, c, object.Alias("taken", second)))
 
-	// A bucket that was already deleted at the moment is no part of a restore of all buckets.
+	// A restore of all buckets skips a bucket that was already deleted at the target moment.
 	removeBucket(t, c, "empty")
 	require.Contains(t, runCLI(t, n, 0, "undo", "restore", "--to", nextSecond(t), "--yes"), "nothing to restore")
 }
@@ -79,8 +80,8 @@ func TestUndoOptions(t *testing.T) {
 	require.Equal(t, map[string]string{"b": "2", "c": "2", "d": "1"}, bodiesOf(t, c, object.Alias("photos", "second")))
 	require.Contains(t, runCLI(t, n, 0, "snapshot", "ls", "photos"), "photos--second-s3alias")
 
-	// Before the oldest moment, a restore needs --partial, deletes nothing, and says that it is
-	// incomplete.
+	// A restore to a time before the oldest kept moment needs --partial. It deletes no objects, and
+	// exits with 8 to show that it is incomplete.
 	runCLI(t, n, 0, "undo", "purge", "photos", "--yes")
 	deleteAll(t, c, "photos", "a")
 	putAll(t, c, "photos", map[string]string{"b": "4", "f": "4"})
@@ -103,7 +104,8 @@ func TestUndoOptions(t *testing.T) {
 	requireIntact(t, n)
 }
 
-// A restored object keeps its public ACL only while the bucket allows that.
+// TestUndoAndPublicACLs checks that an undeleted object keeps its public ACL only if the bucket's
+// public access block allows that.
 //
 //ci:part undo
 func TestUndoAndPublicACLs(t *testing.T) {
@@ -127,7 +129,8 @@ func TestUndoAndPublicACLs(t *testing.T) {
 	}
 }
 
-// A page of an alias is full although one query looks at 10,000 keys at most.
+// TestUndoListsPastManyNewKeys checks that a listing of an alias returns full pages even if it has
+// to skip more than 10,000 newer keys, which is the most that one metadata query examines.
 //
 //ci:part undo
 func TestUndoListsPastManyNewKeys(t *testing.T) {
@@ -146,7 +149,8 @@ func TestUndoListsPastManyNewKeys(t *testing.T) {
 	require.Equal(t, 11_000, strings.Count(runCLI(t, n, 0, "diff", "mass", "few"), "added\t"))
 }
 
-// An upgraded store keeps nothing, and release 2790657 opens it, until root turns soft delete on.
+// TestUndoInAnUpgradedStore checks that a store that was upgraded from release 2790657 keeps no
+// history, and can still be opened by that release, until root turns soft delete on.
 //
 //ci:part undo
 func TestUndoInAnUpgradedStore(t *testing.T) {
@@ -184,7 +188,8 @@ func TestUndoInAnUpgradedStore(t *testing.T) {
 	requireIntact(t, n)
 }
 
-// Every gateway of a new cluster announces soft delete.
+// TestUndoIsAnnouncedInACluster checks that every gateway of a new cluster prints the soft delete
+// period at startup.
 //
 //ci:part undo
 func TestUndoIsAnnouncedInACluster(t *testing.T) {

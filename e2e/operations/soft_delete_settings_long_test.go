@@ -13,7 +13,9 @@ import (
 	"minikv/internal/object"
 )
 
-// A store of the last release has not recorded who changed its configuration, and says so.
+// TestUndoOfTheConfigurationInAnUpgradedStore restores buckets whose configuration was changed
+// under the last release. That release did not record who made such changes, so the restore must
+// report that it cannot revert them.
 //
 //ci:part undo
 func TestUndoOfTheConfigurationInAnUpgradedStore(t *testing.T) {
@@ -35,7 +37,9 @@ func TestUndoOfTheConfigurationInAnUpgradedStore(t *testing.T) {
 	require.Contains(t, n.Ask(t, "undo", "purge", "photos/a", "--yes").Err, "format raise")
 	runCLI(t, n, 0, "undo", "restore", "plain", "--to", then, "--key", key, "--yes")
 	require.Empty(t, configOf(t, c, object.Alias("plain", then)))
-	for range 2 { // also after the raise, for a moment before it
+	// The second round runs after the format level is raised, but still restores to a moment before
+	// that.
+	for range 2 {
 		require.Contains(t, runCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "not reverted: the setting configuration")
 		_, err := c.GetBucketLifecycleConfiguration(t.Context(), &s3.GetBucketLifecycleConfigurationInput{Bucket: new(object.Alias("photos", then))})
 		harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")

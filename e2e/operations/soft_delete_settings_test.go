@@ -42,7 +42,9 @@ func putVersioningStatus(t *testing.T, c *s3.Client, bucket string, status types
 	require.NoError(t, err)
 }
 
-// configOf describes the policy, the days of the lifecycle rule and the versioning of a bucket.
+// configOf summarizes a bucket's configuration as the effect of its policy, the days of its
+// lifecycle rule and its versioning status, such as "deny 30d Enabled". Absent settings are
+// omitted.
 func configOf(t *testing.T, c *s3.Client, bucket string) string {
 	t.Helper()
 	var parts []string
@@ -61,8 +63,9 @@ func configOf(t *testing.T, c *s3.Client, bucket string) string {
 	return strings.TrimSpace(strings.Join(append(parts, string(v.Status)), " "))
 }
 
-// A leaked key changes the configuration of several buckets. One restore reverts that with the
-// objects, and names what it cannot revert.
+// TestRestoreRevertsBucketConfigChangedByAccessKey has a leaked access key change the configuration
+// of several buckets. One point-in-time restore must revert those changes together with the
+// objects, and list the settings that it cannot revert.
 func TestRestoreRevertsBucketConfigChangedByAccessKey(t *testing.T) {
 	t.Parallel()
 	hook, hookServer := startWebhook(t)
@@ -109,7 +112,7 @@ func TestRestoreRevertsBucketConfigChangedByAccessKey(t *testing.T) {
 	resp, body := sendUnsigned(t, n, http.MethodGet, "/"+object.Alias("gone", then)+"?policy")
 	require.Equal(t, http.StatusForbidden, resp.StatusCode, body)
 
-	// Without a caller, a restore leaves the configuration of a bucket that exists.
+	// Without --user or --key, a restore does not change the configuration of an existing bucket.
 	runCLI(t, n, 0, "undo", "restore", "quiet", "--to", then, "--yes")
 	require.Equal(t, "1d Suspended", configOf(t, c, "quiet"))
 
@@ -136,7 +139,8 @@ func TestRestoreRevertsBucketConfigChangedByAccessKey(t *testing.T) {
 		return nil
 	})
 
-	// The restored object has no lock, and the lock that was there is as long as before.
+	// The restored object has no retention period, and the locked version that the leaked key wrote
+	// keeps its full retention period.
 	head, err := c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new("locked"), Key: new("a")})
 	require.NoError(t, err)
 	require.Nil(t, head.ObjectLockRetainUntilDate)
@@ -146,7 +150,7 @@ func TestRestoreRevertsBucketConfigChangedByAccessKey(t *testing.T) {
 	require.NoError(t, err)
 	require.Greater(t, head.ObjectLockRetainUntilDate.Year(), time.Now().Year()+98)
 
-	// The restore of the configuration can be undone, too.
+	// A restore that reverted a bucket's configuration can itself be undone.
 	for _, job := range runCLIJSON[ops.RestoreJobs](t, n, "undo", "jobs").Jobs[1:] {
 		if job.Bucket == "quiet" {
 			runCLI(t, n, 0, "undo", "restore", "quiet", "--to", job.ID, "--key", "restore-"+job.ID, "--yes")
@@ -156,8 +160,9 @@ func TestRestoreRevertsBucketConfigChangedByAccessKey(t *testing.T) {
 	requireIntact(t, n)
 }
 
-// A restore changes only the configuration that its caller may change. A deleted bucket returns
-// with that of the moment.
+// TestRestoreOfBucketConfigNeedsPermissions checks that a restore reverts only the bucket settings
+// that the user who runs it may change. A deleted bucket is restored with the configuration that it
+// had at the target moment.
 func TestRestoreOfBucketConfigNeedsPermissions(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -187,7 +192,8 @@ func TestRestoreOfBucketConfigNeedsPermissions(t *testing.T) {
 	require.Empty(t, configOf(t, c, "photos"))
 }
 
-// A restore by caller never ends with exit code 0 while a bucket is public by that caller's doing.
+// TestRestoreNamesBucketsThatStayPublic checks that a restore of one access key's changes never
+// exits with 0 while a bucket is still public because of that key.
 func TestRestoreNamesBucketsThatStayPublic(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})
@@ -201,7 +207,8 @@ func TestRestoreNamesBucketsThatStayPublic(t *testing.T) {
 	restore := func(code int, bucket string) string {
 		return runCLI(t, n, code, "undo", "restore", bucket, "--to", then, "--key", key, "--yes")
 	}
-	for _, bucket := range []string{"removed", "edited"} { // root builds on the key's policy
+	// Root overwrites the policy that the leaked key set with a similar one.
+	for _, bucket := range []string{"removed", "edited"} {
 		putPolicyFor(t, leaked, bucket, "Allow", "s3:GetObject")
 		putPolicyFor(t, c, bucket, "Allow", "s3:Get*")
 	}
@@ -232,7 +239,8 @@ func TestRestoreNamesBucketsThatStayPublic(t *testing.T) {
 	require.Equal(t, []string{"a"}, harness.ListKeys(t, c, "expired"))
 }
 
-// A filter that selects nothing says who did make changes.
+// TestRestoreWithUnmatchedFilterListsCallers checks that if --user, --key or --lifecycle matches no
+// change, the command lists the callers that did make changes.
 func TestRestoreWithUnmatchedFilterListsCallers(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})
@@ -270,7 +278,8 @@ func TestRestoreWithUnmatchedFilterListsCallers(t *testing.T) {
 	require.Empty(t, harness.ListKeys(t, c, "photos"))
 	runCLI(t, n, 1, "undelete", "photos", "--lifecycle", "--user", "app")
 
-	// The key has removed its rule again, but what the rule deleted is not forgotten.
+	// The access key has removed its lifecycle rule again, but the restore still points out the
+	// objects that the rule deleted.
 	require.Contains(t, runCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "repeat the command with --lifecycle")
 	runCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--lifecycle", "--yes")
 	require.Equal(t, []string{"by-app", "by-rule"}, harness.ListKeys(t, c, "photos"))

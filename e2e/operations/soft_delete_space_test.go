@@ -16,14 +16,17 @@ import (
 	"minikv/internal/ops"
 )
 
-// addAccount creates an account, and returns a client of its root user.
+// addAccount creates an account, and returns an S3 client with the credentials of the account's
+// root.
 func addAccount(t *testing.T, n *harness.Node, name string) *s3.Client {
-	words := strings.Fields(runCLI(t, n, 0, "account", "add", name)) // access key ID secret key SECRET
+	// The output has the form "access key ID secret key SECRET".
+	words := strings.Fields(runCLI(t, n, 0, "account", "add", name))
 	return n.AWSAs(words[2], words[5], harness.Retries)
 }
 
-// awaitTrimmer returns when the leader has made a whole pass over the histories since the call. It
-// ends the period of an object in a bucket of its own.
+// awaitTrimmer waits until the leader has made a pass over the soft delete histories. To detect
+// that, it deletes an object in a separate bucket with a period of one second, and waits until that
+// object is dropped from the history.
 func awaitTrimmer(t *testing.T, n *harness.Node) {
 	c, bucket := n.AWS(harness.Retries), "short-period"
 	makeBucket(t, c, bucket, map[string]string{"a": ""})
@@ -36,7 +39,8 @@ func undoStatusOf(t *testing.T, n *harness.Node, bucket string) ops.BucketState 
 	return runCLIJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0]
 }
 
-// Neither copies nor overwrites in one account cost another its history.
+// TestUndoSurvivesFloodsOfOtherAccounts checks that many copies and overwrites in one account do
+// not evict the soft delete history of another account.
 //
 //ci:part undo
 func TestUndoSurvivesFloodsOfOtherAccounts(t *testing.T) {
@@ -58,7 +62,8 @@ func TestUndoSurvivesFloodsOfOtherAccounts(t *testing.T) {
 	require.EqualValues(t, len(body), undoStatusOf(t, n, "data").Bytes)
 }
 
-// While writes work, a full disk costs no history, also if it is the leader's.
+// TestUndoSurvivesOneFullNode checks that one full disk in a cluster causes no loss of soft delete
+// history as long as writes succeed, even if the full node becomes the leader.
 //
 //ci:part undo
 func TestUndoSurvivesOneFullNode(t *testing.T) {
@@ -79,7 +84,8 @@ func TestUndoSurvivesOneFullNode(t *testing.T) {
 	})
 	for _, member := range st.Coordinators {
 		if member.StorageFull {
-			n.Ask(t, "raft", "transfer", member.Node) // it hands leadership back at once
+			// A leader with a full disk transfers leadership away again immediately (I11).
+			n.Ask(t, "raft", "transfer", member.Node)
 		}
 	}
 	putAll(t, c, bucket, map[string]string{"new": string(harness.ForVolumes("x"))})
@@ -87,7 +93,9 @@ func TestUndoSurvivesOneFullNode(t *testing.T) {
 	require.EqualValues(t, 3, undoStatusOf(t, n, bucket).Objects)
 }
 
-// A restored store keeps the data of its history until it is resumed: another backup may need it.
+// TestRestoredStoreKeepsHistoryDataUntilResume checks that a store that was restored from a backup
+// keeps the data of its soft-deleted objects until minikv resume, because another backup may need
+// that data.
 //
 //ci:part undo
 func TestRestoredStoreKeepsHistoryDataUntilResume(t *testing.T) {
@@ -121,7 +129,8 @@ func TestRestoredStoreKeepsHistoryDataUntilResume(t *testing.T) {
 	harness.StatusShows(t, n, "the end of the history", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Objects == 0 })
 }
 
-// The deleted bucket of a removed account does not return, in a new store and in an upgraded one.
+// TestUndoRefusesBucketOfRemovedAccount checks that a deleted bucket cannot be restored once its
+// account has been removed, both in a new store and in an upgraded one.
 //
 //ci:part undo
 func TestUndoRefusesBucketOfRemovedAccount(t *testing.T) {

@@ -21,14 +21,16 @@ import (
 	"minikv/internal/ops"
 )
 
-// nextSecond waits for a second to begin, and returns it as an alias names it.
+// nextSecond waits until the next full second begins, and returns that time in the format that
+// alias names use.
 func nextSecond(t *testing.T) string {
 	next := time.Now().Truncate(time.Second).Add(time.Second)
 	harness.Pause(t.Context(), time.Until(next))
 	return next.UTC().Format(object.MomentLayout)
 }
 
-// runCLI runs a command that must end with a code, and returns its output.
+// runCLI runs a minikv command, and fails the test unless it exits with the given code. It returns
+// the standard output followed by the standard error.
 func runCLI(t *testing.T, n *harness.Node, code int, args ...string) string {
 	t.Helper()
 	r := n.Ask(t, args...)
@@ -36,6 +38,7 @@ func runCLI(t *testing.T, n *harness.Node, code int, args ...string) string {
 	return r.Out + r.Err
 }
 
+// runCLIJSON runs a minikv command with --json, and decodes its output. The command must succeed.
 func runCLIJSON[A any](t *testing.T, n *harness.Node, args ...string) (a A) {
 	t.Helper()
 	require.NoError(t, json.Unmarshal([]byte(runCLI(t, n, 0, append(args, "--json")...)), &a))
@@ -51,7 +54,7 @@ func awaitLog(t *testing.T, n *harness.Node, text string) {
 	})
 }
 
-// addUser creates a user with a managed policy, and returns its key and secret.
+// addUser creates a user with a managed policy, and returns the user's access key and secret key.
 func addUser(t *testing.T, n *harness.Node, name, policy string) (key, secret string) {
 	words := strings.Fields(runCLI(t, n, 0, "user", "add", name, "--policy", policy))
 	at := slices.Index(words, "secret")
@@ -79,8 +82,8 @@ func deleteAll(t *testing.T, c *s3.Client, bucket string, keys ...string) {
 	}
 }
 
-// A key with s3:* wrecks a bucket. It can neither read nor purge the past, and one command reverts
-// what it did.
+// TestSoftDelete has an access key with s3:* delete and overwrite the objects of a bucket. That key
+// must be unable to read or purge the bucket's history, and one command must revert its changes.
 func TestSoftDelete(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--queue.delay=0s", "--encrypt=true"}})
@@ -139,7 +142,8 @@ func TestSoftDelete(t *testing.T) {
 	requireIntact(t, n)
 }
 
-// A deleted bucket returns after a restart. A purge ends the past, except for snapshots.
+// TestUndeleteSnapshotAndPurge checks that a deleted bucket can be undeleted after a restart, and
+// that a purge removes the bucket's history but leaves its snapshots.
 func TestUndeleteSnapshotAndPurge(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--queue.delay=0s"}})
@@ -172,7 +176,8 @@ func TestUndeleteSnapshotAndPurge(t *testing.T) {
 	requireIntact(t, n)
 }
 
-// putMany writes numbered objects to the bucket of the REST API.
+// putMany writes the given number of objects, with numbered keys, to the bucket of the REST API.
+// The number must be a multiple of 1000.
 func putMany(t *testing.T, n *harness.Node, objects int) {
 	const batch = 1000
 	for first := 0; first < objects; first += batch {
@@ -184,8 +189,9 @@ func putMany(t *testing.T, n *harness.Node, objects int) {
 	}
 }
 
-// massDelete has one key delete every tenth of many objects, one request each, while root writes.
-// It returns the key, the moment before, and how long the deletes took.
+// massDelete writes many objects, and has a new user delete every tenth of them, with one request
+// each, while root overwrites a few others. It returns the user's access key, a moment before the
+// deletes, and how long the deletes took.
 func massDelete(t *testing.T, n *harness.Node, objects int) (key, then string, took time.Duration) {
 	const clients = 8
 	putMany(t, n, objects)
@@ -218,7 +224,8 @@ func requireMassRestored(t *testing.T, n *harness.Node, objects int, job ops.Res
 	require.Equal(t, "later", string(harness.Get(t, c, "mass", "0001001")))
 }
 
-// The leader, which runs the job, is killed while a quota holds the job at its middle.
+// TestMassRestoreSurvivesLeaderCrash kills the leader, which runs the restore job, while a quota
+// blocks the job partway through. The next leader must finish the job.
 func TestMassRestoreSurvivesLeaderCrash(t *testing.T) {
 	const objects = 30_000
 	leader, followers := harness.StartCluster(t, 3, nil, "--rest-bucket=mass").Roles()

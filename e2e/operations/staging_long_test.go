@@ -15,8 +15,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// An upgraded store stages objects only after its operator has both raised the level and asked for
-// it. A gateway of release 2790657 reads staged and moved objects.
+// TestStagingInAnUpgradedStore checks that an upgraded store stages objects only after the operator
+// has both raised the format level and set staging.mode to on. A gateway of release 2790657 must be
+// able to read objects while they are staged and after they have moved.
 //
 //ci:part staging
 func TestStagingInAnUpgradedStore(t *testing.T) {
@@ -31,7 +32,8 @@ func TestStagingInAnUpgradedStore(t *testing.T) {
 		n.Set(flags...)
 		n.Run()
 	}
-	// batch has more values than an older volume takes in one call.
+	// batch sends a REST batch with more values than a volume of the older release accepts in one
+	// call.
 	batch := func(n *harness.Node) {
 		put := `{"op":"put","key":"k","value":"` + strings.Repeat("v", 600) + `"},`
 		harness.RESTAsRoot(t, n, http.MethodPost, "/batch", "["+strings.Repeat(put, 300)+`{"op":"get","key":"k"}]`)

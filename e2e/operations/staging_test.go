@@ -21,7 +21,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// smallObjects remembers what a test has written.
+// smallObjects writes objects to a bucket and records their bodies, so that check can read them
+// back.
 type smallObjects struct {
 	t      *testing.T
 	bucket string
@@ -57,7 +58,8 @@ func (s *smallObjects) check(n *harness.Node) {
 	}
 }
 
-// awaitMoved waits until no object is staged, and returns the counts.
+// awaitMoved waits until the store is healthy and the mover has moved all staged objects to the
+// volumes. It returns the counts from the status.
 func awaitMoved(t *testing.T, n *harness.Node) *ops.StatusCounts {
 	t.Helper()
 	return harness.StatusShows(t, n, "no staged object", func(st ops.StatusAnswer) bool {
@@ -65,6 +67,7 @@ func awaitMoved(t *testing.T, n *harness.Node) *ops.StatusCounts {
 	}).Counts
 }
 
+// requireIntact fails the test if minikv verify --deep finds a problem.
 func requireIntact(t *testing.T, n *harness.Node) {
 	t.Helper()
 	a, problems, _ := harness.Verify(t, n, "--deep")
@@ -72,8 +75,9 @@ func requireIntact(t *testing.T, n *harness.Node) {
 	require.True(t, a.Sound)
 }
 
-// A new store keeps only the smallest objects in its metadata. A backup that is older than a move
-// restores the objects, although the volume has other blobs by then.
+// TestStagingAndBackup checks that a new store keeps only objects of up to 512 bytes in its
+// metadata. A backup that was taken while an object was staged must restore that object, even
+// though the mover has since written it to the volume.
 func TestStagingAndBackup(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -103,7 +107,8 @@ func TestStagingAndBackup(t *testing.T) {
 	r := harness.Command(t, nil, "restore", file, "--data", n.Data)
 	require.Zero(t, r.Code, r.Err)
 
-	n = harness.Start(t, harness.Options{Data: n.Data, Args: []string{"--staging.mode", "off"}}) // it still moves them
+	// With staging off, the mover must still move the objects that were staged in the backup.
+	n = harness.Start(t, harness.Options{Data: n.Data, Args: []string{"--staging.mode", "off"}})
 	s.check(n)
 	s.mustPut(n, 100, 1000)
 	harness.StatusShows(t, n, "no staged object", func(st ops.StatusAnswer) bool { return st.Counts.StagedObjects == 0 })
@@ -112,8 +117,9 @@ func TestStagingAndBackup(t *testing.T) {
 	requireIntact(t, n)
 }
 
-// While the volumes are down, objects are staged up to the limit and stay readable. Another gateway
-// moves them after the mover's gateway and the leader were killed.
+// TestStagingWithoutVolumes checks that while all volumes are down, objects are staged up to
+// staging.backlog and stay readable. After the mover's gateway and the leader are killed, another
+// gateway must move them.
 func TestStagingWithoutVolumes(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 2, Args: []string{"--staging.backlog", "16KiB", "--shards", "24"}})

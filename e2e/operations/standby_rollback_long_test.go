@@ -49,7 +49,9 @@ func TestStandbyIsPromotedAfterARollback(t *testing.T) {
 	require.ElementsMatch(t, common, a.bodies("photos"))
 }
 
-// I18: after a rollback, new writes replace the replicas from the lost time, and old ones do not.
+// TestReplicationRuleAfterSourceRollback rolls back the source of a bucket replication rule (I18).
+// New writes must replace the replicas of the writes that the rollback lost, but an older write
+// that the source sends again must not.
 //
 //ci:part standby
 func TestReplicationRuleAfterSourceRollback(t *testing.T) {
@@ -60,7 +62,9 @@ func TestReplicationRuleAfterSourceRollback(t *testing.T) {
 	a.wait()
 	put := func(key, body string) {
 		in := &s3.PutObjectInput{Bucket: drBucket, Key: &key, Body: strings.NewReader(body)}
-		if key == "crowded" { // the mark fits, and the position does not
+		// This much user metadata leaves room for the replica's mark (minikv-replica), but not for the
+		// source's log position.
+		if key == "crowded" {
 			in.Metadata = map[string]string{"a": strings.Repeat("x", 1900)}
 		}
 		_, err := a.AWS().PutObject(t.Context(), in)
@@ -112,7 +116,8 @@ func TestStandbyPairWithTheLastRelease(t *testing.T) {
 	for _, s := range []drSite{older, newer} {
 		require.Contains(t, s.replicate(0, "status"), blind)
 	}
-	older.SetRelease(true) // nothing has raised its level
+	// The older release can still open the store, because nothing has raised its format level.
+	older.SetRelease(true)
 	older.Restart()
 	older.requireEqual(newer)
 
@@ -124,7 +129,7 @@ func TestStandbyPairWithTheLastRelease(t *testing.T) {
 		require.NotContains(t, s.replicate(0, "status"), blind)
 	}
 
-	// A rollback to the time before the level was raised.
+	// Roll the site back to a copy from before its format level was raised.
 	putBack()
 	older.Run()
 	older.awaitStatus("diverged")

@@ -19,7 +19,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// drSite is a store in one process, whose data directory can be copied and put back.
+// drSite is one site of a disaster recovery (DR) pair. It is a single-process store that a test can
+// roll back to an earlier copy of its data directory.
 type drSite struct {
 	*harness.Node
 	t *testing.T
@@ -31,7 +32,8 @@ func startDRSite(t *testing.T, release bool) drSite {
 
 var drKeys = []string{"--remote-access-key", harness.RootUser, "--remote-secret-key", harness.RootPassword}
 
-// startDRPair starts a primary and its standby, each with the last release or with this one.
+// startDRPair starts a primary site a and a standby site b for the bucket photos. The arguments
+// select whether each site runs the last release instead of the binary under test.
 func startDRPair(t *testing.T, primaryRelease, standbyRelease bool) (a, b drSite) {
 	a, b = startDRSite(t, primaryRelease), startDRSite(t, standbyRelease)
 	a.create("photos")
@@ -52,8 +54,8 @@ func (s drSite) replicate(code int, line string, more ...string) string {
 	return r.Out + r.Err
 }
 
-// write overwrites one key n times, so that a rolled-back site gives its version ids to other data.
-// It returns the bodies.
+// write overwrites the key "state" n times, and returns the bodies. All writes use one key, so that
+// a site that was rolled back reuses that key's version IDs for different data.
 func (s drSite) write(name string, n int) (bodies []string) {
 	s.t.Helper()
 	for i := range n {
@@ -64,7 +66,7 @@ func (s drSite) write(name string, n int) (bodies []string) {
 	return bodies
 }
 
-// bodies reads all versions of the key that write writes.
+// bodies returns the bodies of all versions of the key "state" in a bucket.
 func (s drSite) bodies(bucket string) (all []string) {
 	s.t.Helper()
 	l, err := s.AWS().ListObjectVersions(s.t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket, Prefix: aws.String("state")})
@@ -81,13 +83,13 @@ func (s drSite) bodies(bucket string) (all []string) {
 
 func (s drSite) wait() { s.t.Helper(); s.replicate(0, "wait photos --timeout 100s") }
 
-// archive copies the data directory. The function that it returns stops the site, and puts the copy
-// back.
+// archive stops the site, copies its data directory, and starts the site again. The returned
+// function kills the site and replaces the data directory with that copy.
 func (s drSite) archive() (putBack func()) {
 	require.NoError(s.t, s.Stop())
 	copied := filepath.Join(s.t.TempDir(), "archive")
 	copyDir := func(from, to string) {
-		out, err := exec.CommandContext(s.t.Context(), "cp", "-Rp", from, to).CombinedOutput() // it keeps holes
+		out, err := exec.CommandContext(s.t.Context(), "cp", "-Rp", from, to).CombinedOutput() // cp keeps sparse files sparse
 		require.NoError(s.t, err, "%s", out)
 	}
 	copyDir(s.Data, copied)
@@ -117,14 +119,16 @@ func (s drSite) requireEqual(standby drSite) {
 	require.Equal(s.t, drVersions(s.t, s.Node, "photos"), drVersions(s.t, standby.Node, "photos"))
 }
 
-// I34: a switch right after the rollback of the standby loses nothing.
+// TestStandbyIsRolledBack checks that a planned switch immediately after a rollback of the standby
+// loses no acknowledged write (I34).
 func TestStandbyIsRolledBack(t *testing.T) {
 	t.Parallel()
 	a, b := startDRPair(t, false, false)
 	acked := a.write("before", 3)
 	a.wait()
 	putBack := b.archive()
-	for round, writes := range []int{1, 15} { // the same copy is put back twice
+	// Both rounds roll the standby back to the same copy.
+	for round, writes := range []int{1, 15} {
 		acked = append(acked, a.write(fmt.Sprint("round ", round), writes)...)
 		a.wait()
 		putBack()
@@ -139,7 +143,9 @@ func TestStandbyIsRolledBack(t *testing.T) {
 	b.requireEqual(a)
 }
 
-// I34: whichever site the operator chooses, each write stays in the bucket or is saved.
+// TestStandbyOfARolledBackPrimary lets a rolled-back primary and its standby diverge (I34).
+// Whichever site the operator promotes, each write must either stay in the bucket or be saved by
+// the rejoin.
 func TestStandbyOfARolledBackPrimary(t *testing.T) {
 	t.Parallel()
 	for _, keepRestored := range []bool{false, true} {
@@ -154,7 +160,9 @@ func TestStandbyOfARolledBackPrimary(t *testing.T) {
 			b.Kill()
 			putBack()
 			a.Run()
-			again := a.write("again", 60) // the log passes its old length; clients do not wait for the standby
+			// These writes make the primary's log longer than it was before the rollback. They succeed
+			// because clients do not wait for the standby.
+			again := a.write("again", 60)
 			before := drVersions(t, a.Node, "photos")
 			b.Run()
 			reused := 0

@@ -24,15 +24,17 @@ import (
 
 var drBucket = aws.String("photos")
 
-// drWrite is an acknowledged PUT, or with an empty body an acknowledged DELETE.
+// drWrite is a PUT of a key, or a DELETE if body is empty.
 type drWrite struct{ key, body string }
 
-// drLoad writes to whichever site accepts writes, as clients behind a load balancer do.
+// drLoad writes to whichever site of a disaster recovery pair accepts writes, as clients behind a
+// load balancer do.
 type drLoad struct {
-	mu             sync.Mutex
-	acked          map[string]drWrite // by version id
+	mu    sync.Mutex
+	acked map[string]drWrite // the acknowledged writes, by version ID
+	// number of writes that each site has acknowledged
 	bySite         [2]int
-	unknownOutcome map[string]bool // keys of the writes whose outcome is unknown
+	unknownOutcome map[string]bool // keys of the writes that may or may not have taken effect
 	stop           func()
 }
 
@@ -87,7 +89,8 @@ func (w drWrite) send(ctx context.Context, c *s3.Client) (version string, err er
 	return *a.VersionId, nil
 }
 
-// await waits until a site has acknowledged so many more writes.
+// await waits until the site with the given index has acknowledged the given number of additional
+// writes.
 func (l *drLoad) await(t *testing.T, site, more int) {
 	count := func() int { l.mu.Lock(); defer l.mu.Unlock(); return l.bySite[site] }
 	want := count() + more
@@ -99,7 +102,8 @@ func (l *drLoad) await(t *testing.T, site, more int) {
 	})
 }
 
-// drVersions lists the versions and delete markers of a bucket by id.
+// drVersions returns a description of each version and delete marker of a bucket, keyed by version
+// ID.
 func drVersions(t *testing.T, n *harness.Node, bucket string) map[string]string {
 	all := map[string]string{}
 	for pages := s3.NewListObjectVersionsPaginator(n.AWS(harness.Retries), &s3.ListObjectVersionsInput{Bucket: &bucket}); pages.HasMorePages(); {
@@ -115,7 +119,8 @@ func drVersions(t *testing.T, n *harness.Node, bucket string) map[string]string 
 	return all
 }
 
-// I19: two sites of three nodes change places twice under load, and then one of them fails.
+// TestStandbySitesFailOver checks I19 with two sites of three nodes each. They switch roles twice
+// under load. Then the primary fails, the standby is promoted, and the old primary rejoins.
 func TestStandbySitesFailOver(t *testing.T) {
 	a, b := harness.StartCluster(t, 3, nil, "--reach.allow", "127.0.0.0/8"), harness.StartCluster(t, 3, nil, "--reach.allow", "127.0.0.0/8")
 	replicate := func(site *harness.Cluster, args ...string) string {
@@ -158,7 +163,8 @@ func TestStandbySitesFailOver(t *testing.T) {
 	replicate(a, "verify", "photos", "--deep")
 	t.Logf("acknowledged writes by site: %v", load.bySite)
 
-	// The link fails, and then the whole primary site, under load.
+	// Under load, the standby node that the primary sends to is killed, and then the whole primary
+	// site.
 	load = startDRLoad(t, a)
 	load.await(t, 0, 100)
 	b.Nodes[0].Kill()

@@ -53,7 +53,9 @@ func TestCodedAndCompressedObjectsAreImportedAndRestored(t *testing.T) {
 	require.Zero(t, code, problems)
 }
 
-// A gateway of release 2790657 fails closed, and the setting alone raises no format level.
+// TestAnOlderGatewayServesNoCodedOrCompressedBytes checks that a gateway of release 2790657
+// responds with a 5xx error, and never with wrong bytes, for erasure-coded and compressed objects.
+// The compression setting alone must not raise the format level.
 //
 //ci:part stripes
 func TestAnOlderGatewayServesNoCodedOrCompressedBytes(t *testing.T) {
@@ -72,7 +74,8 @@ func TestAnOlderGatewayServesNoCodedOrCompressedBytes(t *testing.T) {
 	st, _ := harness.StatusOf(t, g)
 	require.Contains(t, strings.Join(st.Notes, "\n"), "compression on has no effect")
 
-	require.NoError(t, old.Stop()) // the level is not raised while it runs
+	// The format level cannot be raised while the older gateway runs.
+	require.NoError(t, old.Stop())
 	harness.Eventually(t, time.Minute, "volumes that can hold pieces", func() error {
 		return g.Operate("pool/add", map[string]any{"code": "2+2", "default": true, "yes": true}, new(map[string]any))
 	})

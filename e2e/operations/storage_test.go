@@ -28,7 +28,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// compressible is n bytes that compress to a little more than half.
+// compressible returns n pseudo-random bytes that compress to a little more than half their size.
 func compressible(seed uint64, n int) []byte {
 	b := harness.Noise(seed, n)
 	for i := range b {
@@ -43,7 +43,8 @@ func storedAs(t *testing.T, n *harness.Node, bucket, key string) (a ops.StorageU
 	return a
 }
 
-// storageFormOf names how an object is stored, such as "compressed replicas 2+2".
+// storageFormOf describes how an object is stored. The result has "compressed", if that applies,
+// and the code of each pool that holds its blobs, such as "compressed replicas 2+2".
 func storageFormOf(t *testing.T, n *harness.Node, bucket, key string) string {
 	t.Helper()
 	var words []string
@@ -57,8 +58,9 @@ func storageFormOf(t *testing.T, n *harness.Node, bucket, key string) string {
 	return strings.Join(words, " ")
 }
 
-// requireStorageForm checks how an object is stored. On a machine that stalls, a stripe may have
-// become replicas, which the gateway must have counted.
+// requireStorageForm checks how an object is stored. If the test machine stalls, the gateway may
+// write replicas instead of a stripe. That is accepted only if the gateway's metrics count such a
+// fallback.
 func requireStorageForm(t *testing.T, n *harness.Node, bucket, key, want string) {
 	t.Helper()
 	got := storageFormOf(t, n, bucket, key)
@@ -75,7 +77,8 @@ func mustRun(t *testing.T, n *harness.Node, args ...string) string {
 	return r.Out
 }
 
-// requireObjects reads objects whole, and in ranges at the borders of frames and pieces.
+// requireObjects reads each object in full, and in ranges that cross the boundaries of compression
+// frames and erasure-coded pieces. It compares the results with want.
 func requireObjects(t *testing.T, n *harness.Node, bucket string, want map[string][]byte) {
 	t.Helper()
 	c := n.AWS(harness.Retries)
@@ -92,8 +95,8 @@ func requireObjects(t *testing.T, n *harness.Node, bucket string, want map[strin
 	}
 }
 
-// writeInEveryWay stores compressible objects in the REST API's bucket, through every path that
-// writes object data.
+// writeInEveryWay stores compressible objects in the REST API's bucket, through every kind of
+// request that writes object data. It returns their bodies by key.
 func writeInEveryWay(t *testing.T, n *harness.Node) map[string][]byte {
 	t.Helper()
 	ctx, c, mc, bucket, want := t.Context(), n.AWS(harness.Retries), n.Minio(t), "minikv", map[string][]byte{}
@@ -129,7 +132,7 @@ func writeInEveryWay(t *testing.T, n *harness.Node) map[string][]byte {
 	require.NoError(t, resp.Body.Close())
 	require.Equal(t, http.StatusNoContent, resp.StatusCode)
 
-	// A copy and a copied part reference the bytes of their source.
+	// CopyObject and UploadPartCopy reference the blobs of their source, so they write no new stripes.
 	written := harness.Metric(t, n, "minikv_gateway_stripes_written_total")
 	_, err = c.CopyObject(ctx, &s3.CopyObjectInput{Bucket: &bucket, Key: new("copy"), CopySource: new("minikv/put")})
 	require.NoError(t, err)
@@ -155,7 +158,8 @@ func writeInEveryWay(t *testing.T, n *harness.Node) map[string][]byte {
 	return want
 }
 
-// requireZip reads objects through the REST API, as a zip archive.
+// requireZip downloads a bucket as a zip archive with minikv zip, and compares the objects in it
+// with want.
 func requireZip(t *testing.T, n *harness.Node, bucket string, want map[string][]byte) {
 	t.Helper()
 	out := mustRun(t, n, "zip", bucket+"/", "--output", "-")
@@ -201,7 +205,8 @@ func TestCodedAndCompressedObjects(t *testing.T) {
 		requireStorageForm(t, n, bucket, key, form)
 	}
 	sse := func(in *s3.PutObjectInput) { in.ServerSideEncryption = types.ServerSideEncryptionAes256 }
-	put("k", "2+2", text, nil) // compression is off by default
+	// Compression is off by default.
+	put("k", "2+2", text, nil)
 	if p := storedAs(t, n, bucket, "k").Pools[0]; p.Code == "2+2" {
 		require.EqualValues(t, 2*len(text)+4*4*5*4, p.RawBytes, "four pieces, each with 4 x 5 checksums")
 	}
@@ -244,8 +249,8 @@ func TestCodedAndCompressedObjects(t *testing.T) {
 	requireZip(t, n, bucket, want)
 }
 
-// A cluster with a spare volume keeps writing stripes while a node is down, and reads everything
-// while two are.
+// TestCodedAndCompressedObjectsInACluster uses the code 2+2 on five volumes. The cluster must keep
+// writing stripes while one volume is down, and serve all objects while two are down.
 func TestCodedAndCompressedObjectsInACluster(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 5, Gateways: 2})
@@ -259,7 +264,7 @@ func TestCodedAndCompressedObjectsInACluster(t *testing.T) {
 	}
 	requireObjects(t, other, bucket, want)
 
-	// The past and noncurrent versions, of objects that are coded but not compressed too.
+	// Also cover a snapshot, and a noncurrent version that is erasure-coded but not compressed.
 	versioned := g.Bucket(t)
 	mustRun(t, g, "storage", "set", "--code", "2+2")
 	_, err := c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: &versioned, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
@@ -295,7 +300,8 @@ func TestCodedAndCompressedObjectsInACluster(t *testing.T) {
 	require.NotZero(t, harness.Metric(t, other, "minikv_gateway_degraded_reads_total"))
 
 	if storageFormOf(t, g, bucket, "rest") != "compressed 2+2" {
-		return // a replica might be left
+		// The object fell back to replicas, so it might still be readable after more volumes are killed.
+		return
 	}
 	for _, v := range f.Volumes()[3:] {
 		v.Kill()

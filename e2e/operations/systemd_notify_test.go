@@ -12,8 +12,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// A service that is watched tells systemd of itself, from its start to its end.
-// TestWhatAStartWaitsFor has a node that lacks others.
+// TestServeNotifiesSystemd checks the messages that the server sends to systemd for readiness, the
+// watchdog, a reload and the shutdown. TestStartingNodeReportsWhatItWaitsFor in e2e/cluster covers
+// a node that has to wait for its peers.
 func TestServeNotifiesSystemd(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {

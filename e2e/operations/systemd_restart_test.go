@@ -15,8 +15,10 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestSystemdUnitRestartsAfterWatchdogAbort: with the unit's environment, the watchdog's signal
-// ends the process otherwise than invalid settings do, which systemd must not restart.
+// TestSystemdUnitRestartsAfterWatchdogAbort checks that, with the environment of
+// deploy/minikv.service, the watchdog's SIGABRT terminates the process by that signal. It must not
+// produce the exit code for invalid settings, because systemd does not restart the service after
+// that code.
 func TestSystemdUnitRestartsAfterWatchdogAbort(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {

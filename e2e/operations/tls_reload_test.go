@@ -18,7 +18,7 @@ import (
 	"minikv/e2e/harness"
 )
 
-// leafOf is the certificate that a new connection to a URL is shown.
+// leafOf opens a new TLS connection to a URL, and returns the server's certificate.
 func leafOf(t *testing.T, url string) *x509.Certificate {
 	t.Helper()
 	c, err := tls.Dial("tcp", strings.TrimPrefix(url, "https://"), &tls.Config{InsecureSkipVerify: true})
@@ -27,8 +27,9 @@ func leafOf(t *testing.T, url string) *x509.Certificate {
 	return c.ConnectionState().PeerCertificates[0]
 }
 
-// TestTLSReload: a changed certificate is shown to new connections on both ports, running ones go
-// on, and a broken one changes nothing.
+// TestTLSReload checks that new connections to both ports get a changed certificate without a
+// restart, that open connections keep working, and that an invalid certificate file is logged and
+// ignored.
 func TestTLSReload(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{TLS: true})
@@ -37,7 +38,8 @@ func TestTLSReload(t *testing.T) {
 		t.Helper()
 		resp, err := running.Get(n.REST + "/health/ready")
 		require.NoError(t, err)
-		_, err = io.Copy(io.Discard, resp.Body) // to its end, so that the connection is kept
+		// Read the whole body, so that the client reuses the connection.
+		_, err = io.Copy(io.Discard, resp.Body)
 		require.NoError(t, err)
 		require.NoError(t, resp.Body.Close())
 		require.Equal(t, http.StatusOK, resp.StatusCode)

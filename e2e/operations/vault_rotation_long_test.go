@@ -8,7 +8,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// TestRotationWithARealVault is TestVaultRotationAndAccounts without the mock.
+// TestRotationWithARealVault is like TestVaultRotationAndAccounts, but uses a real Vault server
+// instead of the mock.
 //
 //ci:part vault
 func TestRotationWithARealVault(t *testing.T) {

@@ -25,8 +25,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// startTransit starts a transit engine with the token "token": that of a Vault binary, or the mock
-// if binary is empty. do posts to a path below /v1/transit/.
+// startTransit starts a Vault transit engine that accepts the token "token". It runs the given
+// Vault binary, or mockTransit if binary is empty. The function do posts a body to a path below
+// /v1/transit/, and returns the HTTP status.
 func startTransit(t *testing.T, binary string) (url string, do func(path, body string) int) {
 	post := func(path, body string) int {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/v1/"+path, strings.NewReader(body))
@@ -54,13 +55,15 @@ func startTransit(t *testing.T, binary string) (url string, do func(path, body s
 		"-dev-listen-address="+l.Addr().String())
 	vault.Env = []string{"HOME=" + t.TempDir()}
 	require.NoError(t, vault.Start())
-	t.Cleanup(func() { _ = vault.Wait() }) // the context has ended it
+	// The end of the test's context has already killed the process.
+	t.Cleanup(func() { _ = vault.Wait() })
 	require.Eventually(t, func() bool { return post("sys/mounts/transit", `{"type":"transit"}`)/100 == 2 }, time.Minute, 100*time.Millisecond)
 	return url, do
 }
 
-// TestVaultRotationAndAccounts: old versions of a Vault's key can be retired after a rotation of
-// the ring, and each account has its own keys. The store reaches the Vault through a standby node.
+// TestVaultRotationAndAccounts checks that old versions of a Vault key can be retired after minikv
+// keyring rotate, and that each account has its own Vault keys. The store reaches Vault through a
+// standby node, which redirects to the active one.
 func TestVaultRotationAndAccounts(t *testing.T) {
 	t.Parallel()
 	testVaultRotation(t, "")
@@ -116,7 +119,8 @@ func testVaultRotation(t *testing.T, binary string) {
 	require.ErrorContains(t, write(bucket, "b", own), "NotFound")
 
 	require.Less(t, vault("keys/payroll/rotate", "{}"), 300)
-	require.Less(t, vault("keys/payroll/config", `{"min_decryption_version":2}`), 300) // too early
+	// Retire the old key version too early, before minikv has re-encrypted its data keys.
+	require.Less(t, vault("keys/payroll/config", `{"min_decryption_version":2}`), 300)
 	restart()
 	require.ErrorContains(t, read(bucket, "a"), "503")
 	require.NoError(t, write(bucket, "b", "payroll"), "new objects get a new data key")

@@ -24,13 +24,14 @@ import (
 	"minikv/e2e/harness"
 )
 
-// mockTransit stands for Vault's transit engine. It makes keys when they are first used, and what
-// it has sealed shows the text.
+// mockTransit is a mock of Vault's transit engine. It creates keys on first use. It does not really
+// encrypt: a ciphertext contains the plaintext.
 type mockTransit struct {
 	mu          sync.Mutex
-	versions    map[string]int // of keys, by name
-	minVersions map[string]int // their min_decryption_version
-	decrypts    atomic.Int64
+	versions    map[string]int // the latest version of each key, by name
+	minVersions map[string]int // the min_decryption_version of each key, by name
+	// number of successful decrypt requests
+	decrypts atomic.Int64
 }
 
 func (v *mockTransit) rotate(key string) {
@@ -83,8 +84,9 @@ func (v *mockTransit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"data": answer})
 }
 
-// TestVault: objects whose keys are in a Vault are stored, read and copied, also after its key was
-// rotated, and a restore says first which of its keys are missing.
+// TestVault checks that objects whose keys are in Vault can be stored, read and copied, also after
+// Vault's key is rotated. If Vault is not configured, minikv restore must list the Vault keys that
+// the backup needs.
 func TestVault(t *testing.T) {
 	t.Parallel()
 	v := &mockTransit{versions: map[string]int{}}
@@ -103,7 +105,8 @@ func TestVault(t *testing.T) {
 	require.NoError(t, err)
 	v.rotate("invoices")
 	require.NoError(t, n.Stop())
-	n.Run() // and has no key in memory
+	// After the restart, the server has no data key cached, so it must call Vault.
+	n.Run()
 	n.WaitReady()
 	require.Equal(t, body, harness.Get(t, n.AWS(), bucket, "k"))
 	for _, master := range []string{"invoices", "letters"} {

@@ -14,8 +14,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestVerifyReadsContents: objects of every make have the ETags and checksums that their bytes
-// have.
+// TestVerifyReadsContents checks that minikv verify --deep reads plain, encrypted, multipart and
+// copied objects, and finds that their ETags and checksums match their bytes.
 func TestVerifyReadsContents(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

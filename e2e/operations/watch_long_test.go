@@ -18,7 +18,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// MinIO's own mc watches a bucket, and mirrors it.
+// TestWatchWithMinIOClient checks that MinIO's real mc can watch a bucket, and keep a mirror of it
+// up to date.
 //
 //ci:part watch
 func TestWatchWithMinIOClient(t *testing.T) {

@@ -22,8 +22,8 @@ import (
 	"minikv/internal/changestream"
 )
 
-// startLineReader starts a program that runs until the test ends, and returns a function that waits
-// for its next line of output.
+// startLineReader starts a program that runs until the test ends, or for at most three minutes. It
+// returns a function that waits for the program's next line of output.
 func startLineReader(t *testing.T, env []string, program string, args ...string) (next func() string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	cmd := exec.CommandContext(ctx, program, args...)
@@ -50,7 +50,8 @@ func startWatch(t *testing.T, n *harness.Node, args ...string) (next func() chan
 	}
 }
 
-// watchedBucket creates a bucket, and returns the beginning of its feed.
+// watchedBucket creates a bucket with a change feed, and returns the position at which the feed
+// begins.
 func watchedBucket(t *testing.T, n *harness.Node, bucket string) (position string) {
 	_, err := n.AWS(harness.Retries).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 	require.NoError(t, err)
@@ -66,7 +67,8 @@ func awaitStreams(t *testing.T, n *harness.Node, want float64) {
 	})
 }
 
-// minikv watch and minio-go follow a bucket. The command also survives a crash and a shutdown.
+// TestWatch checks that minikv watch and minio-go receive the changes of a bucket. minikv watch
+// must also continue after a crash and after a clean restart of the server.
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -121,7 +123,8 @@ func TestWatch(t *testing.T) {
 	require.Contains(t, runCLI(t, n, 2, "watch", "photos", "--after", "yesterday"), "not the id of a change")
 }
 
-// A watcher of a cluster misses and repeats nothing when the leader and its own gateway are killed.
+// TestWatchInACluster checks that minikv watch neither misses nor repeats a change when the leader
+// is killed, and when the gateway that it is connected to is killed.
 func TestWatchInACluster(t *testing.T) {
 	cluster := harness.StartCluster(t, 3, nil)
 	leader, followers := cluster.Roles()
@@ -133,7 +136,8 @@ func TestWatchInACluster(t *testing.T) {
 			harness.Eventually(t, time.Minute, "a put", func() error {
 				_, err := writer.PutObject(t.Context(), &s3.PutObjectInput{Bucket: new("photos"), Key: new(fmt.Sprint(written)), IfNoneMatch: new("*")})
 				if status, _ := harness.Status(err); status == http.StatusPreconditionFailed {
-					return nil // an earlier attempt has taken effect
+					// An earlier attempt has already created the object.
+					return nil
 				}
 				return err
 			})

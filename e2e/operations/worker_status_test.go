@@ -19,8 +19,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// I18: a target that refuses changes degrades the store until they are skipped. Changes that exceed
-// the limits of the feed are counted as lost, until that is acknowledged.
+// TestWorkersShowFailuresAndLosses checks I18. While a notification target refuses a change, the
+// store is degraded until the operator skips that change. Changes that the feed drops because of
+// its limits are counted as lost until the operator acknowledges the loss.
 //
 //ci:part watch
 func TestWorkersShowFailuresAndLosses(t *testing.T) {
