@@ -25,7 +25,8 @@ func shardCounts(all map[string]ops.NodeVolume) map[string]int {
 	return counts
 }
 
-// awaitIdle waits until no shard moves and the numbers of shards are as wanted, and returns them.
+// awaitIdle waits until rebalancing is idle and ok accepts the number of shards on each node. It
+// returns those numbers, keyed by node name.
 func awaitIdle(t *testing.T, n *harness.Node, what string, ok func(shards map[string]int) bool) (shards map[string]int) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, what, func() error {
@@ -38,13 +39,14 @@ func awaitIdle(t *testing.T, n *harness.Node, what string, ok func(shards map[st
 	return shards
 }
 
-// awaitOutput waits until a command prints all the texts.
+// awaitOutput repeats a minikv command until its output contains all the texts.
 func awaitOutput(t *testing.T, n *harness.Node, command string, texts ...string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, command, func() error {
 		r := n.CLI(t, strings.Fields(command)...)
 		if slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(r.Out, text) }) {
-			harness.Pause(t.Context(), 250*time.Millisecond) // each try is a process
+			// Poll slowly, because each attempt starts a process.
+			harness.Pause(t.Context(), 250*time.Millisecond)
 			return fmt.Errorf("want %q in:\n%s%s", texts, r.Out, r.Err)
 		}
 		t.Logf("minikv %s\n%s", command, r.Out)
@@ -63,8 +65,8 @@ func awaitWrites(t *testing.T, x *traffic, n int64) {
 	})
 }
 
-// TestClusterBalancesItself: under load and without a command, a new volume gets its share, and one
-// whose disk has less space gives up shards. No request fails.
+// TestClusterBalancesItself checks automatic rebalancing under load. A new volume must receive its
+// share of the shards, and must give some up when its disk has less space. No request may fail.
 //
 //ci:part rebalance
 func TestClusterBalancesItself(t *testing.T) {
@@ -74,7 +76,8 @@ func TestClusterBalancesItself(t *testing.T) {
 	x := startTraffic(t, n1.Bucket(t), true, n1, n2, f.Nodes["n3"])
 	awaitWrites(t, x, 100)
 	awaitOutput(t, n1, "rebalance plan", "no moves")
-	harness.Rebalance(t, n1, "rebalance/limit", ops.RebalanceLimitRequest{BytesPerSecond: 1024}) // so that the moves can be seen
+	// Slow the moves down, so that the test can observe them.
+	harness.Rebalance(t, n1, "rebalance/limit", ops.RebalanceLimitRequest{BytesPerSecond: 1024})
 
 	v4 := f.Join("v4", "volume")
 	awaitOutput(t, n2, "status", "moves    rebalancing", "because volume 4 on v4 is new", " left\n")
@@ -84,7 +87,9 @@ func TestClusterBalancesItself(t *testing.T) {
 	harness.Rebalance(t, n1, "rebalance/limit", ops.RebalanceLimitRequest{})
 	awaitIdle(t, n1, "v4 has a quarter", func(shards map[string]int) bool { return shards["v4"] >= 15 && shards["v4"] <= 21 })
 
-	var disk syscall.Statfs_t // to the planner, a reserve is like other files on the disk
+	// Simulate a smaller disk with a large volume.reserve, which the planner treats like space that
+	// other files use.
+	var disk syscall.Statfs_t
 	require.NoError(t, syscall.Statfs(v4.Data, &disk))
 	require.NoError(t, v4.Stop())
 	v4.Set("--volume.reserve", fmt.Sprint(disk.Bavail*uint64(disk.Bsize)/2))
@@ -98,7 +103,8 @@ func TestClusterBalancesItself(t *testing.T) {
 	x.verify(n2)
 }
 
-// TestSlowVolumeIsAvoided with a network that has become slow.
+// TestSlowVolumeIsAvoided runs testSlowVolume with a volume whose network link to the coordinator
+// becomes slow.
 //
 //ci:part rebalance
 func TestSlowVolumeIsAvoided(t *testing.T) {
@@ -106,7 +112,7 @@ func TestSlowVolumeIsAvoided(t *testing.T) {
 	testSlowVolume(t, false, func(f *harness.Fleet) { f.Net.Between("c1", "v4", harness.Fault{Delay: 150 * time.Millisecond}) })
 }
 
-// TestSlowDiskIsAvoided with a disk that has become slow.
+// TestSlowDiskIsAvoided runs testSlowVolume with a volume whose disk becomes slow.
 //
 //ci:part disks
 func TestSlowDiskIsAvoided(t *testing.T) {
@@ -116,8 +122,8 @@ func TestSlowDiskIsAvoided(t *testing.T) {
 	})
 }
 
-// testSlowVolume: status names a slow volume and reads avoid it. It gives up shards only with
-// rebalance.load. No request fails.
+// testSlowVolume calls slowDown to slow down the volume v4. The status must report that volume, and
+// reads must avoid it. It must give up shards only if rebalance.load is set. No request may fail.
 func testSlowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 1, Faults: faults, Args: []string{
 		"--shards", "96", "--rebalance.delay", "2s", "--rebalance.slow-window", "2s", "--rebalance.load-window", "2s",
@@ -143,7 +149,9 @@ func testSlowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
 	})
 	require.Equal(t, even, shardCounts(harness.VolumesByNode(t, g1)))
 
-	f.Net.Heal() // a new leader takes a delay that is there from the start for distance
+	// Remove the delay before the restart, because a new leader would take a delay that is present
+	// from the start for network distance.
+	f.Net.Heal()
 	require.NoError(t, c1.Stop())
 	c1.Set("--rebalance.load=true")
 	c1.Run()
@@ -158,8 +166,9 @@ func testSlowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
 	x.verify(g1)
 }
 
-// TestRebalancesBesideAnOlderRelease: it waits for the coordinators, not for volumes and gateways,
-// and it leaves the format level alone.
+// TestRebalancesBesideAnOlderRelease checks that automatic rebalancing waits until all coordinators
+// are upgraded, but works with volumes and gateways of an older release. It must not raise the
+// format level.
 //
 //ci:part disks
 func TestRebalancesBesideAnOlderRelease(t *testing.T) {

@@ -22,21 +22,24 @@ import (
 	"minikv/internal/ops"
 )
 
-// diskLoad writes objects of all kinds at a steady pace, and reads back acknowledged ones.
+// diskLoad writes objects of all size classes, and reads back the acknowledged ones. A test either
+// calls write, or has startDiskLoad write at a steady pace in the background.
 type diskLoad struct {
 	t      *testing.T
 	client *s3.Client
 	bucket string
 	stop   func()
 
-	full     atomic.Bool // 507 is expected
+	full     atomic.Bool // if true, a write may fail with 507
 	requests atomic.Int64
 
-	mu    sync.Mutex // held during each request; guards acked
+	mu sync.Mutex // held during each background request; guards acked
+	// the numbers of the objects whose writes were acknowledged
 	acked []int
 }
 
-// diskBody is in turn inline, staged, replicated and erasure-coded. Every second one is encrypted.
+// diskBody returns the body of object i. Its size cycles through an inline, a staged, a replicated
+// and two erasure-coded objects. diskLoad encrypts every second object.
 func diskBody(i int) []byte {
 	return harness.Noise(uint64(i), []int{100, 3000, 20_000, 300_000, 150_001}[i%5])
 }
@@ -63,6 +66,7 @@ func startDiskLoad(t *testing.T, n *harness.Node) *diskLoad {
 	return l
 }
 
+// writeAndReadOne writes the next object, and then reads back a random acknowledged one.
 func (l *diskLoad) writeAndReadOne(ctx context.Context) error {
 	i := int(l.requests.Add(1))
 	err := harness.PutMixed(ctx, l.client, l.bucket, fmt.Sprint(i), i, diskBody(i))
@@ -87,7 +91,7 @@ func (l *diskLoad) check(ctx context.Context, i int) error {
 	return nil
 }
 
-// write stores so many objects at once.
+// write synchronously stores the given number of objects.
 func (l *diskLoad) write(objects int) {
 	l.t.Helper()
 	for range objects {
@@ -102,13 +106,14 @@ func (l *diskLoad) checkAll() {
 	}
 }
 
+// whilePaused calls f while the background load sends no requests.
 func (l *diskLoad) whilePaused(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f()
 }
 
-// await waits for so many further requests.
+// await waits until the background load has sent the given number of additional writes.
 func (l *diskLoad) await(requests int64) {
 	l.t.Helper()
 	want := l.requests.Load() + requests
@@ -139,7 +144,7 @@ func awaitStatus(t *testing.T, n *harness.Node, what string, ok func(health ops.
 	})
 }
 
-// awaitAdvice waits until the status says all of the texts.
+// awaitAdvice waits until the reasons and notes of the status contain all the texts.
 func awaitAdvice(t *testing.T, n *harness.Node, texts ...string) {
 	t.Helper()
 	awaitStatus(t, n, "the advice", func(_ ops.Health, text string) error { return containsAll(text, texts...) })

@@ -13,8 +13,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestAStoreGrowsFromOneDisk: the second disk counts from the next start, the others at once. Disks
-// that the flags do not name are found.
+// TestAStoreGrowsFromOneDisk adds, replaces, drains and removes disks of a server that began with
+// one. The second disk is used only after a restart, and later ones immediately. The server must
+// also find disks that its --data flags do not list.
 //
 //ci:part growth
 func TestAStoreGrowsFromOneDisk(t *testing.T) {
@@ -29,7 +30,8 @@ func TestAStoreGrowsFromOneDisk(t *testing.T) {
 	awaitAdvice(t, n, "add --data "+second)
 	harness.AwaitPool(t, n, "two replicas", harness.SteadyAt(2))
 
-	// With two disks, one alone cannot know that it is current.
+	// With two disks, the server cannot know whether a single remaining disk is up to date, so it
+	// refuses to start without --disks.lost.
 	n.Kill()
 	n.Set("--data", second)
 	unplug(t, n.Data)
@@ -57,7 +59,8 @@ func TestAStoreGrowsFromOneDisk(t *testing.T) {
 	load.checkAll()
 }
 
-// TestRestoreOnSeveralDisks: a backup, or the metadata of one disk, becomes the only current copy.
+// TestRestoreOnSeveralDisks restores a server with four disks, first from a backup and then from
+// the metadata on one disk. Each time, the restored metadata must become the only current copy.
 //
 //ci:part growth
 func TestRestoreOnSeveralDisks(t *testing.T) {
@@ -86,7 +89,8 @@ func TestRestoreOnSeveralDisks(t *testing.T) {
 	awaitHealthy(t, n)
 }
 
-// TestStartSkipsDamagedMetadataCopy: the start goes on with the next copy.
+// TestStartSkipsDamagedMetadataCopy checks that if the metadata on the first disk is damaged, the
+// server logs that and starts from the copy on another disk.
 //
 //ci:part growth
 func TestStartSkipsDamagedMetadataCopy(t *testing.T) {
@@ -105,8 +109,8 @@ func TestStartSkipsDamagedMetadataCopy(t *testing.T) {
 	awaitHealthy(t, n)
 }
 
-// TestCodeSettingCreatesDefaultPoolInCluster: the setting code makes a pool the default of a new
-// cluster, also on nodes with one disk.
+// TestCodeSettingCreatesDefaultPoolInCluster checks that --code makes an erasure-coded pool the
+// default of a new cluster, even if each node has only one disk.
 //
 //ci:part growth
 func TestCodeSettingCreatesDefaultPoolInCluster(t *testing.T) {
@@ -122,8 +126,9 @@ func TestCodeSettingCreatesDefaultPoolInCluster(t *testing.T) {
 	load.checkAll()
 }
 
-// TestAStoreGrowsFromOneDiskToThree: directories in the flags are used only after disk add (I27),
-// and each then brings a replica.
+// TestAStoreGrowsFromOneDiskToThree checks that empty directories that are added to the --data
+// flags are used only after minikv disk add (I27). Each added disk then raises the replication
+// factor by one.
 //
 //ci:part growth
 func TestAStoreGrowsFromOneDiskToThree(t *testing.T) {

@@ -16,7 +16,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// unplug leaves an empty directory in place of a disk.
+// unplug simulates an unmounted disk. It renames the directory to path+".gone", and leaves an empty
+// directory in its place.
 func unplug(t *testing.T, path string) {
 	require.NoError(t, errors.Join(os.Rename(path, path+".gone"), os.Mkdir(path, 0o700)))
 }
@@ -41,8 +42,9 @@ func requireStartRefused(t *testing.T, n *harness.Node, why string) {
 	require.Contains(t, n.Log(), why)
 }
 
-// TestStoreSurvivesLossOfFirstDisk (I26, I27): objects, metadata and the encryption key survive,
-// and the empty directory is left alone.
+// TestStoreSurvivesLossOfFirstDisk checks that the objects, the metadata and the encryption key
+// survive the loss of the first of four disks (I26). The server must not format the empty directory
+// that is left in its place (I27).
 func TestStoreSurvivesLossOfFirstDisk(t *testing.T) {
 	if harness.Tiers() {
 		t.Skip("removes the disks of a single process")
@@ -65,8 +67,9 @@ func TestStoreSurvivesLossOfFirstDisk(t *testing.T) {
 	require.NoError(t, os.Remove(n.Disks[0]), "it is empty")
 }
 
-// TestClusterNodeSurvivesLossOfFirstDisk: a node outlives the disk with its first copy of the
-// metadata, and another node changes its disks.
+// TestClusterNodeSurvivesLossOfFirstDisk checks that a cluster node survives the loss of the disk
+// that has its first copy of the metadata, and that the disk can be replaced with a command that is
+// sent to another node.
 func TestClusterNodeSurvivesLossOfFirstDisk(t *testing.T) {
 	t.Parallel()
 	c := harness.StartClusterWithDisks(t, 3, 2, "--shards", "24")

@@ -14,10 +14,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// releaseLevel is the highest format level of the last release.
+// releaseLevel is the highest format level that the last release supports.
 const releaseLevel = 14
 
-// switchNodes stops the nodes, and starts the last release or this program on their data.
+// switchNodes stops the nodes and starts them again on the same data. They run the last release if
+// release is true, and the binary under test otherwise.
 func switchNodes(t *testing.T, release bool, nodes ...*harness.Node) {
 	t.Helper()
 	for _, n := range nodes {
@@ -37,7 +38,8 @@ func runAll(t *testing.T, nodes ...*harness.Node) {
 	}
 }
 
-// useReleaseFeatures uses the features of the last release that change the metadata.
+// useReleaseFeatures exercises the features that already exist in the last release and that change
+// the metadata.
 func useReleaseFeatures(t *testing.T, n *harness.Node, load *diskLoad) {
 	t.Helper()
 	load.write(10)
@@ -78,8 +80,8 @@ func awaitIntact(t *testing.T, n *harness.Node, flags ...string) {
 	})
 }
 
-// requireDowngrade checks that the format level has not risen, and that the last release serves all
-// objects and takes new ones.
+// requireDowngrade checks that the format level has not risen. It then switches the nodes to the
+// last release, which must serve all objects and accept new ones.
 func requireDowngrade(t *testing.T, load *diskLoad, nodes ...*harness.Node) {
 	t.Helper()
 	st, _ := harness.StatusOf(t, nodes[0])
@@ -91,8 +93,9 @@ func requireDowngrade(t *testing.T, load *diskLoad, nodes ...*harness.Node) {
 	awaitIntact(t, nodes[0], "--deep")
 }
 
-// TestTheLastReleaseOpensAnOperatedStore: no start, election or operation that the last release
-// accepts raises the format level, or writes a file that the last release cannot open.
+// TestTheLastReleaseOpensAnOperatedStore checks that an upgrade can be rolled back. Starts,
+// elections and the operations that the last release also supports must neither raise the format
+// level nor write a file that the last release cannot open.
 //
 //ci:part promise
 func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"minikv/internal/testenv"
 )
 
-// smallDisk mounts a file system of its own.
+// smallDisk mounts a tmpfs of the given size for the duration of the test, and returns its path.
 func smallDisk(t *testing.T, size string) string {
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
@@ -27,8 +27,9 @@ func smallDisk(t *testing.T, size string) string {
 	return dir
 }
 
-// TestFullClusterGetsANewVolume (I11): three full nodes accept writes again although their data is
-// younger than the horizon. The moves stop before the new disk is 90 % full.
+// TestFullClusterGetsANewVolume adds a volume to three full nodes (I11). They must accept writes
+// again, even though the data that moves away is younger than the garbage collection horizon. The
+// moves must stop before the new disk is more than 90% full.
 //
 //ci:part disks
 func TestFullClusterGetsANewVolume(t *testing.T) {
@@ -82,8 +83,9 @@ func TestFullClusterGetsANewVolume(t *testing.T) {
 	}
 }
 
-// TestAFullDiskIsReplaced: a replacement that is too small gets a warning, and its rebuild is
-// blocked. One of the same size takes all data, although clients keep writing.
+// TestAFullDiskIsReplaced replaces a nearly full disk twice. A replacement that is too small must
+// produce a warning and a blocked rebuild. A replacement of the original size must receive all the
+// data, even though clients keep writing.
 //
 //ci:part disks
 func TestAFullDiskIsReplaced(t *testing.T) {
@@ -138,7 +140,8 @@ func TestAFullDiskIsReplaced(t *testing.T) {
 		}
 		return nil
 	})
-	require.Equal(t, 2, defaultPool(t, n).Present.Disks) // the new disk may be full, so the store need not be healthy
+	// Check only the redundancy, because the new disk may be full and the store therefore not healthy.
+	require.Equal(t, 2, defaultPool(t, n).Present.Disks)
 	x := &traffic{t: t, bucket: bucket}
 	for i := range stored {
 		got, err := x.get(client, fmt.Sprint(i))

@@ -16,9 +16,12 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestEveryLayoutRecovers (I14, I26): a store loses as many disks as it claims to survive. An
-// operator who only does what the status and the refusals advise gets a healthy store with all
-// objects. The first three disks have the metadata, and the first three nodes the coordinators.
+// TestEveryLayoutRecovers has servers with three to eight disks, and clusters with as many nodes,
+// lose two of them, which they claim to survive (I14, I26). An operator who only follows the advice
+// in the status and in refused starts must end up with a healthy store and all objects.
+//
+// The first three disks hold the metadata, and the first three nodes are the coordinators, so the
+// cases lose different numbers of those.
 //
 //ci:part layouts
 func TestEveryLayoutRecovers(t *testing.T) {
@@ -30,7 +33,8 @@ func TestEveryLayoutRecovers(t *testing.T) {
 					t.Parallel()
 					loseDisks(t, n, lost, running)
 				})
-				if running == ((n+i)%2 == 0) { // clusters take longer, so they alternate
+				// Clusters take longer, so each cluster case runs either stopped or running, not both.
+				if running == ((n+i)%2 == 0) {
 					t.Run(fmt.Sprintf("%dx1-%s", n, name), func(t *testing.T) { loseNodes(t, n, lost, running) })
 				}
 			}
@@ -38,7 +42,8 @@ func TestEveryLayoutRecovers(t *testing.T) {
 	}
 }
 
-// TestEveryLayoutRecoversDisksOfNodes is the same for two nodes that lose one of their two disks.
+// TestEveryLayoutRecoversDisksOfNodes is like TestEveryLayoutRecovers, for a cluster in which two
+// nodes each lose one of their two disks.
 //
 //ci:part layouts
 func TestEveryLayoutRecoversDisksOfNodes(t *testing.T) {
@@ -55,9 +60,9 @@ func TestEveryLayoutRecoversDisksOfNodes(t *testing.T) {
 	objects.checkRecovered(n)
 }
 
-// TestVerifyNamesWritesMissingFromLastReplica: disk 3 misses some writes, and then the two disks
-// that have them are lost. The store recovers all else, and names exactly those objects. They are
-// back when one of the lost disks is.
+// TestVerifyNamesWritesMissingFromLastReplica has disk 3 miss some writes, and then loses the two
+// disks that have them. The store must recover everything else, and minikv verify must list exactly
+// the unreadable objects. Those must become readable when one of the lost disks is added again.
 //
 //ci:part layouts
 func TestVerifyNamesWritesMissingFromLastReplica(t *testing.T) {

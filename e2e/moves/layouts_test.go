@@ -23,10 +23,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// layoutCodes is the table of docs/guides/erasure-coding.md, by the number of disks.
+// layoutCodes maps a number of disks to the erasure code that docs/guides/erasure-coding.md lists
+// as its default. An empty string means replicas only.
 var layoutCodes = map[int]string{3: "", 4: "2+2", 5: "2+2", 6: "3+2", 7: "4+2", 8: "5+2"}
 
-// TestTwoOfThreeDisksAreReplaced is the quick case of TestEveryLayoutRecovers.
+// TestTwoOfThreeDisksAreReplaced runs one quick case of the long test TestEveryLayoutRecovers.
 func TestTwoOfThreeDisksAreReplaced(t *testing.T) {
 	if harness.Tiers() {
 		t.Skip("removes the disks of a single process")
@@ -35,6 +36,9 @@ func TestTwoOfThreeDisksAreReplaced(t *testing.T) {
 	loseDisks(t, 3, []int{0, 2}, false, "--shards", "16")
 }
 
+// loseDisks starts a server with the given number of disks, unplugs those with the indexes in lost,
+// and follows the server's advice until it has recovered. If running is false, the server is
+// stopped while the disks are unplugged.
 func loseDisks(t *testing.T, disks int, lost []int, running bool, args ...string) {
 	n := harness.Start(t, harness.Options{Disks: disks, Args: args})
 	objects := storeAllKinds(t, n, layoutCodes[disks])
@@ -54,7 +58,8 @@ func loseDisks(t *testing.T, disks int, lost []int, running bool, args ...string
 			return fmt.Errorf("%+v: %v", a, err)
 		})
 	}
-	if !running || exited(t, n) { // it does when most of its disks fail at once
+	// A running server exits when most of its disks fail together.
+	if !running || exited(t, n) {
 		startAsAdvised(t, n)
 	}
 	objects.checkDegraded()
@@ -63,7 +68,7 @@ func loseDisks(t *testing.T, disks int, lost []int, running bool, args ...string
 	objects.checkRecovered(n)
 }
 
-// exited reports whether the process has ended, or does so within a moment.
+// exited reports whether the node's process has ended, or ends within 50 ms.
 func exited(t *testing.T, n *harness.Node) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -72,7 +77,8 @@ func exited(t *testing.T, n *harness.Node) bool {
 
 var lostDisksAdvice = regexp.MustCompile(`--disks\.lost ([0-9a-f]{8}(,[0-9a-f]{8})*)`)
 
-// startAsAdvised starts a server, with --disks.lost if its refusal asks for that.
+// startAsAdvised starts a server. If the server refuses to start, it is started again with the
+// --disks.lost flag that the refusal suggests.
 func startAsAdvised(t *testing.T, n *harness.Node) {
 	t.Helper()
 	before := len(n.Log())
@@ -93,6 +99,8 @@ func startAsAdvised(t *testing.T, n *harness.Node) {
 	n.WaitReady()
 }
 
+// loseNodes is like loseDisks, for a cluster of size nodes with one disk each. The first three
+// nodes are the coordinators.
 func loseNodes(t *testing.T, size int, lost []int, running bool) {
 	c := harness.StartCluster(t, 3, nil, "--shards", "32")
 	nodes := slices.Clone(c.Nodes)
@@ -101,7 +109,7 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 		n.Run()
 		nodes = append(nodes, n)
 	}
-	var survivor *harness.Node // a coordinator
+	var survivor *harness.Node // a node with a coordinator that is not lost
 	for i, n := range c.Nodes {
 		if !slices.Contains(lost, i) {
 			survivor = n
@@ -130,7 +138,8 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 		}
 	}
 	launchAll()
-	restore := func() { // "Recover from one coordinator" in docs/guides/backup.md
+	// restore follows the section "Recover from one coordinator" in docs/guides/backup.md.
+	restore := func() {
 		for _, n := range nodes {
 			n.Kill()
 		}
@@ -140,7 +149,8 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 		}
 		launchAll()
 	}
-	if lost[1] >= len(c.Nodes) { // a majority of the coordinators is left
+	// A majority of the coordinators is left, so no restore is needed.
+	if lost[1] >= len(c.Nodes) {
 		restore = nil
 		survivor.WaitReady()
 		objects.checkDegraded()
@@ -156,8 +166,9 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 	objects.checkRecovered(survivor)
 }
 
-// applyRemedies runs the remedies of the status until the store is healthy and nothing moves.
-// restore, if not nil, is called once if the status advises to recover from a coordinator.
+// applyRemedies runs the commands that the status suggests, until the store is healthy and no shard
+// is moving. If restore is not nil, it is called once when the status advises recovering from a
+// coordinator.
 func applyRemedies(t *testing.T, n *harness.Node, restore func()) {
 	t.Helper()
 	failures := map[string]int{}
@@ -177,12 +188,15 @@ func applyRemedies(t *testing.T, n *harness.Node, restore func()) {
 				restore = nil
 				break
 			}
-			if p.Remedy == "" || p.Code == ops.ProblemReplicasMissing.Code { // repair runs by itself, and the command waits for it
+			// Skip the remedy for missing replicas, because repair runs automatically and the command would
+			// only wait for it.
+			if p.Remedy == "" || p.Code == ops.ProblemReplicasMissing.Code {
 				continue
 			}
 			r := n.CLI(t, strings.Fields(p.Remedy)[1:]...)
 			t.Logf("%s: %s\n$ %s\n%s", p.Code, p.Message, p.Remedy, r.Err)
-			if r.Code != 0 { // once is possible, if the problem has ended meanwhile
+			// A remedy may fail once, because its problem can end before the command runs.
+			if r.Code != 0 {
 				failures[p.Remedy]++
 				require.Less(t, failures[p.Remedy], 2, "the remedy does not work")
 			}
@@ -198,7 +212,8 @@ type mixedBucket struct {
 	multipart []byte
 }
 
-// storeAllKinds also checks that the store has the code, and claims to survive two disks.
+// storeAllKinds creates and fills a mixedBucket. It also checks that the default pool claims to
+// survive the loss of two disks and, unless code is empty, that it uses that erasure code.
 func storeAllKinds(t *testing.T, n *harness.Node, code string) *mixedBucket {
 	t.Helper()
 	x := &mixedBucket{newDiskLoad(t, n), harness.Noise(1, 5<<20+70_000)}
@@ -238,15 +253,18 @@ func (x *mixedBucket) readAll() {
 	require.True(x.t, bytes.Equal(x.multipart, got), "the multipart object has other bytes")
 }
 
-// checkDegraded reads everything, and writes an inline and a staged object.
+// checkDegraded checks that a degraded store serves all objects, and accepts an inline and a staged
+// object.
 func (x *mixedBucket) checkDegraded() {
 	x.t.Helper()
 	x.readAll()
-	x.requests.Add(4) // to the next inline body
+	// Skip ahead to the next object number whose body is inline.
+	x.requests.Add(4)
 	x.write(2)
 }
 
-// checkRecovered checks the objects and their redundancy, and that all kinds can be written again.
+// checkRecovered checks that all objects are intact, that the store again survives the loss of two
+// disks, and that it accepts objects of all sizes.
 func (x *mixedBucket) checkRecovered(n *harness.Node) {
 	x.t.Helper()
 	x.readAll()

@@ -23,8 +23,9 @@ import (
 	"minikv/internal/testenv"
 )
 
-// inMountNamespace runs the test again in a process with its own mounts, and reports whether this
-// is that process. Its mounts and loop devices go away with it.
+// inMountNamespace reports whether the test is running in its own mount namespace. If it is not, it
+// runs the test again in a child process that has one, and returns false. The child's mounts and
+// loop devices disappear when it exits.
 func inMountNamespace(t *testing.T) bool {
 	const inside = "MINIKV_TEST_MOUNT_NAMESPACE"
 	if os.Getenv(inside) != "" {
@@ -42,13 +43,14 @@ func inMountNamespace(t *testing.T) bool {
 	return false
 }
 
-// loopDisk is an ext4 file system in a sparse file.
+// loopDisk is an ext4 file system in a sparse image file, mounted through a loop device.
 type loopDisk struct {
 	t           *testing.T
 	image, path string
 }
 
-// Requests of ioctl(2) that package unix lacks.
+// These are the ioctl(2) requests FIFREEZE, FITHAW and EXT4_IOC_SHUTDOWN, and a flag for the last
+// one. Package unix does not define them.
 const (
 	fiFreeze       = 0xC0045877
 	fiThaw         = 0xC0045878
@@ -62,7 +64,8 @@ func newLoopDisks(t *testing.T, n int) (all []*loopDisk, paths []string) {
 		d := &loopDisk{t: t, path: filepath.Join(dir, fmt.Sprint("disk", i))}
 		require.NoError(t, os.Mkdir(d.path, 0o700))
 		d.mountNew(3 << 30)
-		t.Cleanup(func() { _ = unix.Unmount(d.path, unix.MNT_DETACH) }) // it may not be mounted
+		// The error is ignored, because the test may have unmounted the disk.
+		t.Cleanup(func() { _ = unix.Unmount(d.path, unix.MNT_DETACH) })
 		all, paths = append(all, d), append(paths, d.path)
 	}
 	return all, paths
@@ -87,7 +90,7 @@ func (d *loopDisk) mountNew(size int64) {
 
 func (d *loopDisk) mount() { d.run("mount", "-o", "loop,noinit_itable", d.image, d.path) }
 
-// unmount needs the server to have closed all of its files there.
+// unmount unmounts the disk. It retries until the server has closed all its files there.
 func (d *loopDisk) unmount() {
 	harness.Eventually(d.t, time.Minute, "unmounting "+d.path, func() error { return unix.Unmount(d.path, 0) })
 }
@@ -100,10 +103,12 @@ func (d *loopDisk) ioctl(request uint, value int) error {
 	return errors.Join(unix.IoctlSetPointerInt(int(f.Fd()), request, value), f.Close())
 }
 
-// fail makes every operation return an I/O error, and loses what was not synced.
+// fail shuts the file system down. Unsynced data is lost, and every later operation returns an I/O
+// error.
 func (d *loopDisk) fail() { require.NoError(d.t, d.ioctl(ext4Shutdown, ext4NoLogFlush)) }
 
-// hang blocks every write in the kernel. Not even SIGKILL ends a process that waits there.
+// hang freezes the file system until release is called, so that every write blocks in the kernel.
+// Not even SIGKILL ends a process that is blocked in this way.
 func (d *loopDisk) hang() (release func()) {
 	require.NoError(d.t, d.ioctl(fiFreeze, 0))
 	release = sync.OnceFunc(func() { _ = d.ioctl(fiThaw, 0) })
@@ -112,7 +117,7 @@ func (d *loopDisk) hang() (release func()) {
 	return release
 }
 
-// fill takes all free space.
+// fill allocates all free space of the disk, until release is called.
 func (d *loopDisk) fill() (release func()) {
 	f, err := os.Create(filepath.Join(d.path, "filler"))
 	require.NoError(d.t, err)
@@ -134,9 +139,9 @@ func (d *loopDisk) requireEmpty() {
 	require.Empty(d.t, entries, "the mount point (I27)")
 }
 
-// TestEachLoopDiskFails (I26, I27): with the code 2+2 on four real file systems under load, each
-// disk in turn fails, hangs, is unmounted, fills up and is replaced. Nothing that was acknowledged
-// is lost, encrypted objects open, and the status says what to do.
+// TestEachLoopDiskFails runs a server with the code 2+2 on four real file systems under load (I26,
+// I27). Each disk in turn fails, hangs, is unmounted, fills up and is replaced. No acknowledged
+// write may be lost, encrypted objects must stay readable, and the status must name the remedy.
 //
 //ci:part drives
 func TestEachLoopDiskFails(t *testing.T) {
@@ -174,14 +179,16 @@ func TestEachLoopDiskFails(t *testing.T) {
 			load.whilePaused(func() {
 				go func() { stopped <- n.Stop() }()
 				harness.Eventually(t, time.Minute, "the shutdown", func() error { return containsAll(n.Log(), "\tstopped") })
-				release() // the kernel keeps the process until then
+				// The process cannot exit until the frozen file system is released.
+				release()
 				require.NoError(t, <-stopped)
 				n.Run()
 			})
 		}
 		release()
 		if i > 0 {
-			_ = n.CLI(t, "disk", "add", d.path) // or else it is tried again by itself, later
+			// The command may fail, because the server also retries the disk automatically.
+			_ = n.CLI(t, "disk", "add", d.path)
 		}
 		awaitHealthy(t, n)
 
@@ -218,8 +225,8 @@ func TestEachLoopDiskFails(t *testing.T) {
 	require.Zero(t, code, "%v", problems)
 }
 
-// TestMinIOServerOnLoopDisks: MinIO's command line uses all disks, with the parity that it asks
-// for.
+// TestMinIOServerOnLoopDisks starts minikv with a MinIO command line that names four disks. The
+// server must use all of them, with the parity that MINIO_STORAGE_CLASS_STANDARD requests.
 //
 //ci:part drives
 func TestMinIOServerOnLoopDisks(t *testing.T) {

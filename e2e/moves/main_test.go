@@ -1,7 +1,11 @@
 //go:build e2e
 
-// Package moves tests clusters that move their shards, change their replication factor or rotate
-// their secret.
+// Package moves tests servers and clusters whose data moves: rebalancing, changes of the
+// replication factor, erasure-coded pools, disks that are added or lost, and restores of backups
+// that predate a move. It also tests downgrades and the rotation of the cluster secret.
+//
+// The package has only tests. Begin reading at TestClusterGrowsAndShrinks in rebalance_test.go. The
+// types traffic and diskLoad generate the load that most tests use.
 package moves
 
 import (

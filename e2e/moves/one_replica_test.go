@@ -9,8 +9,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestClusterMovesShardsWithOneReplica: with one replica of each blob, a move leaves no one who
-// confirmed a write before; still no request fails.
+// TestClusterMovesShardsWithOneReplica moves shards under load with a replication factor of 1.
+// After such a move, the shard has no volume left that confirmed its earlier writes. Still, no
+// request may fail.
 func TestClusterMovesShardsWithOneReplica(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--replication", "1"}})

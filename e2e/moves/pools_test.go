@@ -23,7 +23,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// movesTimeout is enough for a thousand moves of slots on a machine under load.
+// movesTimeout is long enough to move a thousand slots on a busy machine.
 const movesTimeout = 6 * time.Minute
 
 // stripedBucket is a bucket of objects that are large enough to be erasure-coded.
@@ -47,7 +47,7 @@ func (s *stripedBucket) put(n int) {
 	}
 }
 
-// writeDuring keeps writing while do runs.
+// writeDuring keeps writing objects in the background while do runs.
 func (s *stripedBucket) writeDuring(do func()) {
 	ctx, stop := context.WithCancel(s.t.Context())
 	var wg sync.WaitGroup
@@ -61,7 +61,8 @@ func (s *stripedBucket) writeDuring(do func()) {
 	do()
 }
 
-// read returns the first error. Wrong bytes fail the test.
+// read reads all objects through the given gateway, and returns the first error. It fails the test
+// if the gateway returns wrong bytes.
 func (s *stripedBucket) read(from *harness.Node) error {
 	client := from.AWS(noRetries)
 	for i := range s.count {
@@ -124,7 +125,8 @@ func (s *stripedBucket) awaitIntact() {
 	})
 }
 
-// codedFleet has one coordinator, one gateway and so many volumes. The horizon is 10 s behind.
+// codedFleet starts a cluster with one coordinator, one gateway and the given number of volumes,
+// and creates a bucket. The garbage collection horizon is only 10 s in the past.
 func codedFleet(t *testing.T, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *stripedBucket) {
 	return codedFleetWith(t, 1, volumes, change, args...)
 }
@@ -137,11 +139,14 @@ func codedFleetWith(t *testing.T, coordinators, volumes int, change func(string,
 	return f, &stripedBucket{t: t, gateway: f.Nodes["g1"], bucket: f.Nodes["g1"].Bucket(t)}
 }
 
-// TestCodedClusterRebuildsGrowsAndDrains, while it takes writes. At the end its pool is removed.
+// TestCodedClusterRebuildsGrowsAndDrains rebuilds a lost volume of an erasure-coded pool, adds a
+// volume and drains another, all while clients write. Finally, it empties and removes the pool.
 //
 //ci:part pools
 func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
-	f, s := codedFleetWith(t, 3, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "off") // the metadata survives two disks too
+	// The cluster has three coordinators, so that the metadata survives the loss of two disks, as the
+	// pool does.
+	f, s := codedFleetWith(t, 3, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "off")
 	g := s.gateway
 	require.Contains(t, s.run(2, "pool", "add", "2+3"), "M from 1 to 4 and at most K")
 	require.Contains(t, s.run(1, "pool", "add", "4+2"), "needs 6 disks, but 5")
@@ -204,15 +209,17 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 	s.awaitReadable("replicas again")
 }
 
-// TestRestoreAfterEverySlotHasMoved: the restored layout names only volumes that have forgotten
-// their pieces. The slots go to the volumes that have them, although the store is resumed at once.
+// TestRestoreAfterEverySlotHasMoved restores a backup whose shard table names only volumes that
+// have since deleted their pieces. The slots must be reassigned to the volumes that hold the
+// pieces, even though the store is resumed immediately.
 //
 //ci:part pools
 func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	f, s := codedFleet(t, 4, nil, "--rebalance.auto=false")
 	g, c := s.gateway, f.Nodes["c1"]
 	s.run(0, "pool", "add", "2+2", "--default")
-	g.Restart() // so that it knows the pool
+	// Restart the gateway, so that it uses the new pool immediately.
+	g.Restart()
 	s.put(20)
 	s.awaitPool("stripes", func(p ops.Pool) bool { return p.Stripes == 20 })
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -255,8 +262,9 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	s.awaitIntact()
 }
 
-// TestLostSegmentsOfPieces: m volumes that lose their data are repaired. With one more, reads fail,
-// verify names the objects, and the last pieces stay.
+// TestLostSegmentsOfPieces deletes the segment files of volumes in a 2+2 pool. The loss of two
+// volumes must be repaired. After the loss of three, reads must fail, minikv verify must list the
+// objects, and the remaining pieces must be kept.
 //
 //ci:part pools
 func TestLostSegmentsOfPieces(t *testing.T) {
@@ -298,8 +306,9 @@ func TestLostSegmentsOfPieces(t *testing.T) {
 	})
 }
 
-// TestOlderReleaseBesideAPool: its volume gets no slots, its gateway gives no wrong byte, its
-// coordinator is refused, and it does not open a volume with pieces.
+// TestOlderReleaseBesideAPool runs nodes of an older release in a cluster with an erasure-coded
+// pool. An older volume must get no slots, and an older gateway must return no wrong bytes. The
+// older release must refuse to open a volume with pieces, and the coordinator's metadata.
 //
 //ci:part pools
 func TestOlderReleaseBesideAPool(t *testing.T) {

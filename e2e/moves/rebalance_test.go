@@ -25,25 +25,31 @@ import (
 
 var movesKills = flag.Int("moves.kills", 2, "kills while shards are spread; half as many during each drain")
 
-// traffic writes and reads keys of its own without a client's retries, and knows what must be
-// there. What fails while another leader is elected is tried again, as clients do, and so is what
-// fails while the machine stands still.
+// traffic is a background load that overwrites and reads back its own keys, and records which data
+// was acknowledged. The SDK's retries are off, so that every failure is seen. Strict traffic
+// retries only the requests that fail during a leader election or a stall of the test machine.
 type traffic struct {
 	t      *testing.T
 	bucket string
 	nodes  []*harness.Node
-	strict bool // a failed request fails the test
+	strict bool // if true, a failed request fails the test
 
-	stop    context.CancelFunc
-	wg      sync.WaitGroup
-	ops     atomic.Int64
-	errs    atomic.Int64
-	retries atomic.Int64 // requests that failed while another leader was elected, or the machine stood still
+	stop context.CancelFunc
+	wg   sync.WaitGroup
+	// number of acknowledged writes
+	ops atomic.Int64
+	// number of failed requests, not counting retried ones
+	errs atomic.Int64
+	// retries counts the requests that were repeated because they failed during a leader election or a
+	// stall of the test machine.
+	retries atomic.Int64
 	terms   termTracker
-	stalls  *harness.Stalls // of strict traffic
+	stalls  *harness.Stalls // nil unless strict is true
 
-	mu    sync.Mutex
-	known map[string]uint64 // key: seed of its bytes; only what was acknowledged and is not being written
+	mu sync.Mutex
+	// known maps each key to the seed of its acknowledged body. A key is absent while it is being
+	// written, and after a failed write.
+	known map[string]uint64
 }
 
 func startTraffic(t *testing.T, bucket string, strict bool, nodes ...*harness.Node) *traffic {
@@ -74,8 +80,8 @@ func noRetries(o *s3.Options) { o.RetryMaxAttempts = 1 }
 
 func bytesOf(seed uint64) []byte { return harness.Noise(seed, int(seed%60_000)+1) }
 
-// try does a request, and again where another leader was elected, or the machine stood still, while
-// it failed; strict traffic has no other failures.
+// try calls do, which sends one request. For strict traffic, it retries if the request failed
+// during a leader election or a stall of the test machine, and fails the test for any other error.
 func (x *traffic) try(what string, do func() error) (err error) {
 	for range trafficTries {
 		began := time.Now()
@@ -106,14 +112,16 @@ const (
 	leaderTimeout    = time.Minute
 )
 
-// termTracker is the highest term of a leader that was seen, and when it was first.
+// termTracker records the highest Raft term that any node has reported, and when that term was
+// first seen.
 type termTracker struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	term uint64
 	seen time.Time
 }
 
-// poll asks the nodes in turn until one knows who leads.
+// poll queries the nodes in turn until one knows the leader, and records its term. It reports
+// whether any node knew a leader.
 func (l *termTracker) poll(nodes []*harness.Node) bool {
 	for _, n := range nodes {
 		st, err := n.StatusWithin(2 * time.Second)
@@ -130,8 +138,8 @@ func (l *termTracker) poll(nodes []*harness.Node) bool {
 	return false
 }
 
-// electedAfter waits until someone leads, and says whether the term is one that was first
-// seen after a moment.
+// electedAfter waits until the cluster has a leader, and reports whether its term was first seen
+// after the time began.
 func (l *termTracker) electedAfter(ctx context.Context, nodes []*harness.Node, began time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
@@ -143,8 +151,8 @@ func (l *termTracker) electedAfter(ctx context.Context, nodes []*harness.Node, b
 	return l.seen.After(began)
 }
 
-// write goes round over a few keys of its own: overwrite, read back, and now and then something
-// large.
+// write is the loop of worker w. It cycles through the worker's own keys, checks the current body
+// of each, and then overwrites it. Every 25th write is a 5 MiB object.
 func (x *traffic) write(ctx context.Context, w int) {
 	r := rand.New(rand.NewPCG(1, uint64(w)))
 	for i := 0; ctx.Err() == nil; i++ {
@@ -187,7 +195,9 @@ func (x *traffic) want(key string, seed uint64) []byte {
 }
 
 func (x *traffic) get(client *s3.Client, key string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(x.t.Context()), time.Minute) // a test that has failed already waits for it
+	// The request ignores the cancellation of the test, so it needs a timeout. Otherwise it could
+	// block the cleanup of a failed test.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(x.t.Context()), time.Minute)
 	defer cancel()
 	out, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: &x.bucket, Key: aws.String(key)})
 	if err != nil {
@@ -199,13 +209,13 @@ func (x *traffic) get(client *s3.Client, key string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// logStats logs what was done.
+// logStats logs the numbers of writes, failed requests and retries.
 func (x *traffic) logStats() {
 	x.t.Logf("%d writes, %d failed requests, %d more while a leader was elected or the machine stood still",
 		x.ops.Load(), x.errs.Load(), x.retries.Load())
 }
 
-// verify reads everything that was acknowledged.
+// verify reads all acknowledged objects through n, and checks their bodies.
 func (x *traffic) verify(n *harness.Node) {
 	x.t.Helper()
 	x.mu.Lock()
@@ -222,8 +232,8 @@ func (x *traffic) verify(n *harness.Node) {
 	}
 }
 
-// changeNode does something to a node; to ask for it twice is as to ask once, if the answer
-// to the first was lost.
+// changeNode calls the named admin operation for a node, and retries until it succeeds. The
+// operations are idempotent, so a retry after a lost response is safe.
 func changeNode(t *testing.T, n *harness.Node, name, node string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, name, func() error {
@@ -232,7 +242,8 @@ func changeNode(t *testing.T, n *harness.Node, name, node string) {
 	})
 }
 
-// requireOpRefused asks for what must be refused with a cause.
+// requireOpRefused calls the named admin operation, which must fail. It retries until the error
+// contains cause.
 func requireOpRefused(t *testing.T, n *harness.Node, name string, request any, cause string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, name, func() error {
@@ -248,14 +259,16 @@ func requireOpRefused(t *testing.T, n *harness.Node, name string, request any, c
 
 func awaitRepaired(t *testing.T, n *harness.Node) {
 	t.Helper()
-	// A staged object that moves while a volume is down gets fewer replicas.
+	// Also wait for the staged objects, because an object that is moved while a volume is down gets
+	// fewer replicas.
 	harness.StatusShows(t, n, "every replica is there", func(st ops.StatusAnswer) bool {
 		return st.Counts != nil && st.Counts.UnderReplicated+st.Counts.StagedObjects == 0
 	})
 }
 
-// TestClusterGrowsAndShrinks: 3 volumes become 5, shards are spread, 2 are drained and removed, all
-// under load of which no request fails; afterwards each replica alone has every byte.
+// TestClusterGrowsAndShrinks grows a cluster from three volumes to five and rebalances it, and then
+// drains and removes two volumes. No request may fail during that. Afterwards, each remaining
+// volume alone must be able to serve every object.
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--rebalance.auto=false"}})
@@ -295,7 +308,8 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	verifyEachVolumeAlone(t, x, n1, n3, v4, v5)
 }
 
-// verifyEachVolumeAlone reads everything from each of the volumes while the others are dead.
+// verifyEachVolumeAlone reads all acknowledged objects once for each of the volumes, while the
+// other volumes are killed.
 func verifyEachVolumeAlone(t *testing.T, x *traffic, through *harness.Node, volumes ...*harness.Node) {
 	t.Helper()
 	for _, only := range volumes {
@@ -313,9 +327,10 @@ func verifyEachVolumeAlone(t *testing.T, x *traffic, through *harness.Node, volu
 	}
 }
 
-// TestClusterMovesUnderKills: while shards are spread and drained, leader, sources and targets are
-// killed with kill -9 again and again. Moves end once all live; what left forgets its blobs when
-// the horizon has passed; every byte that was acknowledged is on each replica.
+// TestClusterMovesUnderKills repeatedly kills the leader and the sources and targets of moves with
+// SIGKILL, while shards are rebalanced and drained. The moves must finish once all nodes run, and
+// the drained volumes must delete their blobs after the horizon has passed. Each replica must have
+// every acknowledged byte.
 func TestClusterMovesUnderKills(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{
@@ -373,7 +388,8 @@ func leaderOf(t *testing.T, f *harness.Fleet) (leader *harness.Node) {
 	return leader
 }
 
-// pauseFor lets a fault last.
+// pauseFor sleeps for d, or until the test ends. Tests use it to let an injected fault last for a
+// while.
 func pauseFor(t *testing.T, d time.Duration) {
 	t.Helper()
 	timer := time.NewTimer(d)

@@ -17,9 +17,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestClusterReplicationChanges: from 1 replica to 3 under load of which no request fails; then
-// each volume alone has every byte; from 3 to 2, with the leader killed on the way; what was
-// let go is forgotten.
+// TestClusterReplicationChanges raises the replication factor from 1 to 3 under load, without a
+// failed request. Each volume alone must then serve every object. It then lowers the factor to 2
+// and kills the leader during that change. The surplus replicas must be deleted.
 func TestClusterReplicationChanges(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1, Args: []string{
@@ -67,16 +67,18 @@ func TestClusterReplicationChanges(t *testing.T) {
 	harness.AwaitPool(t, g, "two replicas", harness.SteadyAt(2))
 	harness.AwaitPool(t, g, "what was let go is forgotten", func(p ops.Pool) bool { return p.Kept == 0 })
 	harness.AwaitVolumes(t, g, "a third is gone", func(all map[string]ops.NodeVolume) bool {
-		now := all["v1"].Blobs + all["v2"].Blobs + all["v3"].Blobs // as they told a second ago
+		// These counts come from heartbeats, so they can be a second old.
+		now := all["v1"].Blobs + all["v2"].Blobs + all["v3"].Blobs
 		held = max(held, now)
 		return all["v1"].Shards+all["v2"].Shards+all["v3"].Shards == 48 && now <= held*3/4
 	})
 	x.verify(g)
 }
 
-// TestClusterZones: of 3 zones with 2 volumes each, no shard has two replicas in one, at first,
-// after another replication, and after a drain: everything can be read while a zone is gone, and,
-// once there are as many replicas as zones, while all others are.
+// TestClusterZones checks that with three zones of two volumes each, no shard has two replicas in
+// one zone: initially, after a change of the replication factor, and after a drain. With two
+// replicas, all objects must be readable while any one zone is down, and with three, while any two
+// zones are down.
 func TestClusterZones(t *testing.T) {
 	t.Parallel()
 	zone := func(name string) string { return "z" + string('a'+(name[1]-'1')%3) }
@@ -105,7 +107,8 @@ func TestClusterZones(t *testing.T) {
 			}
 		}
 		for i := range keys {
-			harness.Eventually(t, 2*time.Minute, "what is elsewhere", func() error { // those that have just come back are asked again soon
+			// Retry, because the gateway may need a moment to reconnect to volumes that have just restarted.
+			harness.Eventually(t, 2*time.Minute, "what is elsewhere", func() error {
 				got, err := reads.get(g.AWS(noRetries), fmt.Sprint("k", i))
 				if err == nil && string(got) != string(harness.ForVolumes(fmt.Sprint("v", i))) {
 					t.Fatalf("without %v: k%d is %q", zones, i, got)
@@ -139,8 +142,8 @@ func TestClusterZones(t *testing.T) {
 	each()
 }
 
-// TestClusterWeights: a volume that joins with a weight gets shards by it; another weight moves
-// shards when they are spread.
+// TestClusterWeights checks that volumes initially get shards in proportion to --volume-weight, and
+// that after minikv node set-weight, a rebalance moves shards to match the new weights.
 func TestClusterWeights(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{

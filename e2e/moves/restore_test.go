@@ -19,8 +19,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// fastCollectionArgs are the settings with which volumes delete within seconds what has moved away
-// or was deleted. down-after is short, but no volume is ever out.
+// fastCollectionArgs are flags with which volumes delete moved and deleted blobs within seconds. A
+// stopped volume soon counts as down, but is never replaced automatically during a test.
 var fastCollectionArgs = []string{
 	"--shards", "16", "--epoch.interval", "1s", "--epoch.lag", "10", "--collect.interval", "1s", "--queue.delay", "1s",
 	"--soft-delete.period", "off", "--down-after", "10s", "--rebalance.auto=false", "--staging.mode", "off",
@@ -33,7 +33,8 @@ func takeBackup(t *testing.T, n *harness.Node) string {
 	return file
 }
 
-// restoreDisks stops a single process, restores a backup onto its disks, and starts it.
+// restoreDisks stops a single-process server, restores a metadata backup onto the given disks, and
+// starts the server again.
 func restoreDisks(t *testing.T, n *harness.Node, backup string, disks []string) {
 	t.Helper()
 	require.NoError(t, n.Stop())
@@ -46,7 +47,8 @@ func restoreDisks(t *testing.T, n *harness.Node, backup string, disks []string) 
 	n.Run()
 }
 
-// replaceDisk replaces a working disk by an empty one, and then erases it.
+// replaceDisk replaces the working disk at the path old with a new, empty directory, and then
+// deletes the old directory. It returns the new path.
 func replaceDisk(t *testing.T, n *harness.Node, old string) (path string) {
 	t.Helper()
 	isOld := func(d ops.Disk) bool { return d.Path == old && d.Number != 0 }
@@ -59,7 +61,8 @@ func replaceDisk(t *testing.T, n *harness.Node, old string) (path string) {
 	return path
 }
 
-// awaitEvicted waits until nothing moves, and the volumes hold only what belongs on them.
+// awaitEvicted waits until no shard is moving, and the volumes have deleted all blobs that no
+// longer belong on them.
 func awaitEvicted(t *testing.T, n *harness.Node) {
 	t.Helper()
 	harness.Eventually(t, movesTimeout, "the end of all moves", func() error {
@@ -72,8 +75,9 @@ func awaitEvicted(t *testing.T, n *harness.Node) {
 	})
 }
 
-// requireRecovered checks that the restored store becomes healthy by itself, that all objects can
-// be read from then on, and that it takes writes and keeps everything once it is resumed.
+// requireRecovered checks that a restored store becomes healthy without an operator, and that all
+// objects are then readable without retries. The store must also accept writes, and lose nothing
+// after minikv resume.
 func requireRecovered(t *testing.T, n *harness.Node, load *diskLoad) {
 	t.Helper()
 	awaitHealthy(t, n)
@@ -89,7 +93,7 @@ func requireRecovered(t *testing.T, n *harness.Node, load *diskLoad) {
 	awaitIntact(t, n, "--deep")
 }
 
-// requireLost checks how many blobs the first verification after a restore reports as lost.
+// requireLost runs minikv verify, and checks that it reports the given number of blobs as lost.
 func requireLost(t *testing.T, n *harness.Node, blobs int64) (a ops.VerifyAnswer) {
 	t.Helper()
 	r := n.CLI(t, "verify", "--json")
@@ -99,6 +103,8 @@ func requireLost(t *testing.T, n *harness.Node, blobs int64) (a ops.VerifyAnswer
 	return a
 }
 
+// startWithBackup starts a server with fastCollectionArgs and the given number of disks, and writes
+// some objects. It returns the server, its load, and the path of a metadata backup.
 func startWithBackup(t *testing.T, disks int, args ...string) (*harness.Node, *diskLoad, string) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: disks, Args: slices.Concat(fastCollectionArgs, []string{"--disks.shared", "--ballast.size", "1MiB"}, args)})
@@ -107,8 +113,9 @@ func startWithBackup(t *testing.T, disks int, args ...string) (*harness.Node, *d
 	return n, load, takeBackup(t, n)
 }
 
-// TestRestoreFindsReplacedDisks: the backup knows only one of the four disks. No blob is copied,
-// and the only object that is reported is the one that was deleted after the backup.
+// TestRestoreFindsReplacedDisks restores backups after three of the four disks have been replaced.
+// The store must find the data on the new disks without copying a blob. The only loss that it may
+// report is the object that was deleted after the backup.
 //
 //ci:part restores
 func TestRestoreFindsReplacedDisks(t *testing.T) {
@@ -140,8 +147,8 @@ func TestRestoreFindsReplacedDisks(t *testing.T) {
 	requireRecovered(t, n, load)
 }
 
-// TestRestoreFindsRebalancedData: disks were added, one was drained, and the store has a new pool
-// and fewer replicas.
+// TestRestoreFindsRebalancedData restores a backup that was taken before disks were added, one disk
+// was drained, a pool was added and the replication factor was lowered. No data may be lost.
 //
 //ci:part restores
 func TestRestoreFindsRebalancedData(t *testing.T) {
@@ -163,7 +170,8 @@ func TestRestoreFindsRebalancedData(t *testing.T) {
 	requireRecovered(t, n, load)
 }
 
-// TestRestoreFindsTheDataOfAGrownStore: the only disk of the backup is gone.
+// TestRestoreFindsTheDataOfAGrownStore restores the backup of a store with one disk, after a second
+// disk was added and the first one was replaced. No data may be lost.
 //
 //ci:part restores
 func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
@@ -179,8 +187,9 @@ func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
 	requireRecovered(t, n, load)
 }
 
-// TestRestoreFindsReplacedNodes: all volumes of the backup were drained and removed. The new ones
-// start only after the restored cluster has been resumed, and nothing counts as lost meanwhile.
+// TestRestoreFindsReplacedNodes restores a backup after all the volumes that it knows were drained
+// and removed. The new volumes start only after the restored cluster has been resumed, and no blob
+// may count as lost before they do.
 //
 //ci:part restores
 func TestRestoreFindsReplacedNodes(t *testing.T) {
@@ -226,8 +235,8 @@ func TestRestoreFindsReplacedNodes(t *testing.T) {
 	requireRecovered(t, g, load)
 }
 
-// TestRestoreFindsDisksOfACluster: the store is recovered from a coordinator's directory that is
-// older than the replacement of a disk on each node.
+// TestRestoreFindsDisksOfACluster recovers a cluster from a copy of a coordinator's directory that
+// was made before one disk of each node was replaced. No data may be lost.
 //
 //ci:part restores
 func TestRestoreFindsDisksOfACluster(t *testing.T) {

@@ -18,12 +18,14 @@ import (
 	"minikv/e2e/harness"
 )
 
-// rollingLoad has clients write and read at every node that is not away, and fails the test for
-// each refusal.
+// rollingLoad writes and reads objects through every node that is not being restarted. Any failed
+// request fails the test.
 type rollingLoad struct {
-	t       *testing.T
-	nodes   []*harness.Node
-	serving []sync.RWMutex // a request has it for reading, who restarts the node for writing
+	t     *testing.T
+	nodes []*harness.Node
+	// serving has one lock for each node. Requests hold it for reading, and restart holds it for
+	// writing.
+	serving []sync.RWMutex
 	done    atomic.Int64
 	clients []*s3.Client
 }
@@ -53,7 +55,8 @@ func (l *rollingLoad) run(worker int, bucket string, stop <-chan struct{}) {
 	}
 }
 
-// restart ends a node, changes it, starts it, and waits until all is well and requests go on.
+// restart stops the node with the index at, calls change, and starts the node again. It then waits
+// until the cluster is healthy and has served more requests.
 func (l *rollingLoad) restart(at int, change func(n *harness.Node)) {
 	n := l.nodes[at]
 	l.serving[at].Lock()
@@ -73,8 +76,9 @@ func (l *rollingLoad) restart(at int, change func(n *harness.Node)) {
 	})
 }
 
-// TestClusterSecretChanges: docs/guides/cluster.md has the steps. No request is refused meanwhile,
-// the last release takes part in the first one, and stored access keys work on.
+// TestClusterSecretChanges rotates the cluster secret with two rolling restarts, as
+// docs/guides/cluster.md describes. The nodes run the last release until their first restart. No
+// request may fail, and stored access keys must keep working.
 func TestClusterSecretChanges(t *testing.T) {
 	t.Parallel()
 	c := harness.StartReleaseCluster(t, 3)
@@ -101,7 +105,8 @@ func TestClusterSecretChanges(t *testing.T) {
 	l.restart(2, both)
 	r := c.Nodes[2].Ask(t, "key", "add")
 	require.Zero(t, r.Code, r.Err)
-	words := strings.Fields(r.Out) // access key ID secret key SECRET
+	// The output has the form "access key ID secret key SECRET".
+	words := strings.Fields(r.Out)
 	id, secret := words[2], words[5]
 	for at := range c.Nodes {
 		l.restart(at, func(n *harness.Node) { n.SetEnv("MINIKV_CLUSTER_SECRET_OLD", "") })
@@ -111,7 +116,7 @@ func TestClusterSecretChanges(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	// What a node has written shows no secret to who reads its files or its log.
+	// No data file, log or backup may contain a secret key or a cluster secret in plaintext.
 	for _, n := range c.Nodes {
 		requireNoSecrets(t, n.Data, []byte(n.Log()), secret, after, harness.ClusterSecret)
 	}
@@ -120,8 +125,8 @@ func TestClusterSecretChanges(t *testing.T) {
 	requireNoSecrets(t, filepath.Dir(backup), nil, secret, after, harness.ClusterSecret)
 }
 
-// requireNoSecrets looks for secrets in a text and in all files of a folder but those that are for
-// secrets.
+// requireNoSecrets fails the test if text, or any file below dir, contains one of the secrets. It
+// skips ring.key and credentials.json, which exist to hold secrets.
 func requireNoSecrets(t *testing.T, dir string, text []byte, secrets ...string) {
 	t.Helper()
 	look := func(name string, b []byte) {
@@ -132,7 +137,8 @@ func requireNoSecrets(t *testing.T, dir string, text []byte, secrets ...string) 
 	look("the log", text)
 	require.NoError(t, filepath.WalkDir(dir, func(name string, d os.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() || d.Name() == "ring.key" || d.Name() == "credentials.json" {
-			return nil // files of a running store come and go
+			// Errors are ignored, because a running store may delete files during the walk.
+			return nil
 		}
 		b, err := os.ReadFile(name)
 		if err == nil {

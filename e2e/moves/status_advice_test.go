@@ -14,7 +14,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// awaitProblem waits until the status has a problem of the kind, and returns it with the status.
+// awaitProblem waits until the status reports a problem of the given kind. It returns that problem
+// and the whole status.
 func awaitProblem(t *testing.T, n *harness.Node, kind ops.ProblemKind) (ops.Problem, ops.StatusAnswer) {
 	t.Helper()
 	is := func(p ops.Problem) bool { return p.Code == kind.Code }
@@ -22,12 +23,15 @@ func awaitProblem(t *testing.T, n *harness.Node, kind ops.ProblemKind) (ops.Prob
 	return st.Problems[slices.IndexFunc(st.Problems, is)], st
 }
 
+// requireNoWaiting fails the test if the status advises the operator to wait, or claims that data
+// is being rebuilt.
 func requireNoWaiting(t *testing.T, st ops.StatusAnswer) {
 	t.Helper()
 	require.NotRegexp(t, `\bwait\b|being rebuilt`, strings.Join(st.Reasons, "\n"))
 }
 
-// TestStatusOfAPausedRebuild in a single process.
+// TestStatusOfAPausedRebuild replaces a disk of a single server while rebalancing is paused. The
+// status must advise minikv rebalance resume instead of waiting.
 //
 //ci:part layouts
 func TestStatusOfAPausedRebuild(t *testing.T) {
@@ -44,8 +48,9 @@ func TestStatusOfAPausedRebuild(t *testing.T) {
 	applyRemedies(t, n, nil)
 }
 
-// TestStatusOfALostMajority (I14): out-after rebuilds what has its quorum, and no more. The other
-// moves are blocked, and say so everywhere, until an operator gives up the disks.
+// TestStatusOfALostMajority loses two of six disks (I14). After out-after, only the shards that
+// still have a quorum are rebuilt. The other moves must be reported as blocked in the status, in
+// minikv rebalance status and in the log, until an operator declares the disks lost.
 //
 //ci:part layouts
 func TestStatusOfALostMajority(t *testing.T) {
@@ -74,7 +79,9 @@ func TestStatusOfALostMajority(t *testing.T) {
 	objects.checkRecovered(n)
 }
 
-// TestStatusOfReplicasOnOneMachine: a server with three disks becomes a node of a cluster.
+// TestStatusOfReplicasOnOneMachine turns a server with three disks into one node of a cluster. The
+// status must report that the replicas share that node, and its remedy must spread them over the
+// nodes.
 //
 //ci:part layouts
 func TestStatusOfReplicasOnOneMachine(t *testing.T) {
@@ -89,8 +96,9 @@ func TestStatusOfReplicasOnOneMachine(t *testing.T) {
 	require.Equal(t, 2, defaultPool(t, n).Present.Nodes)
 }
 
-// TestStatusOfAWideCode: the replicas bound what a pool survives, until the advised command has
-// raised their number.
+// TestStatusOfAWideCode uses the code 3+3 with three replicas for small blobs. The pool must report
+// that it survives only two lost disks, until the advised command has raised the replication factor
+// to four.
 //
 //ci:part layouts
 func TestStatusOfAWideCode(t *testing.T) {
@@ -104,7 +112,9 @@ func TestStatusOfAWideCode(t *testing.T) {
 	require.NotContains(t, mustRun(t, n, "pool", "list"), "set-replication")
 }
 
-// TestMetadataOnSSDs follows docs/guides/disks.md on a new server, whose code has counted the SSDs.
+// TestMetadataOnSSDs follows docs/guides/disks.md to reserve two of six disks of a new server for
+// the metadata. The automatic erasure code was chosen for all six disks, so it must be replaced by
+// one that fits the other four.
 //
 //ci:part layouts
 func TestMetadataOnSSDs(t *testing.T) {

@@ -21,7 +21,9 @@ func requireEmpty(t *testing.T, dir string) {
 	require.Empty(t, entries)
 }
 
-// TestAnUnmountedDiskIsNotFormatted (I27), by the evidence of /etc/fstab and of the store's record.
+// TestAnUnmountedDiskIsNotFormatted checks that neither minikv disk add nor a start formats the
+// mount point of an unmounted disk (I27). The evidence for such a path is the store's list of
+// disks, or /etc/fstab.
 //
 //ci:part drives
 func TestAnUnmountedDiskIsNotFormatted(t *testing.T) {
@@ -61,7 +63,9 @@ func TestAnUnmountedDiskIsNotFormatted(t *testing.T) {
 	requireEmpty(t, paths[0])
 }
 
-// TestBtrfs: subvolumes are one disk, and a store starts although overwriting needs space (I11).
+// TestBtrfs checks that directories in different subvolumes of one Btrfs file system count as one
+// disk. A store must also start on full Btrfs disks, where even overwriting a file needs free space
+// (I11).
 //
 //ci:part drives
 func TestBtrfs(t *testing.T) {
