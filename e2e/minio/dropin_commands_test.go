@@ -16,9 +16,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestMinikvCommandsInMinIOContainer: in the container of a server that was started as minio, the
-// commands of minikv find root's credentials, the REST bucket appears at its first use, and probes
-// are not logged.
+// TestMinikvCommandsInMinIOContainer runs minikv commands in the container of a server that was
+// started as minio. They must find root's credentials in MinIO's variables. The REST API's bucket
+// must be created only at its first use, and health probes must not be logged.
 func TestMinikvCommandsInMinIOContainer(t *testing.T) {
 	t.Parallel()
 	r, rest := newSandbox(t), harness.FreePort(t)
@@ -28,7 +28,8 @@ func TestMinikvCommandsInMinIOContainer(t *testing.T) {
 	server := r.container(t.Context(), env, "exec minio server /data")
 	server.Stdout, server.Stderr = &log, &log
 	require.NoError(t, server.Start())
-	t.Cleanup(func() { _ = server.Wait() }) // the end of the test kills it
+	// The end of the test's context kills the server.
+	t.Cleanup(func() { _ = server.Wait() })
 	harness.Eventually(t, time.Minute, "the server", func() error {
 		return r.container(t.Context(), env, "curl -fsS http://localhost:9000/minio/health/ready").Run()
 	})
@@ -48,7 +49,8 @@ func TestMinikvCommandsInMinIOContainer(t *testing.T) {
 	})
 	require.NotContains(t, log.String(), "Health")
 
-	// Durations with days, a policy as PowerShell saves it, and the source of wrong credentials.
+	// The commands accept a policy file in UTF-16, as PowerShell saves it, and a duration with days.
+	// An authentication error names the source of the credentials.
 	policy := []byte{0xff, 0xfe}
 	for _, c := range []byte("\r\n" + objectPolicy) {
 		policy = append(policy, c, 0)
@@ -59,8 +61,9 @@ func TestMinikvCommandsInMinIOContainer(t *testing.T) {
 		minikv status --config client.yaml 2>&1 | grep 'credentials from access_key and secret_key in client.yaml'`)
 }
 
-// TestMCFindsAliasesInHomeOrFallbackDir: mc keeps aliases in ~/.mc, unless only the image's spare
-// folder is there or can be created.
+// TestMCFindsAliasesInHomeOrFallbackDir checks that mc reads its aliases from ~/.mc if that
+// directory exists, and otherwise from the container image's fallback directory,
+// MC_SPARE_CONFIG_DIR.
 func TestMCFindsAliasesInHomeOrFallbackDir(t *testing.T) {
 	t.Parallel()
 	r := newSandbox(t)

@@ -23,6 +23,7 @@ import (
 const objectPolicy = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow",
   "Action": ["s3:GetObject", "s3:PutObject", "s3:ListBucket"], "Resource": ["arn:aws:s3:::app", "arn:aws:s3:::app/*"]}]}`
 
+// deployments are the cases of TestDropInReplacementForMinIO.
 var deployments = []deployment{
 	{name: "compose: the entry point makes the bucket",
 		env:     "MINIO_ROOT_USER=minio MINIO_ROOT_PASSWORD=miniosecret",
@@ -202,7 +203,8 @@ func checkAnonymousRead(t *testing.T, _ *s3.Client, r *sandbox) {
 	require.Equal(t, "text", fetch(t, "http://"+r.s3+"/"+r.bucket+"/a%20folder/first.txt"))
 }
 
-// checkMinIOPaths sends what health checks, links, Prometheus and MinIO's replication send.
+// checkMinIOPaths sends the MinIO-specific requests of health checks, links to the console,
+// Prometheus and MinIO's replication, and checks the responses.
 func checkMinIOPaths(t *testing.T, app *s3.Client, r *sandbox) {
 	for address, want := range map[string]string{
 		r.console + "/minio/health/live": "200", r.console + "/minio/health/cluster": "200", r.console + "/login": "200 <!doctype html>",

@@ -24,27 +24,31 @@ import (
 	"minikv/e2e/harness"
 )
 
-// deployment is how a compose file, a chart or a workflow uses the images minio/minio,
-// bitnami/minio and minio/mc.
+// deployment describes how a compose file, a Helm chart or a CI workflow uses the images
+// minio/minio, bitnami/minio and minio/mc.
 type deployment struct {
-	name       string
-	env        string            // of the server, separated by spaces
-	files      map[string]string // that are mounted
-	command    string            // entry point and command of the server, as a line for a shell
-	health     string            // asked until it succeeds; empty: the port is
-	execScript string            // done in the server's container once it runs
-	setup      string            // script of a second container
-	setupEnv   string            // environment of that one
-	bucket     string            // that the application uses
-	key        string            // of the application, with its secret; empty: minioadmin
+	name    string
+	env     string            // the server's environment variables, separated by spaces
+	files   map[string]string // contents of the mounted files, by path
+	command string            // the server's entry point and arguments, as a shell command
+	// health is a command that is repeated until it succeeds. If it is empty, the readiness endpoint
+	// is polled.
+	health     string
+	execScript string // run in the server's container once the server is healthy
+	setup      string // script that runs in a second container
+	setupEnv   string // environment variables of the setup script
+	bucket     string // the bucket that the application uses
+	key        string // the application's access key; minioadmin if empty
 	secret     string
-	wantLog    string                                         // the server's log
-	refused    bool                                           // the server ends with that
-	check      func(t *testing.T, app *s3.Client, r *sandbox) // what else the application expects
+	wantLog    string // text that the server's log must contain
+	refused    bool   // if true, the server must exit with an error
+	// check, if not nil, makes additional assertions with the application's client.
+	check func(t *testing.T, app *s3.Client, r *sandbox)
 }
 
-// TestDropInReplacementForMinIO: files that were written for MinIO work when the binary has the
-// names of its programs. Each stands for many public ones.
+// TestDropInReplacementForMinIO checks that deployments that were written for MinIO work when the
+// minikv binary is installed under the names minio, mc, curl and docker-entrypoint.sh. Each case
+// represents many public compose files, charts and workflows.
 func TestDropInReplacementForMinIO(t *testing.T) {
 	t.Parallel()
 	for _, s := range deployments {
@@ -55,18 +59,21 @@ func TestDropInReplacementForMinIO(t *testing.T) {
 	}
 }
 
-// sandbox is a folder that stands for the root of containers, with their ports on loopback.
+// sandbox simulates containers without Docker. A temporary directory is their root file system, and
+// free loopback ports replace MinIO's ports.
 type sandbox struct {
-	t        *testing.T
-	dir      string
-	s3       string // host:port
-	console  string // host:port of the console
+	t       *testing.T
+	dir     string
+	s3      string // host:port of the S3 API
+	console string // host:port of the console
+	// rewriter replaces the paths and ports of a container with those of the sandbox.
 	rewriter *strings.Replacer
 
-	bucket string // that the application uses
+	bucket string // the bucket that the application uses
 }
 
-// containerDirs are folders of containers.
+// containerDirs lists the absolute paths in containers that the sandbox maps into its own
+// directory.
 var containerDirs = []string{"/data", "/export", "/storage", "/minio_data", "/config", "/policies", "/certs", "/secrets", "/seed", "/tmp"}
 
 func newSandbox(t *testing.T) *sandbox {
@@ -87,11 +94,13 @@ func newSandbox(t *testing.T) *sandbox {
 	return r
 }
 
-// container is a shell with the environment of one.
+// container returns a command that runs a shell line as if in a container with the given
+// environment variables.
 func (r *sandbox) container(ctx context.Context, env, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "sh", "-c", r.rewriter.Replace(line))
 	cmd.Dir = r.dir
-	cmd.Env = []string{"PATH=" + r.dir + "/bin:/usr/bin:/bin", "HOME=" + r.dir + "/home", "MINIO_ADDRESS=" + r.s3, // unless a flag says it
+	// MINIO_ADDRESS applies only if the command has no --address flag.
+	cmd.Env = []string{"PATH=" + r.dir + "/bin:/usr/bin:/bin", "HOME=" + r.dir + "/home", "MINIO_ADDRESS=" + r.s3,
 		"MINIKV_REST=127.0.0.1:0", "MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=64MiB"}
 	for pair := range strings.FieldsSeq(r.rewriter.Replace(env)) {
 		cmd.Env = append(cmd.Env, pair)
@@ -148,7 +157,8 @@ func (s *deployment) run(t *testing.T) {
 	}
 	defer func() {
 		_ = syscall.Kill(-server.Process.Pid, syscall.SIGTERM)
-		if err := <-ended; err != nil && !strings.Contains(s.command, "sh -c") { // a shell ends by the signal
+		// A wrapping shell is itself terminated by the signal, so its exit status is not 0.
+		if err := <-ended; err != nil && !strings.Contains(s.command, "sh -c") {
 			t.Errorf("the server ended with %v", err)
 		}
 		if t.Failed() {
@@ -184,7 +194,8 @@ func (s *deployment) run(t *testing.T) {
 	r.actAsApplication(s)
 }
 
-// actAsApplication makes the first calls of an application.
+// actAsApplication sends the typical first requests of an application: an upload, a download, a
+// listing and a presigned GET. It then calls the deployment's check function.
 func (r *sandbox) actAsApplication(s *deployment) {
 	t, key, secret := r.t, s.key, s.secret
 	if key == "" {
@@ -211,7 +222,8 @@ func (r *sandbox) actAsApplication(s *deployment) {
 	}
 }
 
-// fetch is the answer to a GET without credentials; "": it is refused.
+// fetch sends a GET without credentials, and returns the response body. It returns "" if the status
+// is not 200.
 func fetch(t *testing.T, address string) string {
 	a, err := http.Get(address)
 	require.NoError(t, err)

@@ -21,13 +21,14 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// varyingFields differ between any two servers. Both must have them, or neither.
+// varyingFields lists the fields of an event whose values differ between any two servers. The test
+// checks only that both servers set them, or that neither does.
 var varyingFields = []string{
 	"eventTime", "x-amz-id-2", "x-amz-request-id", "x-minio-deployment-id", "x-minio-origin-endpoint", "sequencer", "versionId",
 }
 
-// TestEventsMatchThoseFromMinIO makes the same requests to both servers, and compares every field
-// of the messages that a webhook gets.
+// TestEventsMatchThoseFromMinIO sends the same requests to a real MinIO server and to minikv, and
+// compares every field of the events that a webhook receives.
 func TestEventsMatchThoseFromMinIO(t *testing.T) {
 	t.Parallel()
 	theirs := eventsOf(t, func(env map[string]string) *harness.Node {
@@ -41,7 +42,8 @@ func TestEventsMatchThoseFromMinIO(t *testing.T) {
 		env["MINIKV_S3_URL"] = "http://s3.test"
 		return harness.Start(t, harness.Options{Env: env})
 	})
-	// The differences that the manual lists, and an ETag that each server makes up.
+	// Ignore the differences that the documentation lists, and the ETag of an SSE-KMS object, which
+	// each server chooses on its own.
 	delete(ours["put of an empty object"], "Records.s3.object.size")
 	ours["put with SSE-KMS"]["Records.s3.object.eTag"] = theirs["put with SSE-KMS"]["Records.s3.object.eTag"]
 	for step, want := range theirs {
@@ -50,12 +52,14 @@ func TestEventsMatchThoseFromMinIO(t *testing.T) {
 	}
 }
 
-// eventsOf returns the fields of the message that each of some requests causes.
+// eventsOf starts a server with a webhook target, and sends it a series of requests. It returns the
+// flattened fields of the event that each request causes, keyed by the name of the step.
 func eventsOf(t *testing.T, start func(env map[string]string) *harness.Node) map[string]map[string]string {
 	messages := make(chan map[string]string, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var message any
-		if json.NewDecoder(r.Body).Decode(&message) == nil { // MinIO also tests the connection
+		// Ignore MinIO's connection tests, which have no JSON body.
+		if json.NewDecoder(r.Body).Decode(&message) == nil {
 			fields := map[string]string{}
 			flatten("", message, fields)
 			messages <- fields
@@ -72,7 +76,8 @@ func eventsOf(t *testing.T, start func(env map[string]string) *harness.Node) map
 			Events:   []types.Event{"s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:Replication:*", "s3:ObjectRestore:*", "s3:ObjectTransition:*"},
 			Filter:   &types.NotificationConfigurationFilter{Key: &types.S3KeyFilter{FilterRules: []types.FilterRule{{Name: "suffix", Value: aws.String(".t?t")}}}},
 		}}}}
-	harness.Eventually(t, 20*time.Second, "the server has its target", func() error { // MinIO sets it up after it is ready
+	// Retry, because MinIO sets up its targets after it reports that it is ready.
+	harness.Eventually(t, 20*time.Second, "the server has its target", func() error {
 		_, err := c.PutBucketNotificationConfiguration(ctx, rules)
 		return err
 	})
@@ -134,7 +139,8 @@ func eventsOf(t *testing.T, start func(env map[string]string) *harness.Node) map
 	return all
 }
 
-// flatten lists the values of a JSON document by their paths.
+// flatten adds the leaf values of a JSON document to the map into, keyed by their dotted paths. It
+// replaces the values of varyingFields with "(any)".
 func flatten(path string, value any, into map[string]string) {
 	switch v := value.(type) {
 	case map[string]any:

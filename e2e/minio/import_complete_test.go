@@ -12,7 +12,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestImportWithoutFalseLosses has imports that can be complete, and so must exit with 0.
+// TestImportWithoutFalseLosses runs imports that can copy everything, and checks that they exit
+// with 0 instead of reporting a loss.
 func TestImportWithoutFalseLosses(t *testing.T) {
 	t.Parallel()
 	s := storePair{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}

@@ -21,7 +21,7 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// follower is a running import --follow.
+// follower is a running minikv import --follow process.
 type follower struct {
 	*exec.Cmd
 	lines *bufio.Scanner
@@ -75,9 +75,11 @@ func TestImportFinalPass(t *testing.T) {
 	f.await(t, "in step")
 	f.await(t, "not copied: all: versions: ")
 
-	// A client that replaces the bytes of a copy may keep its metadata.
+	// A client at the destination may replace the data of a copied object and keep its import
+	// metadata. The final pass must not delete that object.
 	here.put("all/edited", "2", encryptHeader, "aws:kms", "X-Amz-Meta-Minikv-Import", here.header("all/edited", "X-Amz-Meta-Minikv-Import"))
-	require.NoError(t, f.Process.Signal(syscall.SIGSTOP)) // so that the final pass has the work
+	// Suspend the importer, so that the following changes are left for its final pass.
+	require.NoError(t, f.Process.Signal(syscall.SIGSTOP))
 	there.do("DELETE", "second/random", "")
 	there.do("DELETE", "second/edited", "")
 	there.put("second/of-second?tagging", tagDocument("late"))
@@ -91,7 +93,8 @@ func TestImportFinalPass(t *testing.T) {
 
 	f = s.follow(t, "--bucket", "first")
 	f.await(t, "in step: both sides are equal")
-	s.from.Kill() // the final pass cannot end
+	// Without the source, the final pass cannot finish.
+	s.from.Kill()
 	require.NoError(t, f.Process.Signal(syscall.SIGINT))
 	f.await(t, "minikv: final pass")
 	require.NoError(t, f.Process.Signal(syscall.SIGINT))

@@ -15,7 +15,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// Another product's buckets come over whole, through its own ways to answer, and go back.
+// TestImportFromAnotherServer imports a bucket from VersityGW, whose responses differ in detail
+// from those of minikv and MinIO. The copy must be complete, and so must an export back to
+// VersityGW.
 //
 //ci:part foreign
 func TestImportFromAnotherServer(t *testing.T) {
@@ -37,7 +39,8 @@ func TestImportFromAnotherServer(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, policy, *got.Policy)
 
-	// Later runs copy what changed there, and its deletions if they are asked for.
+	// A later run copies the objects that changed at the source and, with --delete, also its
+	// deletions.
 	require.NoError(t, harness.PutKey(t.Context(), there, bucket, "random/001", []byte("newer")))
 	_, err = there.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String("random/002")})
 	require.NoError(t, err)
@@ -51,7 +54,8 @@ func TestImportFromAnotherServer(t *testing.T) {
 	require.Equal(t, want, portableProperties(t, there, "back"))
 }
 
-// Versions of another product's bucket come over in their order.
+// TestImportOfForeignVersions checks that the versions of a VersityGW bucket are imported in their
+// original order.
 //
 //ci:part foreign
 func TestImportOfForeignVersions(t *testing.T) {

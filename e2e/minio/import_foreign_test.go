@@ -19,7 +19,7 @@ import (
 	"minikv/internal/testenv"
 )
 
-// startVersityGW starts VersityGW, which e2e/versitygw builds.
+// startVersityGW starts VersityGW, a third-party S3 server that the module in e2e/versitygw builds.
 func startVersityGW(t *testing.T) *harness.Node {
 	t.Helper()
 	bin := testenv.Need(t, "versitygw")
@@ -42,16 +42,18 @@ func startVersityGW(t *testing.T) *harness.Node {
 	return &harness.Node{S3: "http://" + addr}
 }
 
-// portableProperties is what of an object any S3 server shows.
+// portableProperties is like visibleProperties, but keeps only the properties that every S3 server
+// reports in the same way.
 func portableProperties(t *testing.T, c *s3.Client, bucket string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for key, text := range visibleProperties(t, c, bucket) {
 		var fields []any
 		require.NoError(t, json.Unmarshal([]byte(text), &fields))
-		// Neither the storage class, which is a name here, nor a checksum that the other
-		// server does not have.
-		tags, _ := fields[11].([]any) // a set: each answer has its own order
+		// Omit the storage class, which is only a label in minikv, and the CRC64NVME checksum, which the
+		// other server may not have.
+		// Sort the tags, because each response can have them in a different order.
+		tags, _ := fields[11].([]any)
 		slices.SortFunc(tags, func(a, b any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 		all[key] = fmt.Sprint(fields[0], fields[1], fields[3:10], tags)
 	}

@@ -24,7 +24,7 @@ import (
 	"minikv/internal/testenv"
 )
 
-// startMinIO starts a MinIO server of its own, which .ci/run installs.
+// startMinIO starts a real MinIO server for the test. The script .ci/run installs its binary.
 func startMinIO(t *testing.T) *harness.Node {
 	t.Helper()
 	bin := testenv.Need(t, "minio")
@@ -32,7 +32,8 @@ func startMinIO(t *testing.T) *harness.Node {
 	cmd := exec.Command(bin, "server", t.TempDir(), "--quiet", "--address", addr, "--console-address", harness.FreePort(t))
 	cmd.Env = []string{
 		"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + harness.RootUser, "MINIO_ROOT_PASSWORD=" + harness.RootPassword,
-		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "HTTPS_PROXY=http://127.0.0.1:9", // it reaches nobody else
+		// The unreachable proxy keeps MinIO from contacting other hosts.
+		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "HTTPS_PROXY=http://127.0.0.1:9",
 	}
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	require.NoError(t, cmd.Start())
@@ -48,17 +49,20 @@ func startMinIO(t *testing.T) *harness.Node {
 	return n
 }
 
-// admin is a client of MinIO's admin API.
+// admin returns a client for MinIO's admin API on the node, with root's credentials.
 func admin(n *harness.Node) *minioadmin.Client {
 	return &minioadmin.Client{URL: n.S3, AccessKey: harness.RootUser, SecretKey: harness.RootPassword, HTTP: http.DefaultClient}
 }
 
-// putOddKeys are those of oddKeys that MinIO takes.
+// putOddKeys tries to write the oddKeys to a MinIO bucket, and returns how many of them MinIO
+// accepted.
 func putOddKeys(t *testing.T, c *s3.Client, bucket string) (taken int) {
 	t.Helper()
 	for i, key := range oddKeys {
 		if slices.ContainsFunc(strings.Split(key, "/"), func(name string) bool { return len(name) > 255 }) {
-			continue // MinIO makes files of them, and logs at length that it can't
+			// MinIO stores keys as file names, and logs long errors for a path element of more than 255
+			// bytes.
+			continue
 		}
 		if _, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(harness.Noise(uint64(i), i*37))}); err == nil {
 			taken++
@@ -67,7 +71,8 @@ func putOddKeys(t *testing.T, c *s3.Client, bucket string) (taken int) {
 	return taken
 }
 
-// checksumsOf are the checksums that a server has of its objects.
+// checksumsOf returns the checksums that a server reports for the objects of a bucket, keyed by
+// "KEY ALGORITHM".
 func checksumsOf(t *testing.T, c *s3.Client, bucket string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -91,7 +96,8 @@ func setVersioning(t *testing.T, c *s3.Client, bucket string, to types.BucketVer
 	require.NoError(t, err)
 }
 
-// What a MinIO server has comes over whole, and goes back.
+// TestImportFromMinIO checks that objects, checksums, versions, object locks and bucket settings
+// are all imported from a real MinIO server, and that buckets can be exported back to it.
 func TestImportFromMinIO(t *testing.T) {
 	t.Parallel()
 	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
@@ -122,8 +128,8 @@ func TestImportFromMinIO(t *testing.T) {
 	quota := minioadmin.Call{Method: http.MethodPut, Path: "set-bucket-quota", Query: map[string][]string{"bucket": {"plain"}}, Body: map[string]any{"quota": 1 << 40, "quotatype": "hard"}}
 	require.NoError(t, admin(s.from).Do(ctx, quota, nil))
 
-	// Objects from before the bucket had versions, versions, delete markers, and such from when
-	// it had none any more.
+	// Create objects and delete markers before versioning is enabled, while it is enabled, and after
+	// it is suspended.
 	r := rand.New(rand.NewPCG(1, 2))
 	change := func(bucket string, n int) {
 		for range n {
@@ -185,7 +191,9 @@ func TestImportFromMinIO(t *testing.T) {
 	back := storePair{s.to, s.from}
 	back.report(t, 0, "export", "--to", s.from.S3, "--bucket", "plain=back")
 	require.Equal(t, want, portableProperties(t, there, "back"))
-	for range 2 { // MinIO makes one delete marker of several, and none of nothing
+	// The export must cope with MinIO merging consecutive delete markers, and creating none for a key
+	// without versions.
+	for range 2 {
 		_, err = here.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: aws.String("history"), Key: aws.String("k1")})
 		require.NoError(t, err)
 		_, err = here.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: aws.String("history"), Key: aws.String("never")})
@@ -197,7 +205,8 @@ func TestImportFromMinIO(t *testing.T) {
 	}
 }
 
-// createLockedBucket makes a bucket whose objects are locked in each way.
+// createLockedBucket creates the bucket "locked", which has a default retention, an unlocked
+// object, an object with a retention period, and an object with a legal hold.
 func createLockedBucket(t *testing.T, c *s3.Client, until time.Time) {
 	t.Helper()
 	ctx, bucket := t.Context(), aws.String("locked")
@@ -237,8 +246,9 @@ func requireLockedBucket(t *testing.T, c *s3.Client, until time.Time) {
 	require.EqualValues(t, 3, *l.ObjectLockConfiguration.Rule.DefaultRetention.Days)
 }
 
-// A killed import from MinIO goes on, changes and deletions follow, and clients may
-// move before the data.
+// TestMovingFromMinIO checks the steps of a migration from a real MinIO server. A killed import
+// must resume, --follow must copy changes and deletions, and read-through must let clients switch
+// to minikv before their data is copied.
 func TestMovingFromMinIO(t *testing.T) {
 	t.Parallel()
 	s := storePair{startMinIO(t), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
@@ -286,7 +296,7 @@ func TestMovingFromMinIO(t *testing.T) {
 	want := portableProperties(t, there, bucket)
 	require.Equal(t, want, portableProperties(t, here, first))
 
-	// All can be read here before it is copied.
+	// With read-through, all objects are readable in minikv before they have been copied.
 	cmd, _ = begin("--bucket", bucket, "--read-through")
 	harness.Eventually(t, 3*time.Minute, "the bucket", exists(bucket, "random/059"))
 	require.NoError(t, cmd.Process.Kill())

@@ -16,7 +16,8 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// Users keep their keys, and may do here what they might there.
+// TestUsersFromMinIO checks that users who are imported from a real MinIO server keep their access
+// keys, and have the same permissions in minikv as in MinIO.
 func TestUsersFromMinIO(t *testing.T) {
 	t.Parallel()
 	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
@@ -100,7 +101,8 @@ func TestUsersFromMinIO(t *testing.T) {
 	}
 	require.Len(t, allowedActions(s.to, "roots-key"), 14)
 
-	// What is here already stays, and is told if it differs. Only root may do it.
+	// An import leaves an existing user unchanged, and reports it if it differs from the source. An
+	// ordinary user may neither export nor import identities.
 	carl := minioadmin.Call{
 		Method: http.MethodPut, Path: "add-user", Query: map[string][]string{"accessKey": {"carl"}},
 		Body: map[string]string{"secretKey": "carls-new-secret", "status": "enabled"}, Sealed: true,
@@ -115,7 +117,7 @@ func TestUsersFromMinIO(t *testing.T) {
 		require.ErrorContains(t, other.Do(ctx, minioadmin.Call{Method: method, Path: path, Body: []byte("x")}, nil), "AccessDenied")
 	}
 
-	// And back to MinIO.
+	// MinIO can import the identities that minikv exports.
 	require.NoError(t, admin(s.to).Do(ctx, minioadmin.Call{Method: http.MethodGet, Path: "export-iam"}, &archive))
 	require.NoError(t, admin(s.from).Do(ctx, minioadmin.Call{Method: http.MethodPut, Path: "import-iam", Body: archive}, nil))
 	_, err = s.from.AWSAs("carl", "carls-new-secret").ListBuckets(ctx, &s3.ListBucketsInput{})

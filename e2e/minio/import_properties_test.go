@@ -23,7 +23,8 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// rawClient sends plain requests to one store of a transfer, as root.
+// rawClient sends plain S3 requests, signed as root, to the source or the destination of a
+// transfer.
 type rawClient struct {
 	t *testing.T
 	n *harness.Node
@@ -57,7 +58,8 @@ func (s rawClient) put(path, body string, header ...string) {
 	s.do("PUT", path, body, header...)
 }
 
-// get returns a document, or the status of a refusal.
+// get sends a GET, and returns the response body. If the status is not 200, it returns the status
+// line instead, such as "404 Not Found".
 func (s rawClient) get(path string) string {
 	s.t.Helper()
 	resp, text := s.try("GET", path, "")
@@ -72,7 +74,8 @@ func (s rawClient) header(path, name string) string {
 	return s.do("HEAD", path, "").Get(name)
 }
 
-// imports runs a transfer and checks its exit code and the names of its losses.
+// imports runs minikv import, or the import or export command that args begins with. It checks that
+// exactly the properties in lost are reported as not copied, and that the exit code matches.
 func (s storePair) imports(t *testing.T, args string, lost ...string) transferReport {
 	t.Helper()
 	code := 0
@@ -111,7 +114,8 @@ const (
 	holdHeader    = "X-Amz-Object-Lock-Legal-Hold"
 )
 
-// settingsOf are settings for a bucket, by subresource, in an order in which they can be written.
+// settingsOf returns sample settings for a bucket, as pairs of a subresource and its document. They
+// are in an order in which a server accepts them.
 func settingsOf(bucket string) [][2]string {
 	return [][2]string{
 		{"tagging", tagDocument("bucket")},
@@ -263,7 +267,8 @@ func TestImportOfProperties(t *testing.T) {
 		require.Equal(t, "1", here.get("versions/a"))
 		require.Len(t, versionsOf(t, s.to, "versions"), 1)
 
-		here.do("DELETE", "versions/a", "") // by a client
+		// A client at the destination deletes the key.
+		here.do("DELETE", "versions/a", "")
 		require.EqualValues(t, 1, s.report(t, 8, "import", "--from", s.from.S3, "--bucket", "versions", "--versions").Buckets[0].Changed)
 	})
 
@@ -358,12 +363,14 @@ func TestImportOfProperties(t *testing.T) {
 	})
 }
 
-// MinIO's own lifecycle rules, its meaning of bucket policies, and a target that cannot encrypt.
+// TestImportOfSettingsFromMinIO covers lifecycle rules that only MinIO accepts, MinIO's different
+// meaning of bucket policies, and an export to a MinIO server that cannot encrypt.
 func TestImportOfSettingsFromMinIO(t *testing.T) {
 	t.Parallel()
 	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
 	there, here := rawClient{t, s.from}, rawClient{t, s.to}
-	// A proxy hides which servers these are.
+	// Proxies replace the Server header, so that the import cannot use it to recognize MinIO or
+	// minikv.
 	for _, n := range []**harness.Node{&s.from, &s.to} {
 		target, err := url.Parse((*n).S3)
 		require.NoError(t, err)

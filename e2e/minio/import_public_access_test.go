@@ -14,8 +14,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// A bucket whose policy is open to all, and that only its public access block keeps closed, is
-// closed after it was copied.
+// TestImportKeepsPublicAccessBlock imports a bucket whose policy allows everyone to read, and which
+// only its public access block keeps private. The copy must refuse anonymous reads too.
 func TestImportKeepsPublicAccessBlock(t *testing.T) {
 	t.Parallel()
 	s := storePair{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{})}

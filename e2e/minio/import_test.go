@@ -26,7 +26,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// storePair are the two sides of a transfer.
+// storePair holds the source and the destination of an import. Tests call the source "there" and
+// the destination "here".
 type storePair struct{ from, to *harness.Node }
 
 func (s storePair) env() map[string]string {
@@ -42,7 +43,7 @@ func (s storePair) run(t *testing.T, args ...string) harness.Ran {
 	return harness.Command(t, s.env(), args...)
 }
 
-// transferReport is the last line of --json.
+// transferReport is the last line of the output of minikv import --json and minikv export --json.
 type transferReport struct {
 	Equal  bool
 	Losses []struct {
@@ -66,7 +67,7 @@ func (s storePair) report(t *testing.T, code int, args ...string) (m transferRep
 	return m
 }
 
-// oddKeys are hard to list, to sign and to keep in files.
+// oddKeys are object keys that are hard to list, to sign, or to store as file names.
 var oddKeys = []string{
 	"a", "a/b", "a/", "a//b", "/a", "//", "a b+c%20", "..", "../up", "a/../b", "./x", "a.b", "a-b", "ü/ß/日本", "tab\tnew\nline", "%2F",
 	"%", "%meta", "x%meta", "%minikv.json", "a%+/c", `back\slash`, `"quoted"`, "A", "emoji 🙂", strings.Repeat("k", 1024), strings.Repeat("ü/", 341),
@@ -74,7 +75,7 @@ var oddKeys = []string{
 	strings.Repeat("n", 200) + ".", strings.Repeat("n", 200) + "..", strings.Repeat("n", 200) + "../A",
 }
 
-// fill puts objects of all kinds into a bucket.
+// fill writes the oddKeys and the objects of fillPlain to a bucket.
 func fill(t *testing.T, c *s3.Client, bucket string, random int) {
 	t.Helper()
 	for i, key := range oddKeys {
@@ -84,8 +85,9 @@ func fill(t *testing.T, c *s3.Client, bucket string, random int) {
 	fillPlain(t, c, bucket, random, "", types.StorageClassStandardIa)
 }
 
-// fillPlain puts objects with metadata and parts under keys that every server takes. Some want to
-// be told which checksum the parts will have.
+// fillPlain writes multipart objects, and the given number of objects of random size with metadata
+// and tags, under keys that every server accepts. parts is the checksum algorithm of the multipart
+// uploads, which some servers need to know in advance.
 func fillPlain(t *testing.T, c *s3.Client, bucket string, random int, parts types.ChecksumAlgorithm, class types.StorageClass) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(uint64(random), 1))
@@ -112,7 +114,8 @@ func fillPlain(t *testing.T, c *s3.Client, bucket string, random int, parts type
 	}
 }
 
-// visibleProperties is all that a client sees of an object, but for what a copy adds.
+// visibleProperties returns the size, ETag, headers, metadata and tags of each object in a bucket,
+// as a JSON array by key. It omits the metadata that an import adds.
 func visibleProperties(t *testing.T, c *s3.Client, bucket string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -121,7 +124,8 @@ func visibleProperties(t *testing.T, c *s3.Client, bucket string) map[string]str
 		page, err := pages.NextPage(t.Context())
 		require.NoError(t, err)
 		for _, o := range page.Contents {
-			key, err := url.QueryUnescape(*o.Key) // MinIO writes a space as +
+			// QueryUnescape is needed because MinIO encodes a space as "+".
+			key, err := url.QueryUnescape(*o.Key)
 			require.NoError(t, err)
 			h, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &bucket, Key: &key, ChecksumMode: types.ChecksumModeEnabled})
 			require.NoError(t, err, "%q", key)
@@ -179,7 +183,8 @@ func TestImport(t *testing.T) {
 	renamed := s.run(t, append(from, "--bucket", bucket+"=other", "--prefix", "none")...)
 	require.NotContains(t, renamed.Out+renamed.Err, "policy", "there is none")
 
-	// A later run copies what changed there, and leaves alone what changed here.
+	// A later run copies the objects that changed at the source, and does not overwrite those that
+	// changed at the destination.
 	put := func(c *s3.Client, key, body string) {
 		_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(body)})
 		require.NoError(t, err)
@@ -202,7 +207,8 @@ func TestImport(t *testing.T) {
 	require.Equal(t, visibleProperties(t, there, bucket), visibleProperties(t, here, bucket))
 }
 
-// A killed import goes on where it was.
+// TestImportAfterAKill checks that an import that was killed resumes without copying the same
+// objects again.
 func TestImportAfterAKill(t *testing.T) {
 	t.Parallel()
 	s := startStores(t)
@@ -236,7 +242,8 @@ func TestImportAfterAKill(t *testing.T) {
 	require.Equal(t, want, visibleProperties(t, here, bucket))
 }
 
-// versionsOf is what a client sees of the versions of a bucket.
+// versionsOf describes each version and delete marker of a bucket, in listing order. It omits
+// version IDs and times, which differ between servers.
 func versionsOf(t *testing.T, n *harness.Node, bucket string) (all []string) {
 	t.Helper()
 	for v := range n.Minio(t).ListObjects(t.Context(), bucket, minio.ListObjectsOptions{WithVersions: true, Recursive: true}) {
@@ -276,7 +283,8 @@ func TestImportOfVersions(t *testing.T) {
 	require.Zero(t, m.Buckets[0].Copied)
 }
 
-// With --follow changes and deletions arrive, but not over what clients wrote here.
+// TestImportFollows checks that minikv import --follow copies new objects and deletions, but does
+// not delete objects that clients wrote at the destination.
 func TestImportFollows(t *testing.T) {
 	t.Parallel()
 	s := startStores(t)
@@ -313,7 +321,8 @@ func TestImportFollows(t *testing.T) {
 	require.NoError(t, cmd.Wait(), out.String())
 }
 
-// What was exported to files comes back as it was.
+// TestExportToFiles checks that a bucket that is exported to a directory and imported again has the
+// same objects and properties.
 func TestExportToFiles(t *testing.T) {
 	t.Parallel()
 	s := startStores(t)
@@ -323,7 +332,8 @@ func TestExportToFiles(t *testing.T) {
 	want := visibleProperties(t, there, bucket)
 
 	dir := t.TempDir()
-	out := storePair{s.to, s.from} // of the store that has the bucket
+	// An export reads from the store in the field "to", so swap the two.
+	out := storePair{s.to, s.from}
 	m := out.report(t, 0, "export", "--to", dir, "--bucket", bucket)
 	require.EqualValues(t, len(want), m.Buckets[0].Copied)
 	b, err := os.ReadFile(filepath.Join(dir, bucket, "random", "007"))
@@ -335,7 +345,7 @@ func TestExportToFiles(t *testing.T) {
 	s.report(t, 0, "import", "--from", dir)
 	require.Equal(t, want, visibleProperties(t, s.to.AWS(harness.Retries), bucket))
 
-	// Any folder can be imported, into the bucket that is named.
+	// A directory that is not an export can be imported too, if --bucket names the destination.
 	plain := t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(plain, "sub"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(plain, "sub", "100%.html"), []byte("hello"), 0o600))

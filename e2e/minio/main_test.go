@@ -1,7 +1,11 @@
 //go:build e2e
 
-// Package minio tests migration from MinIO: import, read-through from an origin, and the drop-in
-// replacement for its server and commands.
+// Package minio tests how minikv works with MinIO and other S3 servers: import and export,
+// read-through from an origin, bucket replication, MinIO's event format, and the drop-in
+// replacement for MinIO's server and commands.
+//
+// The package has only tests. Begin reading at import_test.go (storePair), replication_test.go
+// (replicatedBucket) or dropin_test.go (deployment).
 package minio
 
 import (

@@ -14,8 +14,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// A property that read-through does not copy is named with exit code 8, also after a restart, and
-// the origin ends only if its loss is accepted.
+// TestReadThroughNamesLosses checks that a property that read-through does not copy is reported
+// with exit code 8, also after a restart. minikv origin end must succeed only after the operator
+// has accepted that loss.
 func TestReadThroughNamesLosses(t *testing.T) {
 	t.Parallel()
 	there := harness.Start(t, harness.Options{})
@@ -44,7 +45,8 @@ func TestReadThroughNamesLosses(t *testing.T) {
 	run(2, "origin", "end", "photos", "--accept-loss", "acls")
 
 	through := []string{"import", "--read-through", "--from", there.S3, "--bucket", "photos"}
-	run(0, through...) // copies the ACL
+	// Repeating the import copies the ACL.
+	run(0, through...)
 	run(0, "origin", "copy", "photos")
 	_, err = old.PutObject(t.Context(), &s3.PutObjectInput{Bucket: photos, Key: aws.String("a"), Body: strings.NewReader("replaced")})
 	require.NoError(t, err)

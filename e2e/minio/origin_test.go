@@ -13,8 +13,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestReadThrough moves clients first and their objects behind them, as
-// docs/guides/migrate-from-minio.md has it, over a restart.
+// TestReadThrough follows docs/guides/migrate-from-minio.md to switch clients to minikv first and
+// copy their objects afterwards. The server is restarted during the migration.
 func TestReadThrough(t *testing.T) {
 	t.Parallel()
 	there := harness.Start(t, harness.Options{})

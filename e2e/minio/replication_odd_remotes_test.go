@@ -27,7 +27,9 @@ import (
 	"minikv/internal/s3client"
 )
 
-// TestInSyncMeansThatTheRemoteHasIt runs replication against remotes that respond in odd ways.
+// TestInSyncMeansThatTheRemoteHasIt replicates to remotes that respond in unusual ways or lack
+// permissions. Replication must report that it is in sync only if the remote really has the
+// changes.
 func TestInSyncMeansThatTheRemoteHasIt(t *testing.T) {
 	t.Parallel()
 	from, to := startSource(t), harness.Start(t, harness.Options{})
@@ -43,7 +45,8 @@ func TestInSyncMeansThatTheRemoteHasIt(t *testing.T) {
 	}
 }
 
-// intercept puts a proxy in front of the remote. It responds itself if respond returns a status.
+// intercept puts a proxy in front of the remote. If respond returns a nonzero status, the proxy
+// sends that status and body instead of forwarding the request.
 func (r *replicatedBucket) intercept(respond func(*http.Request) (status int, body string)) {
 	to, err := url.Parse(r.to.S3)
 	require.NoError(r.t, err)
@@ -108,7 +111,9 @@ func testPageWithStatus404(t *testing.T, r *replicatedBucket) {
 	r.requireEqual()
 }
 
-// Unlike a Deny, a missing Allow does not show in the response to a read of a missing key.
+// testActionsThatAreNotGranted checks that adding a remote detects actions that its policy neither
+// allows nor denies. That needs extra care, because a read of a missing key reveals an explicit
+// Deny, but not a missing Allow.
 func testActionsThatAreNotGranted(t *testing.T, r *replicatedBucket) {
 	_, err := r.there.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &r.bucket})
 	require.NoError(t, err)
@@ -184,7 +189,8 @@ func testClassOfEncrypted(t *testing.T, r *replicatedBucket) {
 	r.requireEqual()
 }
 
-// versionsThere counts the versions and delete markers that the remote has of a key.
+// versionsThere returns the number of versions and the number of delete markers at the remote whose
+// keys begin with key.
 func (r *replicatedBucket) versionsThere(key string) [2]int {
 	r.t.Helper()
 	out, err := r.there.ListObjectVersions(r.t.Context(), &s3.ListObjectVersionsInput{Bucket: &r.bucket, Prefix: &key})
@@ -212,7 +218,8 @@ func testMarkersAreRemoved(t *testing.T, r *replicatedBucket) {
 	require.Equal(t, [2]int{}, r.versionsThere("."), "the test of the permissions has left something")
 }
 
-// The rule that has sent an object also decides about its deletion.
+// testDeletesFollowTags checks that the rule that matched an object's tags also decides whether the
+// deletion of that object is replicated.
 func testDeletesFollowTags(t *testing.T, r *replicatedBucket) {
 	setVersioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
 	r.add()
@@ -244,7 +251,8 @@ func testDeletesFollowTags(t *testing.T, r *replicatedBucket) {
 	}
 }
 
-// Each action that the manual lists for the remote is named if it is denied.
+// testMissingPermissions denies each action that the documentation lists for the remote's
+// credentials, and checks that minikv replicate add names it.
 func testMissingPermissions(t *testing.T, r *replicatedBucket) {
 	r.bucket += "-l"
 	for _, c := range []*s3.Client{r.here, r.there} {

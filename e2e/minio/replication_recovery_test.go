@@ -22,8 +22,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// addOutageProxy puts a proxy in front of the remote, which refuses everything while the result is
-// true.
+// addOutageProxy puts a proxy in front of the remote. The proxy responds to every request with 503
+// while the returned flag is true.
 func (r *replicatedBucket) addOutageProxy() *atomic.Bool {
 	down := new(atomic.Bool)
 	r.addProxy(func(*http.Request) int {
@@ -45,7 +45,8 @@ func (r *replicatedBucket) awaitKeys(c *s3.Client, want ...string) {
 	})
 }
 
-// Lifecycle removes nothing that the remote still needs, and what it removes stays at the remote.
+// TestReplicationHoldsUpLifecycle checks that lifecycle rules do not expire an object before it has
+// been replicated, and that expiry does not delete the replica at the remote.
 //
 //ci:part replication
 func TestReplicationHoldsUpLifecycle(t *testing.T) {
@@ -57,7 +58,8 @@ func TestReplicationHoldsUpLifecycle(t *testing.T) {
 	r.wait()
 	down.Store(true)
 	r.put(r.here, "later/unsent", "unsent")
-	r.awaitStatus("the failure", func(s ops.Replication) bool { return s.LagSeconds > 2 }) // by then it is due as well
+	// After two seconds of lag, the unsent object is old enough to expire too.
+	r.awaitStatus("the failure", func(s ops.Replication) bool { return s.LagSeconds > 2 })
 	_, err := r.here.PutBucketLifecycleConfiguration(t.Context(), &s3.PutBucketLifecycleConfigurationInput{
 		Bucket: &r.bucket, LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
 			Status: "Enabled", Filter: &types.LifecycleRuleFilter{Prefix: aws.String("")}, Expiration: &types.LifecycleExpiration{Days: aws.Int32(1)},
@@ -71,7 +73,8 @@ func TestReplicationHoldsUpLifecycle(t *testing.T) {
 	r.awaitKeys(r.there, "later/unsent", "sent")
 }
 
-// Changes that the feed has dropped are counted, and a walk sends their objects.
+// TestReplicationAfterLostChanges checks that changes that the feed drops during an outage are
+// counted as lost, and that a scan of the bucket then sends the affected objects.
 //
 //ci:part replication
 func TestReplicationAfterLostChanges(t *testing.T) {
@@ -94,8 +97,9 @@ func TestReplicationAfterLostChanges(t *testing.T) {
 	r.wait()
 }
 
-// A restored store sends nothing until it is resumed, and then does not replace newer replicas. The
-// secret of the remote survives a rotation of the key ring, and the remote has a private CA.
+// TestReplicationAfterARestore checks that a store that was restored from a backup sends nothing
+// until replication is resumed, and then does not overwrite newer replicas. It also covers a remote
+// with a private CA, whose secret key must survive a rotation of the key ring.
 //
 //ci:part replication
 func TestReplicationAfterARestore(t *testing.T) {
@@ -130,7 +134,8 @@ func TestReplicationAfterARestore(t *testing.T) {
 	require.Equal(t, "after the backup", string(harness.Get(t, r.there, r.bucket, "key")))
 }
 
-// Only the account's root and those with the admin actions manage its remotes.
+// TestReplicationRights checks that another account can neither see nor change the remotes of a
+// bucket, but can replicate its own buckets.
 //
 //ci:part replication
 func TestReplicationRights(t *testing.T) {

@@ -29,8 +29,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// addProxy puts a proxy in front of the remote. refuse returns the status of a request that is not
-// to pass, or 0. edits change the responses.
+// addProxy puts a proxy in front of the remote. refuse returns the HTTP status with which the proxy
+// rejects a request, or 0 to forward it. The edits are applied to each forwarded response.
 func (r *replicatedBucket) addProxy(refuse func(*http.Request) int, edits ...func(*http.Response)) {
 	to, err := url.Parse(r.to.S3)
 	require.NoError(r.t, err)
@@ -73,7 +73,9 @@ func (r *replicatedBucket) rule(priority int32, filter types.ReplicationRuleFilt
 	}
 }
 
-// Keys that fail are parked, also across a restart of the worker, while all lanes go on.
+// testRefusedKeys checks that keys that the remote refuses are parked (set aside for later
+// retries), while all other keys are still replicated. A parked key is sent once the remote accepts
+// it, or can be skipped.
 func testRefusedKeys(t *testing.T, r *replicatedBucket) {
 	var healed atomic.Bool
 	r.addProxy(func(q *http.Request) int {
@@ -160,7 +162,8 @@ func testRules(t *testing.T, r *replicatedBucket) {
 	require.NotContains(t, r.run(0, "worker", "ls", r.bucket), "replicate/")
 }
 
-// A new rule neither overwrites nor deletes what others have written at the remote.
+// testForeignObjects checks that a new rule neither overwrites nor deletes objects that other
+// clients have written at the remote. Only minikv replicate resync overwrites them.
 func testForeignObjects(t *testing.T, r *replicatedBucket) {
 	r.createThere()
 	for key, there := range map[string]string{"same": "ours", "other": "them", "extra": "them"} {
@@ -187,13 +190,15 @@ func testBothDirections(t *testing.T, r *replicatedBucket) {
 	back := &replicatedBucket{t: t, from: r.to, to: r.from, here: r.there, there: r.here, bucket: r.bucket}
 	require.Contains(t, back.replicate(1, "add", append([]string{r.from.S3}, rootKeys...)...), "has replication rules of its own")
 
-	// Another program that copies a replica back starts no loop.
+	// If another program copies a replica back to the source, with its metadata, the object is not
+	// sent again.
 	echo := r.head(r.there, "key")
 	r.put(r.here, "key", "value", func(in *s3.PutObjectInput) { in.Metadata = echo.Metadata })
 	r.wait()
 	require.EqualValues(t, 1, r.status().SentObjects)
 
-	// A remote that gets rules later refuses replicas, and nothing is lost meanwhile.
+	// If the remote bucket later gets replication rules of its own, it refuses replicas. The source
+	// must deliver the pending changes once those rules are removed.
 	back.replicate(0, "add", append([]string{r.from.S3 + "/" + r.bucket + "-third"}, rootKeys...)...)
 	r.put(r.here, "later", "value")
 	r.awaitStatus("the refusal", func(s ops.Replication) bool { return strings.Contains(s.Error, "rules of its own") })

@@ -34,7 +34,8 @@ func TestReplicationSafety(t *testing.T) {
 	}
 }
 
-// Neither a resync nor a later rule for the whole bucket deletes what --no-deletes protects.
+// testNoDeletes checks that neither resync --delete nor a later rule for the whole bucket deletes
+// replicas below a prefix whose rule has --no-deletes.
 func testNoDeletes(t *testing.T, r *replicatedBucket) {
 	r.run(0, append([]string{"replicate", "add", r.bucket + "/keep/", r.to.S3, "--name", "copy", "--no-deletes"}, rootKeys...)...)
 	require.Contains(t, r.replicate(1, "resync", "--delete"), "replicates deletions")
@@ -48,7 +49,9 @@ func testNoDeletes(t *testing.T, r *replicatedBucket) {
 	require.Equal(t, []string{"keep/gone"}, harness.ListKeys(t, r.there, r.bucket))
 }
 
-// A version that was changed after its key was deleted does not make the delete look outdated.
+// testLateDeleteMarker tags a version after its key was deleted, while the remote is down. That
+// later change must not make the delete marker look outdated, so the key must end up deleted at the
+// remote.
 func testLateDeleteMarker(t *testing.T, r *replicatedBucket) {
 	setVersioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
 	down := r.addOutageProxy()
@@ -67,7 +70,8 @@ func testLateDeleteMarker(t *testing.T, r *replicatedBucket) {
 	r.requireEqual()
 }
 
-// A server that ignores the request to encrypt gets no encrypted object.
+// testIgnoredEncryption checks that a remote that ignores the request to encrypt keeps no replica
+// of an encrypted object, until the operator sets --allow-unencrypted.
 func testIgnoredEncryption(t *testing.T, r *replicatedBucket) {
 	r.addProxy(func(*http.Request) int { return 0 }, func(resp *http.Response) { resp.Header.Del("X-Amz-Server-Side-Encryption") })
 	r.add()
@@ -104,7 +108,8 @@ func testS3ActionsAddNoRemote(t *testing.T, r *replicatedBucket) {
 	}
 }
 
-// A key that a server takes for another one neither replaces nor deletes that one's replica.
+// testKeysLikePaths replicates keys such as "a//b", which some servers normalize to "a/b". Writing
+// or deleting such a key must not change the replica of "a/b".
 func testKeysLikePaths(t *testing.T, from, to *harness.Node) {
 	r := newReplicated(t, from, to)
 	r.add()

@@ -13,7 +13,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// I18: both sides end equal after kills on both, and verify finds planted differences.
+// TestReplicationSurvivesKills kills the remote and the source under load, with minikv, MinIO and
+// VersityGW as the remote (I18). Both buckets must end up equal, and minikv replicate verify must
+// find differences that the test then introduces.
 //
 //ci:part replication
 func TestReplicationSurvivesKills(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"minikv/internal/testenv"
 )
 
-// server is another S3 server that can be killed and started again on its data.
+// server is a remote S3 server that a test can kill and restart with the same data.
 type server struct {
 	*harness.Node
 	kill, run func()
@@ -74,7 +74,8 @@ func startServer(t *testing.T, addr string, env []string, program string, args .
 	return s
 }
 
-// churn writes, tags and deletes keys until it is stopped. after waits for so many more requests.
+// churn writes, tags and deletes random keys at the source until stop is called. The returned
+// function after waits until n more requests have succeeded.
 func (r *replicatedBucket) churn(seed uint64) (after func(n int64), stop func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var done atomic.Int64
@@ -174,7 +175,8 @@ func testEncryption(t *testing.T, from, to *harness.Node, encrypts bool) {
 	}
 }
 
-// The worker moves to another gateway when its own is killed, which may be the leader.
+// TestReplicationInACluster checks that the replication worker moves to another gateway when its
+// node, which may also be the leader, is killed.
 func TestReplicationInACluster(t *testing.T) {
 	c := harness.StartCluster(t, 3, nil, allowLoopback...)
 	r := newReplicated(t, c.Nodes[0], harness.Start(t, harness.Options{}))

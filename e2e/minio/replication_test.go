@@ -19,15 +19,17 @@ import (
 	"minikv/internal/ops"
 )
 
-// replicatedBucket is a bucket of a store, and the bucket of the same name on another server.
+// replicatedBucket is a source bucket in a minikv store, and the bucket of the same name on a
+// remote server.
 type replicatedBucket struct {
-	t           *testing.T
-	from, to    *harness.Node
+	t        *testing.T
+	from, to *harness.Node
+	// clients of the source and of the remote
 	here, there *s3.Client
 	bucket      string
 }
 
-// allowLoopback lets a store call the servers of a test.
+// allowLoopback holds the flags that let a store connect to test servers on loopback addresses.
 var allowLoopback = []string{"--reach.allow", "127.0.0.0/8"}
 
 func startSource(t *testing.T, args ...string) *harness.Node {
@@ -38,7 +40,8 @@ func newReplicated(t *testing.T, from, to *harness.Node) *replicatedBucket {
 	return &replicatedBucket{t: t, from: from, to: to, here: from.AWS(harness.Retries), there: to.AWS(harness.Retries), bucket: from.Bucket(t)}
 }
 
-// run runs a command that must exit with a code, and returns all that it printed.
+// run runs a minikv command against the source, and fails the test unless it exits with the given
+// code. It returns the standard output followed by the standard error.
 func (r *replicatedBucket) run(code int, args ...string) string {
 	r.t.Helper()
 	ran := r.from.Ask(r.t, args...)
@@ -82,7 +85,8 @@ func (r *replicatedBucket) awaitStatus(what string, ok func(ops.Replication) boo
 	})
 }
 
-// differences returns the kinds of difference that verify finds, by key.
+// differences runs minikv replicate verify, and returns the kind of difference that it reports for
+// each key.
 func (r *replicatedBucket) differences(args ...string) map[string]string {
 	r.t.Helper()
 	ran := r.from.Ask(r.t, append([]string{"replicate", "verify", r.bucket, "--json"}, args...)...)
@@ -109,7 +113,8 @@ func (r *replicatedBucket) put(c *s3.Client, key, body string, change ...func(*s
 	return aws.ToString(out.VersionId)
 }
 
-// remove deletes a key, or one version of it.
+// remove deletes a key, or the given version of it. It returns the version ID from the response,
+// which is that of the new delete marker if one was created.
 func (r *replicatedBucket) remove(c *s3.Client, key string, version ...string) (marker string) {
 	r.t.Helper()
 	in := &s3.DeleteObjectInput{Bucket: &r.bucket, Key: &key}
@@ -136,8 +141,9 @@ func (r *replicatedBucket) head(c *s3.Client, key string) *s3.HeadObjectOutput {
 	return out
 }
 
-// contents reads the ETag, the bytes' digest, the metadata and the tags of all objects. It is how
-// the tests compare two sides without relying on verify.
+// contents returns the ETag, a digest of the data, the metadata and the tags of each object, by
+// key. Tests use it to compare the source and the remote without relying on minikv replicate
+// verify.
 func (r *replicatedBucket) contents(c *s3.Client) map[string]string {
 	r.t.Helper()
 	all := map[string]string{}
@@ -178,7 +184,8 @@ func withHeadersAndTags(in *s3.PutObjectInput) {
 	in.Metadata, in.ChecksumAlgorithm = map[string]string{"color": "red"}, types.ChecksumAlgorithmSha256
 }
 
-// One command replicates the existing objects and then the changes, and verify finds what differs.
+// TestReplicateToMinikv checks that minikv replicate add copies the existing objects and all later
+// changes to another minikv store, and that minikv replicate verify finds differences.
 func TestReplicateToMinikv(t *testing.T) {
 	t.Parallel()
 	r := newReplicated(t, startSource(t), harness.Start(t, harness.Options{}))
@@ -207,8 +214,8 @@ func TestReplicateToMinikv(t *testing.T) {
 	require.NotContains(t, r.run(0, "remote", "ls", "--json"), harness.RootPassword)
 }
 
-// plantDifferences changes the remote behind the back of the replication, and checks that verify
-// names exactly those keys. The bucket must have the keys empty, large and overwritten.
+// plantDifferences changes objects directly at the remote, and checks that minikv replicate verify
+// reports exactly those keys. The bucket must have the keys "empty", "large" and "overwritten".
 func (r *replicatedBucket) plantDifferences() {
 	r.t.Helper()
 	old := r.head(r.there, "large")

@@ -29,7 +29,7 @@ import (
 	"minikv/internal/testenv"
 )
 
-// product is a running S3 server, and what it has of S3.
+// product describes a running S3 server, and the optional S3 features that it supports.
 type product struct {
 	url, accessKey, secretKey string
 
@@ -56,7 +56,8 @@ func seaweedFS(t *testing.T) product {
 		"-s3", "-s3.config=" + dir + "/s3.json", "-s3.ip.bind=127.0.0.1", "-s3.localSocket=" + dir + "/s3.sock", "-s3.port.iceberg=0",
 	}
 	for _, role := range []string{"master", "volume", "filer", "s3"} {
-		addr = harness.FreePort(t) // the last one is that of S3
+		// The S3 role comes last, so addr ends up as the S3 address.
+		addr = harness.FreePort(t)
 		_, port, _ := strings.Cut(addr, ":")
 		_, grpc, _ := strings.Cut(harness.FreePort(t), ":")
 		args = append(args, "-"+role+".port="+port, "-"+role+".port.grpc="+grpc)
@@ -87,7 +88,7 @@ func garage(t *testing.T) product {
 	return p
 }
 
-// clientBucket is a new bucket of a product.
+// clientBucket wraps an s3client.Bucket with test helpers.
 type clientBucket struct {
 	*s3client.Bucket
 	t *testing.T
@@ -136,8 +137,8 @@ func (b clientBucket) collect(l *s3client.Listing, text func(s3client.Entry) str
 
 func keyOf(e s3client.Entry) string { return e.Key }
 
-// testS3Client is the one suite of the client that import, export, read-through and replication
-// use.
+// testS3Client tests package s3client against the server p. Import, export, read-through and bucket
+// replication all use that client.
 func testS3Client(t *testing.T, p product) {
 	ctx := t.Context()
 	t.Run("list", func(t *testing.T) {
@@ -274,7 +275,8 @@ func testS3Client(t *testing.T, p product) {
 	})
 }
 
-// testReplicationTo: what a server cannot hold is reported, and harms no other key.
+// testReplicationTo replicates a bucket to the server p. An object that the server cannot store
+// faithfully must be reported, and must not affect any other key.
 func testReplicationTo(t *testing.T, p product) {
 	r := newReplicated(t, startSource(t), &harness.Node{S3: p.url})
 	r.there = r.to.AWSAs(p.accessKey, p.secretKey)
