@@ -33,7 +33,8 @@ func members(t *testing.T, n *harness.Node) map[string]ops.RaftMember {
 	return byNode
 }
 
-// TestOperateCluster: status, and changes of the group, through any node.
+// TestOperateCluster runs minikv status and the minikv raft commands through different nodes. It
+// transfers leadership, adds and removes coordinators, and finally loses the quorum.
 func TestOperateCluster(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -41,7 +42,8 @@ func TestOperateCluster(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[0].AWS(harness.Retries), bucket, "k", harness.ForVolumes("v")))
 
 	for _, n := range c.Nodes {
-		// A replica that was slow to say that it has the object is missing until it was looked at.
+		// Poll, because a replica that was slow to confirm the write counts as missing until repair has
+		// checked it.
 		st := harness.StatusShows(t, n, "health", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
 		require.Len(t, st.Coordinators, 3)
 		require.Len(t, st.Volumes, 3)
@@ -55,7 +57,7 @@ func TestOperateCluster(t *testing.T) {
 		return nil
 	})
 
-	// The lead goes where it is told to, asked at a follower.
+	// A follower accepts the command to transfer leadership to a named node.
 	leader, followers := c.Roles()
 	next := "n1"
 	if leader == c.Nodes[0] {
@@ -63,7 +65,7 @@ func TestOperateCluster(t *testing.T) {
 	}
 	transferLeadership(t, followers[0], next)
 
-	// A fourth coordinator votes once it has caught up; by itself and when it is told to, too.
+	// A fourth coordinator joins, and automatically becomes a voter once it has caught up.
 	fourth, rpc := c.Join("n4", "coordinator", "--join", members(t, c.Nodes[0])["n1"].Address+",no-such-host.invalid:5001")
 	require.NoError(t, fourth.Launch())
 	fourth.WaitReady()
@@ -73,7 +75,9 @@ func TestOperateCluster(t *testing.T) {
 		}
 		return nil
 	})
-	for _, n := range c.Nodes { // whoever has looked for a leader since, and who has not
+	// Every node must list the new coordinator, whether or not it has searched for a leader since the
+	// join.
+	for _, n := range c.Nodes {
 		harness.StatusShows(t, n, "four coordinators that answer", func(st ops.StatusAnswer) bool {
 			return len(st.Coordinators) == 4 && !slices.ContainsFunc(st.Coordinators, func(c ops.StatusCoordinator) bool { return !c.Up })
 		})
@@ -102,7 +106,7 @@ func TestOperateCluster(t *testing.T) {
 		`minikv_volume_info{node="n1",number="1"`, `minikv_rpc_seconds_count{method="Coordinator/`,
 	)
 
-	// The leader itself is removed, added again, and a name that nobody has is refused.
+	// The leader itself can be removed and added again. Removing an unknown name is refused.
 	transferLeadership(t, c.Nodes[0], "n4")
 	removeCoordinator(t, c.Nodes[0], "n4")
 	harness.Eventually(t, 2*time.Minute, "n4 says so", func() error {
@@ -123,7 +127,8 @@ func TestOperateCluster(t *testing.T) {
 	require.Equal(t, 3, r.Code)
 	require.Contains(t, r.Err, "members are n1, n2, n3")
 
-	// With one of three down the other two are the last quorum, and the verdict says what is missing.
+	// With one of three coordinators down, the status is degraded and names the cause. Removing either
+	// of the other two is refused, because the cluster would lose its quorum.
 	leader, followers = c.Roles()
 	followers[1].Kill()
 	down := followers[1]
@@ -151,8 +156,8 @@ func TestOperateCluster(t *testing.T) {
 	require.Len(t, members(t, leader), 2)
 	require.NoError(t, harness.PutKey(t.Context(), leader.AWS(harness.Retries), bucket, "k2", []byte("v")))
 
-	// In a minority the first request waits for as long as a failover may take; when it is certain,
-	// others are told at once.
+	// Without a quorum, the first request waits for as long as a failover may take before it gets 503.
+	// Later requests fail quickly.
 	stalls, lost := harness.WatchStalls(t), time.Now()
 	for _, n := range c.Nodes {
 		if n != leader && n != down {
@@ -183,8 +188,8 @@ func TestOperateCluster(t *testing.T) {
 	require.Contains(t, strings.Join(st.Reasons, "\n"), "the cluster has no leader")
 }
 
-// transferLeadership has a coordinator lead. It may have lost the lead again, and then gets it
-// again.
+// transferLeadership makes the coordinator named to the leader, with a command that it sends to the
+// node asked. It repeats the transfer if that coordinator has already lost leadership again.
 func transferLeadership(t *testing.T, asked *harness.Node, to string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "transfer to "+to, func() error {
@@ -200,8 +205,9 @@ func transferLeadership(t *testing.T, asked *harness.Node, to string) {
 	})
 }
 
-// removeCoordinator takes a coordinator out of the group; the answer to the first attempt may be
-// lost.
+// removeCoordinator removes the named coordinator from the Raft group, and returns the result of
+// the last command. That command may have failed, if an earlier attempt succeeded and its response
+// was lost.
 func removeCoordinator(t *testing.T, asked *harness.Node, name string) (r harness.Ran) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "remove "+name, func() error {
@@ -226,8 +232,8 @@ func metricsOf(t *testing.T, n *harness.Node) string {
 	return string(b)
 }
 
-// awaitMetrics waits until a node's metrics hold all of some texts: what they count
-// changes beside the test.
+// awaitMetrics waits until a node's /metrics contains all the texts. It polls because background
+// work changes the values.
 func awaitMetrics(t *testing.T, n *harness.Node, texts ...string) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "metrics", func() error {
@@ -241,14 +247,16 @@ func awaitMetrics(t *testing.T, n *harness.Node, texts ...string) {
 	})
 }
 
-// TestNodeListOfSingleProcess: a process alone tells of its volume what status tells.
+// TestNodeListOfSingleProcess checks that minikv node list and minikv status report the same volume
+// for a single-process store.
 func TestNodeListOfSingleProcess(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	bucket := n.Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), n.AWS(), bucket, "k", harness.ForVolumes("v")))
 	var a ops.NodeListAnswer
-	harness.Eventually(t, time.Minute, "both tell the same", func() error { // segment files may be made between the two
+	// Retry, because the volume may create a segment file between the two commands.
+	harness.Eventually(t, time.Minute, "both tell the same", func() error {
 		r := n.CLI(t, "node", "list", "--json")
 		require.Zero(t, r.Code, r.Err)
 		a = ops.NodeListAnswer{}

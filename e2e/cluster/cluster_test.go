@@ -20,7 +20,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// awaitFullyReplicated waits until no replica is missing and all volumes have as many blobs.
+// awaitFullyReplicated waits until no replica is missing, and all volumes are up and hold the same
+// number of blobs.
 func awaitFullyReplicated(t *testing.T, n *harness.Node) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "every replica is there", func() error {
@@ -42,8 +43,9 @@ func awaitFullyReplicated(t *testing.T, n *harness.Node) {
 	})
 }
 
-// TestClusterForms in any order; what one gateway wrote, each other reads; the loss of any one
-// process is survived, and what it missed is brought to it.
+// TestClusterForms checks that nodes that start in an arbitrary order form a cluster, and that
+// every gateway can read an object that one of them wrote. The cluster must survive the loss of the
+// leader and of a follower, and repair the node's missing replicas when it returns.
 func TestClusterForms(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, []int{2, 0, 1})
@@ -78,8 +80,8 @@ func TestClusterForms(t *testing.T) {
 	}
 }
 
-// TestClusterRepairedReplicasAreGood: after a repair, each volume alone with one other can serve
-// everything, whichever is gone.
+// TestClusterRepairedReplicasAreGood writes objects while one node is down, and waits until that
+// node is repaired. All objects must then be readable while any one node is down.
 func TestClusterRepairedReplicasAreGood(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -109,8 +111,8 @@ func TestClusterRepairedReplicasAreGood(t *testing.T) {
 	}
 }
 
-// TestClusterMinorityRefuses (I14): alone, a node neither reads nor writes; with a second one,
-// service resumes by itself.
+// TestClusterMinorityRefuses checks that one node of three responds to reads and writes with 503
+// (I14), and that service resumes automatically when a second node returns.
 func TestClusterMinorityRefuses(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -132,8 +134,9 @@ func TestClusterMinorityRefuses(t *testing.T) {
 	})
 }
 
-// TestClusterRestartsAllAtOnce: kill -9 of every process; all that was acknowledged is there, tags
-// of the bucket too. They change while each gateway remembers the bucket as it was.
+// TestClusterRestartsAllAtOnce kills all nodes with SIGKILL, and checks that all acknowledged
+// objects and bucket tags survive. The tags change between the writes, while the gateways have the
+// bucket's previous state cached.
 func TestClusterRestartsAllAtOnce(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -166,7 +169,8 @@ func TestClusterRestartsAllAtOnce(t *testing.T) {
 	}
 }
 
-// TestClusterRollingRestart: SIGTERM hands leadership over; each node comes back.
+// TestClusterRollingRestart stops each node in turn with SIGTERM, which hands over leadership.
+// Writes must continue while the node is down, and its replicas must be complete after it returns.
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -182,9 +186,9 @@ func TestClusterRollingRestart(t *testing.T) {
 	awaitFullyReplicated(t, c.Nodes[0])
 }
 
-// TestClusterWipedCoordinator comes back empty under its old name and address: it is a new member,
-// and becomes a voter once it has caught up, so that the loss of another node is survived again.
-// Its blobs are gone and are not brought back to it.
+// TestClusterWipedCoordinator restarts a node without its coordinator directory, under the same
+// name and address. The coordinator must join as a new member and become a voter once it has caught
+// up, so that the cluster again survives the loss of another node.
 func TestClusterWipedCoordinator(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -196,7 +200,8 @@ func TestClusterWipedCoordinator(t *testing.T) {
 	require.NoError(t, os.RemoveAll(wiped.Data+"/coordinator"))
 	wiped.Run()
 	harness.Eventually(t, 2*time.Minute, "the wiped coordinator follows", func() error {
-		for _, n := range c.Nodes { // who leads may have changed
+		// Search the logs of all nodes, because the leader may have changed.
+		for _, n := range c.Nodes {
 			if strings.Contains(n.Log(), "a coordinator has caught up") {
 				return nil
 			}
@@ -210,8 +215,8 @@ func TestClusterWipedCoordinator(t *testing.T) {
 	require.Equal(t, "v", string(harness.Get(t, wiped.AWS(harness.Retries), bucket, "k")))
 }
 
-// TestClusterNodeNeedsSecretAndTransportSetting: a process with another secret is no member,
-// whatever else it knows.
+// TestClusterNodeNeedsSecretAndTransportSetting checks that a cluster node refuses to start without
+// a cluster secret. A node whose RPC port is not on loopback also needs TLS or cluster-plaintext.
 func TestClusterNodeNeedsSecretAndTransportSetting(t *testing.T) {
 	t.Parallel()
 	rpc := harness.FreePort(t)

@@ -15,11 +15,12 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestStatusReportsDivergedCoordinator: the metadata of one coordinator are others than those of
-// the rest, as faults of disks and of earlier versions may leave them. Status names it and what to
-// do; done, all are the same.
+// TestStatusReportsDivergedCoordinator adds a row to the database of one coordinator, as a faulty
+// disk or a bug in an earlier release might. The status must name that coordinator and a remedy.
+// After the remedy, all coordinators must have the same metadata again.
 func TestStatusReportsDivergedCoordinator(t *testing.T) {
-	t.Parallel() // most of it is waiting
+	// The test spends most of its time waiting.
+	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--epoch.interval", "2s"}})
 	n1, n3 := f.Nodes["n1"], f.Nodes["n3"]
 	require.NoError(t, harness.PutKey(t.Context(), n1.AWS(), n1.Bucket(t), "k", []byte("v")))

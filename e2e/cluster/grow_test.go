@@ -13,8 +13,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestOneProcessBecomesACluster whose first coordinator is as good a member as the others:
-// whoever leads reaches it.
+// TestOneProcessBecomesACluster turns a single-process store into the first node of a cluster. That
+// node must be a full member of the Raft group, which another leader can reach.
 func TestOneProcessBecomesACluster(t *testing.T) {
 	if harness.Tiers() {
 		t.Skip("it begins with one process")

@@ -42,8 +42,9 @@ func awaitLog(t *testing.T, n *harness.Node, texts ...string) {
 	})
 }
 
-// TestStatusReportsAllNodes: every node is seen from every node, and what is wrong among them is
-// told by all who can.
+// TestStatusReportsAllNodes checks that the status lists all nodes, whichever role the queried node
+// has. Problems such as differing settings, a dead gateway and a duplicate node name must appear in
+// the status, the metrics or the logs of the nodes involved.
 func TestStatusReportsAllNodes(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{
@@ -71,7 +72,8 @@ func TestStatusReportsAllNodes(t *testing.T) {
 	}
 	awaitMetrics(t, f.Nodes["c1"], `minikv_cluster_nodes{role="gateway",state="up"} 2`)
 
-	// A gateway with other settings serves, and everybody is told in which.
+	// A gateway with different settings still starts. The status, the metrics and the logs name the
+	// settings that differ, without revealing a secret.
 	g3 := f.Join("g3", "gateway")
 	st := harness.StatusShows(t, g1, "what differs", func(st ops.StatusAnswer) bool { return len(st.Differences) == 2 })
 	require.Equal(t, ops.Degraded, st.Health)
@@ -87,7 +89,8 @@ func TestStatusReportsAllNodes(t *testing.T) {
 		require.NotContains(t, n.Log(), harness.RootPassword)
 		require.NotContains(t, n.Log(), "another-secret-key")
 	}
-	// Ended in good order it is no node any more; killed it is missed.
+	// A gateway that shuts down cleanly disappears from the status. A gateway that is killed is
+	// reported as down.
 	require.NoError(t, g3.Stop())
 	harness.StatusShows(t, g1, "g3 is gone", func(st ops.StatusAnswer) bool { return len(st.Nodes) == 6 && st.Health == ops.Healthy })
 	f.Nodes["g2"].Kill()
@@ -101,7 +104,8 @@ func TestStatusReportsAllNodes(t *testing.T) {
 	checkIsolatedGateway(t, f, g1)
 }
 
-// checkInDoubtBlobs: a volume counts blobs that nobody published.
+// checkInDoubtBlobs leaves an upload unfinished, and checks that the status and the metrics count
+// its prepared but unpublished blobs.
 func checkInDoubtBlobs(t *testing.T, f *harness.Fleet) {
 	g1 := f.Nodes["g1"]
 	r, w := io.Pipe()
@@ -128,8 +132,9 @@ func checkInDoubtBlobs(t *testing.T, f *harness.Fleet) {
 	awaitMetrics(t, g1, "minikv_gateway_commands_unresolved 0")
 }
 
-// checkDuplicateNodeName: a second node of a name is refused while the first lives, and replaces
-// it noticeably when it is dead.
+// checkDuplicateNodeName starts a second node with the name of an existing volume. It must be
+// refused while the first node runs. Once the first is dead, the second replaces it, which the logs
+// and the status must report.
 func checkDuplicateNodeName(t *testing.T, f *harness.Fleet) {
 	g1 := f.Nodes["g1"]
 	first := f.Nodes["v3"]
@@ -156,8 +161,8 @@ func checkDuplicateNodeName(t *testing.T, f *harness.Fleet) {
 	require.Contains(t, r.Out, "v3: restarted ")
 }
 
-// checkIsolatedGateway: a gateway that reaches nobody says so within the time of a failover,
-// whatever is asked first.
+// checkIsolatedGateway cuts a gateway off from all other nodes. Its first requests of each kind
+// must get 503 within about the time that a failover may take.
 func checkIsolatedGateway(t *testing.T, f *harness.Fleet, g *harness.Node) {
 	ask := func(method, key string, size int) (int, time.Duration) {
 		began := time.Now()
@@ -166,7 +171,8 @@ func checkIsolatedGateway(t *testing.T, f *harness.Fleet, g *harness.Node) {
 		req.SetBasicAuth(harness.RootUser, harness.RootPassword)
 		resp, err := g.HTTPClient().Do(req)
 		require.NoError(t, err)
-		_, _ = io.Copy(io.Discard, resp.Body) // the status says it
+		// The body is irrelevant, because only the status code is checked.
+		_, _ = io.Copy(io.Discard, resp.Body)
 		_ = resp.Body.Close()
 		return resp.StatusCode, time.Since(began)
 	}
@@ -189,8 +195,9 @@ func checkIsolatedGateway(t *testing.T, f *harness.Fleet, g *harness.Node) {
 	asked.Wait()
 }
 
-// TestStartingNodeReportsWhatItWaitsFor is told by who waits: at /health/ready, in status and in
-// the log, with the cause.
+// TestStartingNodeReportsWhatItWaitsFor starts a cluster in which one coordinator is absent and
+// another has the wrong secret. The waiting nodes must name the cause at /health/ready, in minikv
+// status and in their logs.
 func TestStartingNodeReportsWhatItWaitsFor(t *testing.T) {
 	t.Parallel()
 	socket, awaitMessage := harness.ServiceManager(t)
@@ -226,7 +233,9 @@ func TestStartingNodeReportsWhatItWaitsFor(t *testing.T) {
 			}
 			return err
 		})
-		harness.StatusShows(t, n, "what "+name+" waits for", func(st ops.StatusAnswer) bool { // a peer that stalls does not answer at all for a moment
+		// Poll, because a stalled peer may briefly not respond at all, which is reported as a different
+		// cause.
+		harness.StatusShows(t, n, "what "+name+" waits for", func(st ops.StatusAnswer) bool {
 			reasons := strings.Join(st.Reasons, "; ")
 			return st.Health == ops.Unavailable && !slices.ContainsFunc(wanted, func(text string) bool { return !strings.Contains(reasons, text) })
 		})
@@ -236,8 +245,8 @@ func TestStartingNodeReportsWhatItWaitsFor(t *testing.T) {
 	}
 }
 
-// TestStatusAfterAChangeOfLeader: the first answer that names the new leader tells of all the
-// nodes, though leaders know them only from what they tell of themselves.
+// TestStatusAfterAChangeOfLeader checks that the first status that names a new leader already lists
+// all running nodes, even though a leader learns about nodes only from their heartbeats.
 func TestStatusAfterAChangeOfLeader(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 2})
@@ -255,7 +264,8 @@ func TestStatusAfterAChangeOfLeader(t *testing.T) {
 	f.Nodes[old.Leader].Kill()
 	another := func(st ops.StatusAnswer) bool { return st.Leader != "" && st.Leader != old.Leader }
 	st := harness.StatusShows(t, asked, "another leader", another)
-	if countReported(st) < 7 && stalls.Since(killed) > 0 { // while the machine stands still nobody tells of itself
+	// No node sends heartbeats while the test machine stalls, so allow more time in that case.
+	if countReported(st) < 7 && stalls.Since(killed) > 0 {
 		st = harness.StatusShows(t, asked, "all nodes", func(st ops.StatusAnswer) bool { return another(st) && countReported(st) >= 7 })
 	}
 	require.Equal(t, 7, countReported(st), "%+v", st.Nodes)

@@ -12,7 +12,7 @@ import (
 	"minikv/e2e/harness"
 )
 
-// errorLines are the lines of a log at level error, and above.
+// errorLines returns the lines of a log whose level is ERROR or higher.
 func errorLines(log string) (out []string) {
 	for line := range strings.Lines(log) {
 		if field := strings.SplitN(line, "\t", 3); len(field) == 3 && !slices.Contains([]string{"DEBUG", "INFO", "WARN"}, field[1]) {
@@ -22,7 +22,8 @@ func errorLines(log string) (out []string) {
 	return out
 }
 
-// TestCleanRunLogsNoErrors: starting, working and stopping is no error.
+// TestCleanRunLogsNoErrors checks that a server logs no errors when it starts, stores an object and
+// stops.
 func TestCleanRunLogsNoErrors(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -40,7 +41,8 @@ func TestCleanRunLogsNoErrors(t *testing.T) {
 	require.Contains(t, n.Log(), "shutting down")
 }
 
-// TestClusterShutdownLogsNoErrors, node by node: to be left alone is no error.
+// TestClusterShutdownLogsNoErrors stops the nodes of a cluster one by one. No node may log an
+// error, even when it is left without a quorum.
 func TestClusterShutdownLogsNoErrors(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)

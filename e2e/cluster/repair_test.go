@@ -22,8 +22,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// corruptBlobs flips a byte in the middle of what the node's volume holds of each body, sealed or
-// not. It finds them by their lengths.
+// corruptBlobs flips one bit in the middle of the blob that the node's volume holds for each body.
+// It identifies the blobs by their plain or encrypted length, so the bodies must differ in length.
 func corruptBlobs(t *testing.T, n *harness.Node, bodies ...[]byte) {
 	t.Helper()
 	wanted, found := map[int]int{}, map[int]bool{}
@@ -59,7 +59,7 @@ func corruptBlobs(t *testing.T, n *harness.Node, bodies ...[]byte) {
 	require.Len(t, found, len(bodies), "bodies in the segments")
 }
 
-// awaitNoBadBlobs waits until no volume knows of a bad blob and no replica is missing.
+// awaitNoBadBlobs waits until no volume reports a damaged blob and no replica is missing.
 func awaitNoBadBlobs(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	for i, n := range c.Nodes {
@@ -73,9 +73,9 @@ func awaitNoBadBlobs(t *testing.T, c *harness.Cluster) {
 	awaitFullyReplicated(t, c.Nodes[0])
 }
 
-// repairUntilIntact has every replica read, and repaired, until a whole verification finds none
-// that is bad: what no read met is found, and what a busy volume did not answer in time is asked
-// again.
+// repairUntilIntact repeats minikv verify --deep --repair until it finds no problem. This also
+// finds the damage that no read has hit, and retries the checks that a busy volume did not answer
+// in time.
 func repairUntilIntact(t *testing.T, n *harness.Node) {
 	t.Helper()
 	harness.Eventually(t, 2*time.Minute, "all replicas are good", func() error {
@@ -86,9 +86,9 @@ func repairUntilIntact(t *testing.T, n *harness.Node) {
 	})
 }
 
-// TestClusterBitRot (I10): a byte of every blob on one volume is flipped, then on the next, then on
-// the third. Every read is right, and what a read or a deep verification met is repaired. In the
-// end every replica is good.
+// TestClusterBitRot corrupts every blob on one volume, for each of three volumes in turn (I10).
+// Every read must return the right bytes, and the damage that reads or a deep verification find
+// must be repaired.
 func TestClusterBitRot(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -109,7 +109,8 @@ func TestClusterBitRot(t *testing.T) {
 		corruptBlobs(t, n, all...)
 		before := readErrors()
 		for i := range objects {
-			for _, by := range c.Nodes { // each asks the volumes in an order of its own
+			// Read through every gateway, because each tries the volumes in a different order.
+			for _, by := range c.Nodes {
 				require.True(t, bytes.Equal(body(i), harness.Get(t, by.AWS(harness.Retries), bucket, fmt.Sprint(i))), "round %d, object %d", round, i)
 			}
 		}
@@ -117,7 +118,8 @@ func TestClusterBitRot(t *testing.T) {
 		repairUntilIntact(t, n)
 	}
 	require.Positive(t, badReads, "some replicas were read while they were bad")
-	copied := 0.0 // by each that led
+	// Sum the repairs over all nodes, because the leader may have changed.
+	copied := 0.0
 	for _, n := range c.Nodes {
 		copied += harness.Metric(t, n, "minikv_repair_copied_total")
 	}
@@ -127,9 +129,9 @@ func TestClusterBitRot(t *testing.T) {
 	}
 }
 
-// TestClusterVerify: a sound store is sound; flipped bytes on one volume are found by a
-// deep verification only, and a segment that is deleted by either; what is found is
-// repaired, and all is sound again.
+// TestClusterVerify checks that minikv verify finds no problem in an intact store, and that only
+// --deep finds corrupted blobs. With --repair, the corrupted blobs and those of a deleted segment
+// file must be repaired.
 func TestClusterVerify(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -156,13 +158,15 @@ func TestClusterVerify(t *testing.T) {
 	require.Empty(t, problems, "nobody has read them")
 	_, problems, code = harness.Verify(t, c.Nodes[0], "--deep", "--repair")
 	require.Equal(t, 8, code)
-	// Objects are read before replicas: one of a replica that this met may be good again by then.
+	// The verification checks the checksums of whole objects before it checks replicas. A corrupted
+	// replica that the first phase hit may be repaired by the second, so fewer than two may be
+	// reported.
 	require.Positive(t, problems["damaged"])
 	require.LessOrEqual(t, problems["damaged"], 2)
 	require.GreaterOrEqual(t, harness.Metric(t, c.Nodes[2], `minikv_volume_read_errors_total{volume="3"}`), 2.0, "each was met")
 	repairUntilIntact(t, c.Nodes[0])
 
-	// A volume loses a segment while it is stopped.
+	// A volume loses its segment files for small blobs while it is stopped.
 	_, followers := c.Roles()
 	victim := followers[0]
 	require.NoError(t, victim.Stop())
@@ -185,9 +189,9 @@ func TestClusterVerify(t *testing.T) {
 	require.Equal(t, 0, victim.Ask(t, "compact", "--json").Code)
 }
 
-// TestClusterLostSegments: a volume loses the segments of its small blobs while it is stopped. When
-// it is back it is compared with metadata before anybody reads, and gets them again; another is
-// then lost, and the cluster still has everything.
+// TestClusterLostSegments deletes a stopped volume's segment files for small blobs. After its
+// restart, the missing blobs must be detected and repaired without any client reading them. All
+// objects must then be readable while another node is down.
 func TestClusterLostSegments(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
@@ -212,7 +216,7 @@ func TestClusterLostSegments(t *testing.T) {
 	a, problems, code := harness.Verify(t, victim)
 	require.Equal(t, 0, code, "%+v %v", a, problems)
 
-	// Without the other volume, half of the reads begin at the one that had lost its bytes.
+	// With another node down, many reads go to the repaired volume first.
 	other.Kill()
 	for i := range objects {
 		harness.Eventually(t, 2*time.Minute, "reads go on", func() error {

@@ -15,8 +15,9 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestClusterTLS: nodes with certificates that `minikv cert` made form a cluster; all nodes tell
-// when they end, also after a renewal; a node whose certificate is not there does not start.
+// TestClusterTLS checks that nodes with certificates from minikv cert form a cluster. The status
+// must show when a node's certificate expires, also after a renewal. A node without a certificate
+// must refuse to start.
 func TestClusterTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -53,9 +54,9 @@ func TestClusterTLS(t *testing.T) {
 	require.Contains(t, out, "cluster-tls")
 }
 
-// TestClusterWithoutCertificates: nodes that all have the same settings found a cluster that
-// talks by TLS. One that comes later joins it, gets its share unasked, and leaves
-// coordination to the founders.
+// TestClusterWithoutCertificates starts nodes with identical settings, --cluster-tls auto and
+// --roles auto. A node that starts later must join the cluster and receive shards automatically,
+// but must not become a coordinator.
 func TestClusterWithoutCertificates(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, "--cluster-tls", "auto", "--roles", "auto", "--rebalance.delay", "1s", "--shards", "12")
@@ -71,7 +72,8 @@ func TestClusterWithoutCertificates(t *testing.T) {
 	require.NoError(t, n4.Operate("raft/list", ops.None{}, &members))
 	require.Len(t, members.Members, 3)
 
-	// A shorter list takes no votes away: the others could not lead alone.
+	// Coordinators that are dropped from the --cluster list keep their role, because the remaining one
+	// would have no majority.
 	first, _, _ := strings.Cut(c.Peers(), ",")
 	for _, n := range c.Nodes[1:3] {
 		require.NoError(t, n.Stop())
