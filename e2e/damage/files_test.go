@@ -20,18 +20,20 @@ import (
 
 const sector = 512
 
-// image is the content of a directory.
+// image is an in-memory copy of a directory tree, which a test can inspect or write back.
 type image struct {
 	root  string
-	files []file // parents first
+	files []file // each directory precedes its contents
 }
 
 type file struct {
-	name    string // relative
+	name    string // relative to the image's root
 	mode    fs.FileMode
 	size    int64
-	written []byte // without the zeros at its end
-	link    string // an earlier name of the same file
+	written []byte // the file's contents without trailing zeros
+	// link is the name of an earlier file in the image of which this file is a hard link. It is empty
+	// if there is none.
+	link string
 }
 
 func readImage(t *testing.T, root string) *image {
@@ -42,7 +44,8 @@ func readImage(t *testing.T, root string) *image {
 		if err == nil && !info.IsDir() {
 			b, err = os.ReadFile(path)
 		}
-		if errors.Is(err, fs.ErrNotExist) && path != root { // a running node has removed it
+		// A running node may delete a file during the walk.
+		if errors.Is(err, fs.ErrNotExist) && path != root {
 			return nil
 		}
 		if err != nil {
@@ -60,7 +63,7 @@ func readImage(t *testing.T, root string) *image {
 	return im
 }
 
-// restore replaces the directory by the image.
+// restore replaces the directory im.root with the contents of the image.
 func (im *image) restore(t *testing.T) {
 	t.Helper()
 	require.NoError(t, os.RemoveAll(im.root))
@@ -79,20 +82,24 @@ func (im *image) restore(t *testing.T) {
 
 var numbers = regexp.MustCompile(`DISK-\w+|[0-9][0-9a-f-]*`)
 
-// kindOf is the name of a file without its numbers.
+// kindOf replaces the numbers and IDs in a file's path with "N", so that files of the same kind
+// have the same result, such as "coordinator/log/N.wal".
 func kindOf(name string) string { return numbers.ReplaceAllString(name, "N") }
 
-// badSector is one bad sector.
+// badSector describes damage to one sector of a file.
 type badSector struct {
+	// kind selects the file, as kindOf names it. place is "start", "middle" or "end" of its written
+	// bytes.
 	kind, place string
-	zeros       bool // else random bytes
+	zeros       bool // if true, the sector is zeroed instead of filled with random bytes
 	seed        uint64
 }
 
 func (h badSector) String() string { return strings.ReplaceAll(h.kind, "/", ",") + "@" + h.place }
 
-// badSectors returns a bad sector at the start, in the middle and at the end of each kind of file.
-// A file of one sector has only a start, and an empty one has none.
+// badSectors returns a bad sector at the start, in the middle and at the end of each kind of file
+// in the image. A file with at most one written sector gets only the first of these, and empty
+// files are skipped.
 func (im *image) badSectors(rng *rand.Rand) (all []badSector) {
 	var kinds []string
 	for _, f := range im.files {
@@ -112,8 +119,8 @@ func (im *image) badSectors(rng *rand.Rand) (all []badSector) {
 	return all
 }
 
-// largest returns the file of a kind that has the most written bytes. Its name is "" if there is
-// none.
+// largest returns the file of the given kind that has the most written bytes. Its name is empty if
+// the image has no such file.
 func (im *image) largest(kind string) (best file) {
 	for _, f := range im.files {
 		if kindOf(f.name) == kind && !f.mode.IsDir() && (best.name == "" || len(f.written) > len(best.written)) {
@@ -123,7 +130,8 @@ func (im *image) largest(kind string) (best file) {
 	return best
 }
 
-// apply damages the directory, which has the files of the image, and returns the path of the file.
+// apply writes the bad sector to the largest file of its kind on disk, and returns that file's
+// path. The directory must still match im.
 func (h badSector) apply(t *testing.T, im *image) string {
 	t.Helper()
 	f := im.largest(h.kind)
@@ -151,7 +159,7 @@ func overwrite(t *testing.T, path string, offset int64, b []byte) {
 	require.NoError(t, f.Close())
 }
 
-// logSector is a bad sector in the Raft log.
+// logSector returns a zeroed sector at the given place in the Raft log.
 func logSector(place string) badSector {
 	return badSector{kind: "coordinator/log/N.wal", place: place, zeros: true}
 }

@@ -15,8 +15,9 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestABadSectorInTheOnlyLog (I29, I32): the start is refused and changes nothing, and the command
-// that it names recovers the writes before and behind the sector.
+// TestABadSectorInTheOnlyLog damages the middle of the Raft log of a server with one disk (I29,
+// I32). The start must be refused without changing the log. The command that the refusal names must
+// recover the writes before and after the bad sector.
 func TestABadSectorInTheOnlyLog(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, 1)
@@ -36,8 +37,9 @@ func TestABadSectorInTheOnlyLog(t *testing.T) {
 	require.LessOrEqual(t, len(s.read(t, n)), 4, "only the writes in that sector are lost")
 }
 
-// TestABadSectorAndAnOldDisk (I26, I30): the first disk is damaged and the second is put back from
-// a snapshot of the same run. The third has every write.
+// TestABadSectorAndAnOldDisk damages the Raft log on the first of three disks, and rolls the second
+// back to a copy from earlier in the same run (I26, I30). The server must log both, and recover
+// every write from the third disk.
 func TestABadSectorAndAnOldDisk(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, 3)
@@ -56,8 +58,9 @@ func TestABadSectorAndAnOldDisk(t *testing.T) {
 	s.requireNothingLost(t)
 }
 
-// TestADamagedCoordinatorDoesNotVote (I29): two of three coordinators acknowledge writes, and one
-// of them loses these. It must not form a majority with the third, which never had them.
+// TestADamagedCoordinatorDoesNotVote has two of three coordinators acknowledge writes, and then
+// damages the log of one of the two (I29). The damaged coordinator must not elect a leader together
+// with the third, which never had those writes.
 func TestADamagedCoordinatorDoesNotVote(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -98,8 +101,8 @@ func TestADamagedCoordinatorDoesNotVote(t *testing.T) {
 	}
 }
 
-// TestCoordinatorWithTornLogTailStillVotes (I29): what a power failure leaves needs no third
-// coordinator.
+// TestCoordinatorWithTornLogTailStillVotes simulates the torn log writes of a power failure on two
+// of three coordinators (I29). Those two must elect a leader without the third, and lose no write.
 func TestCoordinatorWithTornLogTailStillVotes(t *testing.T) {
 	t.Parallel()
 	s := startCluster(t, 1)

@@ -15,7 +15,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// unplug leaves an empty directory in the place of a disk.
+// unplug simulates an unmounted disk by replacing its directory with an empty one. The returned
+// function puts the disk back.
 func unplug(t *testing.T, path string) (plug func()) {
 	require.NoError(t, errors.Join(os.Rename(path, path+".away"), os.Mkdir(path, 0o700)))
 	return func() { require.NoError(t, errors.Join(os.Remove(path), os.Rename(path+".away", path))) }
@@ -23,7 +24,8 @@ func unplug(t *testing.T, path string) (plug func()) {
 
 var lostFlag = regexp.MustCompile(`start once with --disks.lost ([\w,]+)`)
 
-// startWithoutMissingDisks follows the refusal of a start that lacks half of its disks.
+// startWithoutMissingDisks starts a server that lacks half of its disks. The first start must be
+// refused, and the second uses the --disks.lost flag that the refusal suggests.
 func (s *store) startWithoutMissingDisks(t *testing.T) {
 	t.Helper()
 	n := s.nodes[0]
@@ -35,8 +37,9 @@ func (s *store) startWithoutMissingDisks(t *testing.T) {
 	s.run(t)
 }
 
-// TestALostDiskReturnsWithNewerWrites (I31): the status says so, and either choice keeps the copy
-// that is given up.
+// TestALostDiskReturnsWithNewerWrites brings back a disk that was declared lost and has newer
+// metadata than the disk in use (I31). The status must report that. Whichever copy of the metadata
+// the operator chooses, the other must be kept as coordinator.old-1.
 func TestALostDiskReturnsWithNewerWrites(t *testing.T) {
 	t.Parallel()
 	for _, choice := range []string{"go on", "go back"} {
@@ -48,7 +51,8 @@ func TestALostDiskReturnsWithNewerWrites(t *testing.T) {
 			s.write(t, n, 5)
 			plugOlder := unplug(t, older)
 			harness.StatusShows(t, n, "a missing disk", func(st ops.StatusAnswer) bool { return len(st.Disks) == 2 && st.Disks[0].Health != ops.DiskUp })
-			s.write(t, n, 2) // inline
+			// These two objects are inline, so they exist only in the metadata of the newer disk.
+			s.write(t, n, 2)
 			s.stop(t)
 			plugOlder()
 			plugNewer := unplug(t, newer)
@@ -77,8 +81,9 @@ func TestALostDiskReturnsWithNewerWrites(t *testing.T) {
 	}
 }
 
-// TestMetadataSurvivesAsManyLostDisksAsPools (I33), here the loss of the first four of eight disks.
-// That holds from the first write of a new store on.
+// TestMetadataSurvivesAsManyLostDisksAsPools loses the first four of eight disks of a store whose
+// pools claim to survive that (I33). The metadata must survive too, even directly after the first
+// writes to a new store.
 func TestMetadataSurvivesAsManyLostDisksAsPools(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, harness.Start(t, harness.Options{Disks: 8, Args: []string{"--code", "4+4", "--replication", "5"}}))
@@ -97,7 +102,8 @@ func TestMetadataSurvivesAsManyLostDisksAsPools(t *testing.T) {
 	require.Empty(t, s.read(t, n))
 }
 
-// TestPoolListCountsTheCoordinators (I33): three replicas do not outlive the only coordinator.
+// TestPoolListCountsTheCoordinators checks that minikv pool list does not claim to survive the loss
+// of a disk if there are three replicas but only one coordinator (I33).
 func TestPoolListCountsTheCoordinators(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 3, Gateways: 1})
@@ -106,14 +112,17 @@ func TestPoolListCountsTheCoordinators(t *testing.T) {
 	require.Contains(t, list, "the metadata is on 1 disk")
 }
 
-// TestALeaderReplacesItsDamagedDatabase (I31) by that of its successor, while it keeps running.
+// TestALeaderReplacesItsDamagedDatabase corrupts a table in the leader's database (I31). minikv
+// verify --deep --repair must replace that database with a copy from the next leader, while the
+// process keeps running.
 func TestALeaderReplacesItsDamagedDatabase(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, fastArgs...)
 	s := newStore(t, c.Nodes...)
 	s.write(t, c.Nodes[0], 40)
 	s.takeSnapshots(t)
-	s.awaitRepaired(t) // which reads all rows into the caches
+	// The verification also loads all rows into the caches.
+	s.awaitRepaired(t)
 	leader, followers := c.Roles()
 	badSector{kind: "coordinator/state/N/N.sst", place: "start"}.apply(t, readImage(t, leader.Data))
 	ran := followers[0].CLI(t, "verify", "--deep", "--repair")

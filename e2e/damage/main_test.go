@@ -1,7 +1,12 @@
 //go:build e2e
 
-// Package damage tests the real binary on files with bad sectors, and follows the remedies that it
-// names.
+// Package damage runs the real binary on data directories with bad sectors, outdated copies and
+// lost disks. The tests then follow the remedies that minikv suggests, and check which data
+// survives.
+//
+// The package has only tests. Begin reading at TestOneBadSector in sectors_test.go. A store is the
+// server or cluster under test, an image is a copy of a data directory, and a badSector is the
+// damage to apply.
 package damage
 
 import (

@@ -24,10 +24,13 @@ var (
 	sample   = flag.Int("damage.sample", 1, "try only so many bad sectors of each store and stop; 0: all")
 )
 
-// TestOneBadSector (I9, I10, I26, I29 to I32) damages a sector of each kind of file that a node
-// writes: at the start, in the middle and at the end of its written bytes; after a clean stop,
-// after kill -9, and while the node runs. With redundancy nothing is lost, and the copy is
-// repaired. Without it, the result is the right bytes or an error that names the file.
+// TestOneBadSector damages one sector of each kind of file that a node writes, at the start, in the
+// middle or at the end of its written bytes (I9, I10, I26, I29 to I32). It does so after a clean
+// stop, after SIGKILL, and while the node runs. By default it tries only a random sample; see
+// -damage.sample.
+//
+// With redundancy, nothing may be lost and the damaged copy must be repaired. Without redundancy,
+// the result must be the right bytes or an error that names the file.
 //
 //ci:part damage
 func TestOneBadSector(t *testing.T) {
@@ -59,7 +62,9 @@ func TestOneBadSector(t *testing.T) {
 func tryBadSectors(t *testing.T, s *store, stop string, rng *rand.Rand) {
 	s.write(t, s.nodes[0], 150)
 	s.takeSnapshots(t)
-	s.stop(t) // which writes the volume's index and the node's records
+	// A clean stop writes the volume's index and the node's records, so that those files can be
+	// damaged too.
+	s.stop(t)
 	s.run(t)
 	s.write(t, s.nodes[0], 30)
 	if stop == "killed" {
@@ -122,8 +127,9 @@ func (s *store) requireNothingLost(t *testing.T) {
 	s.requireIntactCopies(t)
 }
 
-// readAfterIndexRebuild is read, once more if that has met a damaged index. Such reads get 503
-// until the volume has rebuilt it.
+// readAfterIndexRebuild is like read. If a store with one disk finds its volume index damaged,
+// reads get 503 until the volume has rebuilt the index, so in that case it retries until all reads
+// succeed.
 func (s *store) readAfterIndexRebuild(t *testing.T) (failed map[string]int) {
 	t.Helper()
 	n := s.nodes[0]
@@ -143,8 +149,9 @@ func (s *store) readAfterIndexRebuild(t *testing.T) (failed map[string]int) {
 	return failed
 }
 
-// checkRunning has a running store repair a file. Only a table and a segment of the only disk have
-// no other source.
+// checkRunning checks that a running store repairs the damaged file at path. Without redundancy, a
+// volume segment or a database table may have no source for a repair, and the store must report the
+// damage instead.
 func (s *store) checkRunning(t *testing.T, path string, redundant bool) {
 	n := s.nodes[0]
 	switch ext := filepath.Ext(path); {
@@ -159,8 +166,8 @@ func (s *store) checkRunning(t *testing.T, path string, redundant bool) {
 	}
 }
 
-// requireNamedErrors accepts objects that cannot be read only if a segment of the volume is damaged
-// and the verification says so.
+// requireNamedErrors reads all objects. Reads may fail only with a 5xx status, only if the damaged
+// file at path is a volume segment, and only if minikv verify --deep reports a problem too.
 func (s *store) requireNamedErrors(t *testing.T, path string) {
 	t.Helper()
 	failed := s.readAfterIndexRebuild(t)
@@ -173,7 +180,9 @@ func (s *store) requireNamedErrors(t *testing.T, path string) {
 	}
 }
 
-// checkOnlyCopy starts a server without redundancy, and follows its refusal if there is one.
+// checkOnlyCopy starts a server with one disk, on which the file at path is damaged. If the start
+// is refused, it runs the recovery command that the refusal names, and checks that the command's
+// report matches the loss.
 func (s *store) checkOnlyCopy(t *testing.T, path string) {
 	n := s.nodes[0]
 	from := len(n.Log())

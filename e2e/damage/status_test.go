@@ -18,7 +18,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// corruptSegment overwrites a sector of the first large segment on a disk.
+// corruptSegment overwrites 512 bytes at the given offset in the first segment file for large blobs
+// on a disk.
 func corruptSegment(t *testing.T, dir string, offset int64) {
 	names, err := filepath.Glob(filepath.Join(dir, "volume-1", "*.large.seg"))
 	require.NoError(t, err)
@@ -31,8 +32,9 @@ func hasProblem(kind ops.ProblemKind) func(ops.StatusAnswer) bool {
 	}
 }
 
-// Data that a read or a verification has found lost shows in the status until its object is
-// deleted, and is not said to be repairable.
+// TestStatusShowsLostData checks that data that a read or a verification has found to be lost shows
+// in the status, also after restarts, until its object is deleted. The status must not also report
+// the data as repairable.
 func TestStatusShowsLostData(t *testing.T) {
 	for _, disks := range []int{1, 4} {
 		for _, finder := range []string{"read", "verify"} {
@@ -67,7 +69,8 @@ func TestStatusShowsLostData(t *testing.T) {
 	}
 }
 
-// The remedies of a status make a store with a damaged segment healthy, and it stays so.
+// TestRemediesRepairDamagedSegment checks that the commands that the status suggests make a store
+// with a damaged segment healthy, and that it stays healthy after a restart.
 func TestRemediesRepairDamagedSegment(t *testing.T) {
 	for name, offset := range map[string]int64{"header": 0, "first record": 4096} {
 		t.Run(name, func(t *testing.T) {
@@ -103,7 +106,9 @@ func TestRemediesRepairDamagedSegment(t *testing.T) {
 	}
 }
 
-// Lost data that only soft delete keeps does not stop the remedy of a missing segment.
+// TestRemedyWorksOnceLostObjectsAreDeleted checks that minikv verify --deep --repair clears the
+// report of a missing segment file once its lost object is deleted, even though soft delete still
+// references the lost data.
 func TestRemedyWorksOnceLostObjectsAreDeleted(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, 1)
@@ -122,7 +127,9 @@ func TestRemedyWorksOnceLostObjectsAreDeleted(t *testing.T) {
 	harness.StatusShows(t, n, "health", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
 }
 
-// The volume looks for deleted files only every few seconds. A verification and a stop do not wait.
+// TestVerifyAndStopRescueDeletedSegment deletes a segment file that a running volume still has
+// open. The volume looks for such files only every few seconds, so a deep verification and a clean
+// stop must each copy the segment's blobs immediately.
 func TestVerifyAndStopRescueDeletedSegment(t *testing.T) {
 	for _, saver := range []string{"verify", "stop"} {
 		t.Run(saver, func(t *testing.T) {

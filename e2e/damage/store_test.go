@@ -25,7 +25,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// store is a server or a cluster, and what it has acknowledged.
+// store is a server or a cluster under test, together with the objects whose writes it has
+// acknowledged.
 type store struct {
 	nodes   []*harness.Node
 	bucket  string
@@ -60,7 +61,8 @@ func (s *store) dirs() (all []string) {
 	return all
 }
 
-// write stores inline, staged, small and large objects through a node, every other one encrypted.
+// write stores count objects through the node n. They cycle through inline, staged, small and large
+// sizes, and every second one is encrypted.
 func (s *store) write(t *testing.T, n *harness.Node, count int) {
 	t.Helper()
 	c := n.AWS(harness.Retries)
@@ -72,7 +74,8 @@ func (s *store) write(t *testing.T, n *harness.Node, count int) {
 	}
 }
 
-// read returns the HTTP status of each object that it cannot read. Wrong bytes fail the test.
+// read reads all objects through the node n, and returns the HTTP status of each failed read, by
+// key. It fails the test if a response has wrong bytes.
 func (s *store) read(t *testing.T, n *harness.Node) (failed map[string]int) {
 	t.Helper()
 	c, failed := n.AWS(), map[string]int{}
@@ -86,7 +89,8 @@ func (s *store) read(t *testing.T, n *harness.Node) (failed map[string]int) {
 		require.NoError(t, out.Body.Close())
 		require.True(t, bytes.HasPrefix(want, got) && (err != nil || len(got) == len(want)), "%s has wrong bytes", key)
 		if err != nil {
-			failed[key] = http.StatusServiceUnavailable // after the header
+			// The body broke off after a successful response header, which counts as 503.
+			failed[key] = http.StatusServiceUnavailable
 		}
 	}
 	return failed
@@ -119,15 +123,15 @@ func (s *store) stop(t *testing.T) {
 	}
 }
 
-// exited reports whether the process of a node has ended by itself.
+// exited reports whether the node's process has ended.
 func exited(n *harness.Node) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 	defer cancel()
 	return n.Wait(ctx) != context.DeadlineExceeded
 }
 
-// refusalOf waits until a node is ready or has ended. It then returns "", or the log from an offset
-// on.
+// refusalOf waits until a node is ready or has exited. It returns "" if the node is ready.
+// Otherwise it returns the node's log from the offset from on, limited to the last 4000 bytes.
 func refusalOf(t *testing.T, n *harness.Node, from int) (log string) {
 	t.Helper()
 	client := n.HTTPClient()
@@ -148,7 +152,8 @@ func refusalOf(t *testing.T, n *harness.Node, from int) (log string) {
 	return log
 }
 
-// awaitRepaired repairs until a deep verification finds nothing and the store is healthy.
+// awaitRepaired repeats minikv verify --deep --repair until it finds no problem and the store is
+// healthy.
 func (s *store) awaitRepaired(t *testing.T) {
 	t.Helper()
 	n := s.nodes[0]
@@ -162,7 +167,8 @@ func (s *store) awaitRepaired(t *testing.T) {
 	})
 }
 
-// requireIntactCopies inspects the coordinators of a stopped store.
+// requireIntactCopies checks that every copy of the metadata in a stopped store is usable and
+// undamaged.
 func (s *store) requireIntactCopies(t *testing.T) {
 	t.Helper()
 	for _, dir := range s.dirs() {
@@ -172,7 +178,8 @@ func (s *store) requireIntactCopies(t *testing.T) {
 	}
 }
 
-// takeSnapshots has every coordinator replace its log by a snapshot, as it does to repair one.
+// takeSnapshots makes every coordinator take a Raft snapshot. To trigger that, it damages each copy
+// of the Raft log, because the repair replaces a damaged log with a snapshot.
 func (s *store) takeSnapshots(t *testing.T) {
 	t.Helper()
 	for _, dir := range s.dirs() {
@@ -191,7 +198,9 @@ func (s *store) takeSnapshots(t *testing.T) {
 
 var salvageCommand = regexp.MustCompile(`minikv (restore --from-coordinator [^;"\n]+)`)
 
-// acceptLoss runs the command that a refusal names, first without --yes. It returns its report.
+// acceptLoss runs the minikv restore command that a refused start names, first without --yes, which
+// must change nothing, and then with it. It returns the command's report. accepted is false if the
+// command cannot recover the metadata and advises restoring a backup instead.
 func acceptLoss(t *testing.T, refusal string) (report string, accepted bool) {
 	t.Helper()
 	match := salvageCommand.FindStringSubmatch(refusal)
