@@ -126,12 +126,12 @@
 //
 // These tests in other packages exercise the invariants: TestShardMoveSteps,
 // TestShardMovesBackToFormerVolume, TestQuorumHoldsWhileShardMembersChange, TestQuorumWhileJoining,
-// TestSetReplication, TestMoveNeedsBothQuorums, TestMergedLists, TestFence,
+// TestSetReplication, TestMoveNeedsBothQuorums, TestMergeReturnsEachBlobOnceInOrder, TestFence,
 // TestEvictForgetsOldBlobsOfForeignShards, TestShardWithMissingBlobsIsNotEvicted,
 // TestWritesFollowMoves, TestWritesSucceedWhileShardsMove,
 // TestWritesWaitForMovesToVolumesThatAreDown, TestReadFollowsRepeatedMoves,
-// TestNodesWithTheOnlyCopyAreNotRemovedUnnoticed, TestClusterGrowsAndShrinks,
-// TestClusterOfOneReplicaMoves, TestClusterMovesUnderKills, TestClusterReplicationChanges,
-// TestClusterZones, TestEveryLayoutRecovers and TestTheLastReplicaLacksWrites. The protocol also
-// has a model in docs/model/move.pml.
+// TestRemoveNodeReportsLastCopies, TestClusterGrowsAndShrinks,
+// TestClusterMovesShardsWithOneReplica, TestClusterMovesUnderKills, TestClusterReplicationChanges,
+// TestClusterZones, TestEveryLayoutRecovers and TestVerifyNamesWritesMissingFromLastReplica. The
+// protocol also has a model in docs/model/move.pml.
 package rebalance

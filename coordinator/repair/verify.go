@@ -46,11 +46,13 @@ type Verified struct {
 	Phase string // "references", "replicas" or "strays"; empty at the end
 	Walked
 	Objects, Parts int64 // object and part rows that reference data
-	Dangling       int64 // references from such rows to runs that are not alive
-	Sums           int64 // objects whose checksum was compared with their whole data
-	SumsUnread     int64 // objects that were partly unreadable, or deleted during the check
-	WrongSums      int64
-	Held           int64 // blobs found on the volumes
+	// Dangling counts the broken references of object and part rows, such as to a run that is not
+	// alive, or to inline data that is missing or damaged.
+	Dangling   int64
+	Sums       int64 // objects whose checksum was compared with their whole data
+	SumsUnread int64 // objects that were partly unreadable, or deleted during the check
+	WrongSums  int64
+	Held       int64 // blobs found on the volumes
 	// Orphans counts the blobs on volumes that belong to no run. They are either about to be
 	// published, or left for garbage collection.
 	Orphans  int64
