@@ -163,7 +163,7 @@ func testRules(t *testing.T, r *replicatedBucket) {
 }
 
 // testForeignObjects checks that a new rule neither overwrites nor deletes objects that other
-// clients have written at the remote. Only minikv replicate resync overwrites them.
+// clients have written at the remote. An explicit resync does overwrite them.
 func testForeignObjects(t *testing.T, r *replicatedBucket) {
 	r.createThere()
 	for key, there := range map[string]string{"same": "ours", "other": "them", "extra": "them"} {

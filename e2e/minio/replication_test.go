@@ -24,7 +24,7 @@ import (
 type replicatedBucket struct {
 	t        *testing.T
 	from, to *harness.Node
-	// clients of the source and of the remote
+	// The field "here" is a client of the source, and "there" is a client of the remote.
 	here, there *s3.Client
 	bucket      string
 }

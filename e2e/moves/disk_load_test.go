@@ -34,7 +34,7 @@ type diskLoad struct {
 	requests atomic.Int64
 
 	mu sync.Mutex // held during each background request; guards acked
-	// the numbers of the objects whose writes were acknowledged
+	// acked lists the numbers of the objects whose writes were acknowledged.
 	acked []int
 }
 

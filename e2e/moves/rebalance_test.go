@@ -36,9 +36,9 @@ type traffic struct {
 
 	stop context.CancelFunc
 	wg   sync.WaitGroup
-	// number of acknowledged writes
+	// ops counts the acknowledged writes.
 	ops atomic.Int64
-	// number of failed requests, not counting retried ones
+	// errs counts the failed requests, except those that succeeded on a retry.
 	errs atomic.Int64
 	// retries counts the requests that were repeated because they failed during a leader election or a
 	// stall of the test machine.

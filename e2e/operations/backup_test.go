@@ -22,7 +22,7 @@ import (
 
 // backgroundWriter writes numbered keys in order until it is stopped.
 type backgroundWriter struct {
-	// number of acknowledged writes
+	// done counts the acknowledged writes.
 	done  atomic.Int64
 	stop  context.CancelFunc
 	ended sync.WaitGroup

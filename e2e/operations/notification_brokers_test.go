@@ -178,7 +178,7 @@ func writeCertificates(t *testing.T) (dir string, server, client *tls.Config) {
 
 // eventWriters writes and deletes keys through all gateways, and records the acknowledged writes.
 type eventWriters struct {
-	// number of acknowledged writes
+	// count is the number of acknowledged writes.
 	count atomic.Int64
 	// acked maps each key to the sizes of its acknowledged writes, in order. Each write of a key has a
 	// different size, which identifies its event.

@@ -86,7 +86,7 @@ notify:
 	}
 	require.NoError(t, putRules(t, c, bucket, true, queueRule(queueARN("denied"), createAndRemoveEvents, "")))
 
-	// An account other than the store's root can use only the targets whose accounts setting lists it.
+	// A tenant's account can use only the targets whose accounts setting lists it.
 	tenant := n.AWSAs("tenant", "tenant-secret")
 	_, err := tenant.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("tenant")})
 	require.NoError(t, err)

@@ -32,7 +32,7 @@ type drWrite struct{ key, body string }
 type drLoad struct {
 	mu    sync.Mutex
 	acked map[string]drWrite // the acknowledged writes, by version ID
-	// number of writes that each site has acknowledged
+	// bySite counts the writes that each site has acknowledged.
 	bySite         [2]int
 	unknownOutcome map[string]bool // keys of the writes that may or may not have taken effect
 	stop           func()

@@ -30,7 +30,7 @@ type mockTransit struct {
 	mu          sync.Mutex
 	versions    map[string]int // the latest version of each key, by name
 	minVersions map[string]int // the min_decryption_version of each key, by name
-	// number of successful decrypt requests
+	// decrypts counts the successful decrypt requests.
 	decrypts atomic.Int64
 }
 
