@@ -27,17 +27,21 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// namespace is where releases are installed. It admits only pods that may do next to nothing.
+// namespace is the namespace in which the tests install releases. It enforces the "restricted" Pod
+// Security Standard.
 const namespace = "shop"
 
-// apiserver is a Kubernetes without machines: its API, and the controllers behind it.
+// apiserver is a Kubernetes control plane without real nodes: etcd, kube-apiserver and
+// kube-controller-manager, run as child processes of the test.
 type apiserver struct {
 	*kubernetes.Clientset
-	t          *testing.T
-	dir, URL   string
-	ca, config string // files: who signs for the API, and a kubeconfig of its administrator
+	t        *testing.T
+	dir, URL string
+	// ca and config are the paths of the API server's CA certificate and of an administrator's
+	// kubeconfig.
+	ca, config string
 	helm       *action.Configuration
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards warnings
 	warnings   []string
 }
 
@@ -67,7 +71,7 @@ contexts: [{name: c, context: {cluster: c, user: u, namespace: %s}}]}`, a.URL, a
 	a.start("kube-apiserver", "--etcd-servers=http://"+store, "--cert-dir="+a.dir, "--token-auth-file="+a.dir+"/tokens",
 		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port="+port, "--endpoint-reconciler-type=none",
 		"--authorization-mode=RBAC", "--service-account-issuer="+a.URL,
-		"--feature-gates=PodTopologyLabelsAdmission=true", // the default since 1.35
+		"--feature-gates=PodTopologyLabelsAdmission=true", // enabled by default since Kubernetes 1.35
 		"--service-account-key-file="+a.dir+"/key", "--service-account-signing-key-file="+a.dir+"/key")
 	a.eventually("the API answers", func() error {
 		config, err := clientcmd.BuildConfigFromFlags("", a.config)
@@ -81,7 +85,8 @@ contexts: [{name: c, context: {cluster: c, user: u, namespace: %s}}]}`, a.URL, a
 		_, err = a.Discovery().RESTClient().Get().AbsPath("/readyz").DoRaw(t.Context())
 		return err
 	})
-	// There are no machines that could say that they are well.
+	// Disable the controllers that evict pods from unhealthy nodes, because no real kubelet reports
+	// the health of the test's nodes.
 	a.start("kube-controller-manager", "--kubeconfig="+a.config, "--leader-elect=false", "--secure-port=0",
 		"--root-ca-file="+a.ca, "--service-account-private-key-file="+a.dir+"/key",
 		"--controllers=*,-node-lifecycle-controller,-taint-eviction-controller,-pod-garbage-collector-controller")
@@ -113,7 +118,7 @@ func (a *apiserver) write(name, text string) {
 	require.NoError(a.t, os.WriteFile(filepath.Join(a.dir, name), []byte(text), 0o600))
 }
 
-// start runs a program until the test ends.
+// start runs a program until the test ends, and logs the end of its output if the test has failed.
 func (a *apiserver) start(program string, args ...string) {
 	var log syncBuffer
 	cmd := exec.Command(program, args...)
@@ -143,7 +148,8 @@ func (a *apiserver) tryKubectl(args ...string) (string, error) {
 	return string(out), err
 }
 
-// kubectl runs a command, about which the API must have no warning.
+// kubectl runs kubectl and returns its output. It fails the test on an error or on a warning from
+// the API server.
 func (a *apiserver) kubectl(args ...string) string {
 	a.t.Helper()
 	out, err := a.tryKubectl(args...)
@@ -159,7 +165,8 @@ func (a *apiserver) HandleWarningHeader(_ int, _, text string) {
 	a.warnings = append(a.warnings, text)
 }
 
-// upgrade is `helm upgrade --install` with a file of values.
+// upgrade does the equivalent of `helm upgrade --install` with the given YAML values. It fails the
+// test if the API server has sent a warning.
 func (a *apiserver) upgrade(values string) error {
 	c, err := loader.LoadDir(chartDir)
 	require.NoError(a.t, err)
@@ -182,6 +189,7 @@ func (a *apiserver) upgrade(values string) error {
 
 func (a *apiserver) eventually(what string, ok func() error) { eventually(a.t, what, ok) }
 
+// eventually retries ok until it returns nil, and fails the test after two minutes.
 func eventually(t *testing.T, what string, ok func() error) {
 	t.Helper()
 	var err error

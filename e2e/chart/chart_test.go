@@ -15,6 +15,7 @@ import (
 
 var update = flag.Bool("update", false, "write deploy/kubernetes.yaml anew")
 
+// allValues turns on the chart's optional features.
 const allValues = `
 replicas: 5
 coordinators: 5
@@ -43,8 +44,8 @@ extraVolumes: [{name: more, emptyDir: {}}]
 extraVolumeMounts: [{name: more, mountPath: /more}]
 `
 
-// TestValuesRenderValidObjects: what the chart makes of several sets of values has only fields that
-// Kubernetes knows.
+// TestValuesRenderValidObjects checks that, for several sets of values, the rendered objects have
+// only fields that Kubernetes knows, and that the values reach the container's environment.
 func TestValuesRenderValidObjects(t *testing.T) {
 	for name, values := range map[string]string{
 		"defaults":        "",
@@ -75,7 +76,8 @@ func TestValuesRenderValidObjects(t *testing.T) {
 	require.Equal(t, "https://s3.example.com", env["MINIKV_S3_URL"])
 }
 
-// TestInvalidValuesAreRefused: a slip in the values is told before anything changes.
+// TestInvalidValuesAreRefused checks that a mistake in the values makes rendering fail with a
+// message that names it, so that nothing in the cluster changes.
 func TestInvalidValuesAreRefused(t *testing.T) {
 	for values, says := range map[string]string{
 		"{replica: 3}":                           "replica",
@@ -96,7 +98,8 @@ func TestInvalidValuesAreRefused(t *testing.T) {
 	}
 }
 
-// TestSecretsAreKept by upgrades, and at a second install: the claims are still there.
+// TestSecretsAreKept checks that an upgrade or a second install keeps the generated secrets, which
+// are needed to read the data on the existing volume claims.
 func TestSecretsAreKept(t *testing.T) {
 	first := install(t, "", nil)
 	made := findOne[*corev1.Secret](t, first, "").Data
@@ -113,8 +116,8 @@ func TestSecretsAreKept(t *testing.T) {
 	require.NotEqual(t, findOne[*appsv1.StatefulSet](t, first, "").Spec.Template, findOne[*appsv1.StatefulSet](t, changed, "").Spec.Template, "pods start again")
 }
 
-// TestScaleOutKeepsThePodTemplate: their pods stay as they are. Fewer nodes need a word
-// that they are empty.
+// TestScaleOutKeepsThePodTemplate checks that adding nodes does not restart the existing pods, and
+// that removing nodes requires a confirmation that they were drained.
 func TestScaleOutKeepsThePodTemplate(t *testing.T) {
 	three := install(t, "{replicas: 3}", nil)
 	five := install(t, "{replicas: 5}", three)
@@ -124,8 +127,8 @@ func TestScaleOutKeepsThePodTemplate(t *testing.T) {
 	install(t, "{replicas: 4, scaleInTo: 4}", five)
 }
 
-// TestStorageChangeIsRefusedWithInstructions: Kubernetes would refuse the change with a generic
-// message.
+// TestStorageChangeIsRefusedWithInstructions checks that the chart explains how to change the
+// number or size of the disks. Kubernetes would refuse such a change with a generic message.
 func TestStorageChangeIsRefusedWithInstructions(t *testing.T) {
 	two := install(t, "{storage: {disks: 2}}", nil)
 	for values, says := range map[string]string{
@@ -146,8 +149,9 @@ func TestLint(t *testing.T) {
 	}
 }
 
-// TestManifest: deploy/kubernetes.yaml is what the chart makes of its defaults, for those who do
-// without Helm.
+// TestManifest checks that deploy/kubernetes.yaml, the manifest for users without Helm, equals the
+// chart rendered with its default values and an existing Secret. With -update, the test rewrites
+// the file.
 func TestManifest(t *testing.T) {
 	const file, head = "../../deploy/kubernetes.yaml", `# The chart in deploy/helm/minikv, rendered with its defaults. See docs/guides/kubernetes.md.
 # Written by: cd e2e/chart && go test -run TestManifest -update

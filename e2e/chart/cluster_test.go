@@ -24,17 +24,20 @@ import (
 	"helm.sh/helm/v3/pkg/action"
 )
 
-// baseValues lets pods fit on the machine of a test, and an update end soon.
+// baseValues are part of every release in these tests. They make the pods small enough for the test
+// machine, and rolling updates quick.
 const baseValues = `
 minReadySeconds: 3
 settings: {ballast.size: 0, volume.reserve: 64MiB, shards: 24}
 `
 
+// bucketValues are the chart values that create the bucket to which load writes.
 const bucketValues = "\nsetup: {buckets: [load]}"
 
-// TestReleaseOperationsUnderLoad: an install without any command before it forms a cluster, which
-// is updated, leaves machines, and gets more nodes and fewer while clients write. No acknowledged
-// object is lost, and hardly a request fails.
+// TestReleaseOperationsUnderLoad installs the chart, which forms a cluster without any preparation.
+// While clients write, the test restarts the pods, drains machines, rolls back a failed upgrade,
+// and scales out and in. No acknowledged object may be lost, and at most 1% of the requests may
+// fail.
 func TestReleaseOperationsUnderLoad(t *testing.T) {
 	l := newLab(t)
 	if l == nil {
@@ -50,7 +53,7 @@ func TestReleaseOperationsUnderLoad(t *testing.T) {
 	k.awaitRollout()
 	k.drain("machine-0", "machine-1")
 	require.NoError(t, k.api.upgrade(baseValues+"replicas: 3\nimage: {tag: missing}"+bucketValues))
-	k.awaitEndpoints(2) // the others stay
+	k.awaitEndpoints(2) // the rollout stalls at one pod, and two keep serving
 	require.NoError(t, action.NewRollback(k.api.helm).Run("minikv"))
 	k.awaitRollout()
 	require.Equal(t, "zone-1", k.pod("minikv-1").env["MINIKV_ZONE"])
@@ -62,8 +65,8 @@ func TestReleaseOperationsUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
-	for _, verb := range []string{"drain", "remove"} { // as docs/guides/kubernetes.md says
-		eventually(t, verb, func() error { // it refuses to remove one that has shards
+	for _, verb := range []string{"drain", "remove"} { // the scale-in steps of docs/guides/kubernetes.md
+		eventually(t, verb, func() error { // remove is refused while the node has shards
 			_, err := k.exec("node", verb, "minikv-4")
 			return err
 		})
@@ -74,7 +77,8 @@ func TestReleaseOperationsUnderLoad(t *testing.T) {
 	load.verify()
 }
 
-// drain takes the pods from several machines at once. The budget lets one go after the other.
+// drain runs `kubectl drain` on several machines concurrently, and waits until all pods are back.
+// The PodDisruptionBudget allows only one eviction at a time.
 func (k *kubelet) drain(machines ...string) {
 	var all sync.WaitGroup
 	for _, machine := range machines {
@@ -87,8 +91,8 @@ func (k *kubelet) drain(machines ...string) {
 	k.awaitRollout()
 }
 
-// TestOneNodeGrowsIntoACluster: a release of one node becomes a cluster, though its pod is replaced
-// only when the new ones are ready.
+// TestOneNodeGrowsIntoACluster checks that a release of one node can be scaled to three, although
+// Kubernetes replaces the first pod only after the new pods are ready.
 func TestOneNodeGrowsIntoACluster(t *testing.T) {
 	l := newLab(t)
 	if l == nil {
@@ -102,7 +106,8 @@ func TestOneNodeGrowsIntoACluster(t *testing.T) {
 	load.finish()
 	k.release("replicas: 3" + bucketValues)
 	k.awaitHealthy()
-	eventually(t, "three replicas", func() error { // until the others have found the first at its new address, the answer is to ask again
+	// The command must be retried until the new nodes have found the first node at its new address.
+	eventually(t, "three replicas", func() error {
 		_, err := k.exec("pool", "set-replication", "3")
 		return err
 	})
@@ -117,8 +122,8 @@ func TestOneNodeGrowsIntoACluster(t *testing.T) {
 	load.verify()
 }
 
-// TestDisksAndErasureCoding: a release with two claims for each node starts with its code, and
-// serves every object without one of the nodes.
+// TestDisksAndErasureCoding checks that a release with two volume claims per node starts with the
+// configured erasure code, and serves every object after one node is killed.
 func TestDisksAndErasureCoding(t *testing.T) {
 	l := newLab(t)
 	if l == nil {
@@ -145,7 +150,7 @@ func TestDisksAndErasureCoding(t *testing.T) {
 	load.verify()
 }
 
-// awaitHealthy waits until `minikv status` finds nothing wrong.
+// awaitHealthy waits until `minikv status` reports no problem.
 func (k *kubelet) awaitHealthy() {
 	k.t.Helper()
 	eventually(k.t, "the cluster is healthy", func() error {
@@ -154,7 +159,7 @@ func (k *kubelet) awaitHealthy() {
 	})
 }
 
-// shards counts those that each node holds.
+// shards returns the number of shards on each node, by node name.
 func (k *kubelet) shards() (map[string]int, error) {
 	out, err := k.exec("node", "list", "--json")
 	if err != nil {
@@ -181,14 +186,16 @@ type load struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
+	// stored maps the key of each acknowledged object to the SHA-256 of its content.
 	stored map[string][32]byte
 	failed []error
 }
 
+// startLoad starts four writers, and returns when they have stored 100 objects.
 func startLoad(t *testing.T, k *kubelet) *load {
 	t.Helper()
-	dial := func(ctx context.Context, network, _ string) (net.Conn, error) { // as kube-proxy does
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) { // picks a ready pod, as kube-proxy does
 		at := k.endpoints()
 		if len(at) == 0 {
 			return nil, errors.New("no pod is ready")
@@ -236,7 +243,7 @@ func (l *load) put(key string) {
 	l.stored[key] = sha256.Sum256(body)
 }
 
-// finish stops the writers; at most one request in a hundred may have failed.
+// finish stops the writers, and checks that at most 1% of their requests failed.
 func (l *load) finish() {
 	l.t.Helper()
 	l.stop()
@@ -248,7 +255,7 @@ func (l *load) finish() {
 	require.LessOrEqual(l.t, len(l.failed), len(l.stored)/100)
 }
 
-// verify reads everything that was acknowledged.
+// verify reads every acknowledged object and checks its content.
 func (l *load) verify() {
 	l.t.Helper()
 	for key, want := range l.stored {

@@ -9,9 +9,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// envReference matches a reference to another variable, $(NAME), in the value of an environment
+// variable.
 var envReference = regexp.MustCompile(`\$\(([A-Z0-9_]+)\)`)
 
-// environment is that of the first container of a pod.
+// environment returns the environment that Kubernetes would give to the first container of a pod.
+// It calls secret to look up a Secret by name.
 func environment(t *testing.T, of metav1.ObjectMeta, spec corev1.PodSpec, secret func(name string) *corev1.Secret) map[string]string {
 	t.Helper()
 	env := map[string]string{}

@@ -12,8 +12,9 @@ import (
 	"helm.sh/helm/v3/pkg/action"
 )
 
-// TestHelmInstallUpgradeAndRollback installs the chart in Kubernetes, and changes what users
-// change.
+// TestHelmInstallUpgradeAndRollback installs the chart on a real API server, upgrades it with the
+// values that users commonly change, rolls it back and reinstalls it. The generated credentials
+// must survive all of these.
 func TestHelmInstallUpgradeAndRollback(t *testing.T) {
 	a := newAPIServer(t)
 	credentials := func() string { return a.kubectl("get", "secret", "minikv", "-o", "jsonpath={.data}") }
@@ -67,7 +68,8 @@ func TestHelmInstallUpgradeAndRollback(t *testing.T) {
 	require.Equal(t, made, credentials(), "the claims are still there")
 }
 
-// TestPrintedCommandsExpandClaims: the chart tells the commands, and these work.
+// TestPrintedCommandsExpandClaims checks that the chart refuses a larger storage size with a list
+// of kubectl commands, and that these commands expand the claims without restarting the pods.
 func TestPrintedCommandsExpandClaims(t *testing.T) {
 	a := newAPIServer(t)
 	a.write("volumes", `
@@ -124,7 +126,8 @@ spec:
 	require.ErrorContains(t, a.upgrade("{replicas: 4, storage: {size: 2Ti}}"), "delete statefulset minikv")
 }
 
-// TestPlainManifestApplies: what those apply who do without Helm.
+// TestPlainManifestApplies checks that the API server accepts deploy/kubernetes.yaml, the manifest
+// for users without Helm.
 func TestPlainManifestApplies(t *testing.T) {
 	a := newAPIServer(t)
 	a.kubectl("apply", "--validate=strict", "--dry-run=server", "-f", "../../deploy/kubernetes.yaml")

@@ -19,19 +19,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// kubelet runs the pods that Kubernetes has as processes, and tells it how they are. It also does
-// the scheduler's and the balancer's work.
+// kubelet is a fake kubelet that runs the API server's pods as local processes and reports their
+// status. It also acts as the scheduler and as the Service's load balancer.
 type kubelet struct {
 	*lab
 	api  *apiserver
 	logs map[string]*syncBuffer
 
-	mu             sync.Mutex // guards what follows
+	mu             sync.Mutex // guards the fields below
 	pods           map[string]*managedPod
-	readyAddresses []string // addresses that get requests
+	readyAddresses []string // the pod addresses to which the Service sends requests
 }
 
-// managedPod is a pod, and what its probe said.
+// managedPod is a pod that the kubelet runs, with the state of its readiness probe.
 type managedPod struct {
 	*pod
 	ready, terminating, killed bool
@@ -40,7 +40,8 @@ type managedPod struct {
 }
 
 const (
-	machines          = 3 // each in a zone of its own
+	machines = 3 // the number of Kubernetes nodes, each in its own zone
+	// endpointsInterval is how often the simulated load balancer polls the Service's endpoints.
 	endpointsInterval = 2 * time.Second
 )
 
@@ -84,7 +85,8 @@ func (k *kubelet) watchPods(ctx context.Context) {
 	}
 }
 
-// syncPod does what is next for a pod. What fails is done at the next round.
+// syncPod takes the next step in the life of a pod: it schedules, starts, stops or probes the pod,
+// and reports its readiness. A failed binding or status update is retried on the next call.
 func (k *kubelet) syncPod(ctx context.Context, o *corev1.Pod) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -98,7 +100,7 @@ func (k *kubelet) syncPod(ctx context.Context, o *corev1.Pod) {
 			Target:     corev1.ObjectReference{Kind: "Node", Name: fmt.Sprint("machine-", ordinal%machines)},
 		}, metav1.CreateOptions{})
 		return
-	case p == nil && strings.HasSuffix(o.Spec.Containers[0].Image, ":missing"): // nobody can pull it
+	case p == nil && strings.HasSuffix(o.Spec.Containers[0].Image, ":missing"): // the image cannot be pulled
 		if o.DeletionTimestamp != nil {
 			assert.NoError(k.t, pods.Delete(ctx, o.Name, *metav1.NewDeleteOptions(0)))
 		}
@@ -118,7 +120,7 @@ func (k *kubelet) syncPod(ctx context.Context, o *corev1.Pod) {
 		k.t.Errorf("%s did not end within its grace period", o.Name)
 		p.kill()
 	case p.exited() && !p.killed:
-		k.t.Errorf("%s has ended", o.Name) // there is no reason why it should
+		k.t.Errorf("%s has ended", o.Name) // a pod must not exit unless it is stopped
 		p.killed = true
 	}
 	k.probe(o, p)
@@ -135,6 +137,8 @@ func (k *kubelet) syncPod(ctx context.Context, o *corev1.Pod) {
 	_, _ = pods.UpdateStatus(ctx, o, metav1.UpdateOptions{})
 }
 
+// startPod starts the process of a pod, with a new address and the pod's existing claims. The
+// caller must hold k.mu.
 func (k *kubelet) startPod(o *corev1.Pod) {
 	p := &managedPod{pod: &pod{name: o.Name, address: k.connect(o.Name), ended: make(chan struct{})}}
 	p.env = environment(k.t, o.ObjectMeta, o.Spec, func(name string) *corev1.Secret {
@@ -167,7 +171,7 @@ func (k *kubelet) startPod(o *corev1.Pod) {
 
 var prober = &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// probe asks whether the pod is ready, if it is time.
+// probe runs the pod's readiness probe if the probe's period has elapsed.
 func (k *kubelet) probe(o *corev1.Pod, p *managedPod) {
 	probe := o.Spec.Containers[0].ReadinessProbe
 	if time.Since(p.lastProbe) < time.Duration(probe.PeriodSeconds)*time.Second {
@@ -185,7 +189,8 @@ func (k *kubelet) probe(o *corev1.Pod, p *managedPod) {
 	}
 }
 
-// watchEndpoints learns now and then where the Service sends requests.
+// watchEndpoints polls the Service's ready endpoints into k.readyAddresses, which therefore lags
+// behind the pods as a real load balancer does.
 func (k *kubelet) watchEndpoints(ctx context.Context) {
 	for ; ctx.Err() == nil; time.Sleep(endpointsInterval) {
 		list, err := k.api.DiscoveryV1().EndpointSlices(namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=minikv"})
@@ -212,7 +217,7 @@ func (k *kubelet) endpoints() []string {
 	return k.readyAddresses
 }
 
-// awaitEndpoints waits until so many pods get requests.
+// awaitEndpoints waits until the load balancer sends requests to exactly the given number of pods.
 func (k *kubelet) awaitEndpoints(pods int) {
 	k.t.Helper()
 	eventually(k.t, "balancers know the pods", func() error {
@@ -229,7 +234,8 @@ func (k *kubelet) pod(name string) *managedPod {
 	return k.pods[name]
 }
 
-// exec is `kubectl exec minikv-0`.
+// exec runs minikv with args in the first pod, like `kubectl exec minikv-0`, and returns its
+// output.
 func (k *kubelet) exec(args ...string) (string, error) {
 	p := k.pod("minikv-0")
 	if p == nil {
@@ -248,7 +254,8 @@ func (k *kubelet) exec(args ...string) (string, error) {
 	return out.String(), err
 }
 
-// release upgrades or installs, and waits until all pods are as they shall be.
+// release installs or upgrades the chart with baseValues and values, and waits for the rollout to
+// finish.
 func (k *kubelet) release(values string) {
 	k.t.Helper()
 	require.NoError(k.t, k.api.upgrade(baseValues+values))

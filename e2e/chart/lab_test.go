@@ -16,19 +16,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lab is a network of its own, in which each pod is a machine with an address and a root folder
-// that has nothing but the binary, as in an image FROM scratch.
+// lab is an isolated network in which each pod has its own address and its own root directory. As
+// in an image built FROM scratch, the only program in that directory is minikv.
 type lab struct {
-	t        *testing.T
-	dir      string
-	hosts    *os.File // all pods' /etc/hosts
+	t     *testing.T
+	dir   string
+	hosts *os.File // the /etc/hosts that all pods share
+	// lastHost is the last byte of the most recently assigned IP address.
 	lastHost int
-	claims   []string // their mount points
+	claims   []string // the mount points of the volume claims
 }
 
+// inLab is the environment variable that marks the test process that runs inside the lab's
+// namespaces.
 const inLab = "MINIKV_TEST_LAB"
 
-// newLab runs the test again in namespaces of its own; nil: it is over, and so is this test.
+// newLab runs the current test again as root, in a child process with new mount and network
+// namespaces. In the child, it returns the lab. In the parent, it returns nil once the child has
+// passed, and the caller must then return.
 func newLab(t *testing.T) *lab {
 	if os.Getenv(inLab) == "" {
 		args := []string{"unshare", "--mount", "--net", os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^" + t.Name() + "$"}
@@ -45,7 +50,9 @@ func newLab(t *testing.T) *lab {
 		return nil
 	}
 	l := &lab{t: t, dir: t.TempDir(), lastHost: 1}
-	t.Cleanup(func() { // after the pods have ended: one that loses its disks exits
+	// Register the unmounting first, so that it runs after the pods have stopped. A node exits if it
+	// loses its disks.
+	t.Cleanup(func() {
 		for _, dir := range l.claims {
 			l.run("umount -l " + dir)
 		}
@@ -79,7 +86,8 @@ func (l *lab) run(command string) {
 	require.NoError(l.t, err, "%s: %s", command, out)
 }
 
-// rootDir makes the root folder of a pod, which keeps its claim.
+// rootDir returns the root directory of a pod, and creates it on first use. The directory outlives
+// the pod, so its /data serves as the pod's volume claim.
 func (l *lab) rootDir(name string) (root string) {
 	root = filepath.Join(l.dir, name)
 	if _, err := os.Stat(root); err == nil {
@@ -87,25 +95,27 @@ func (l *lab) rootDir(name string) (root string) {
 	}
 	require.NoError(l.t, os.MkdirAll(root+"/etc", 0o755))
 	require.NoError(l.t, os.Mkdir(root+"/data", 0o700))
-	require.NoError(l.t, os.Chown(root+"/data", 0, podUser)) // as fsGroup does
+	require.NoError(l.t, os.Chown(root+"/data", 0, podUser)) // as the pod's fsGroup would
 	require.NoError(l.t, os.Chmod(root+"/data", 0o770|os.ModeSetgid))
 	require.NoError(l.t, os.Link(l.dir+"/minikv", root+"/minikv"))
 	require.NoError(l.t, os.Link(l.dir+"/hosts", root+"/etc/hosts"))
 	return root
 }
 
-// mountClaim gives a pod a file system of its own at a path, which outlives the pod.
+// mountClaim mounts a separate file system at path in a pod's root directory, unless one is there
+// already. Like a volume claim, the file system outlives the pod.
 func (l *lab) mountClaim(pod, path string) {
 	dir := l.rootDir(pod) + path
 	if _, err := os.Stat(dir); err == nil {
 		return
 	}
 	require.NoError(l.t, os.MkdirAll(dir, 0o755))
-	l.run(fmt.Sprintf("mount -t tmpfs -o size=2g,mode=2770,gid=%d claim %s", podUser, dir)) // as fsGroup does
+	l.run(fmt.Sprintf("mount -t tmpfs -o size=2g,mode=2770,gid=%d claim %s", podUser, dir)) // as the pod's fsGroup would
 	l.claims = append(l.claims, dir)
 }
 
-// connect gives a pod a network card with an address that nobody had before.
+// connect creates a pod's network namespace and interface, and returns the pod's address. Addresses
+// are never reused.
 func (l *lab) connect(name string) (address string) {
 	l.lastHost++
 	address = fmt.Sprintf("10.98.0.%d", l.lastHost)
@@ -120,7 +130,9 @@ func (l *lab) connect(name string) (address string) {
 
 func (l *lab) disconnect(name string) { l.run("ip netns del " + name) }
 
-// writeHosts makes the names of pods known, in place, as a DNS answer that changes.
+// writeHosts replaces the entries of the shared /etc/hosts with names, which maps host names to
+// addresses. It rewrites the file in place, so running pods see the change as they would a new DNS
+// response.
 func (l *lab) writeHosts(names map[string]string) {
 	text := "127.0.0.1 localhost\n"
 	for name, address := range names {
@@ -131,7 +143,7 @@ func (l *lab) writeHosts(names map[string]string) {
 	require.NoError(l.t, err)
 }
 
-// start begins a process on a pod's network.
+// start starts cmd in the network namespace of the named pod.
 func (l *lab) start(name string, cmd *exec.Cmd) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -13,8 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestAlertsAndDashboard: the chart offers the files of deploy/, with the rules limited to the
-// release's own job.
+// TestAlertsAndDashboard checks that the chart contains the dashboard and the alerting rules of
+// deploy/, with the rules limited to the release's own Prometheus job.
 func TestAlertsAndDashboard(t *testing.T) {
 	all := install(t, allValues, nil)
 	dashboard, err := os.ReadFile("../../deploy/grafana/minikv.json")
@@ -32,7 +32,8 @@ func TestAlertsAndDashboard(t *testing.T) {
 		require.NotContains(t, r.Expr.String(), "job=~", r.Alert)
 	}
 
-	// A package has the files themselves, not the links.
+	// The chart's directory has symbolic links to the two files, but a packaged chart must contain
+	// their contents.
 	c, err := loader.LoadDir(chartDir)
 	require.NoError(t, err)
 	archive, err := chartutil.Save(c, filepath.Join(t.TempDir(), "out"))

@@ -9,9 +9,11 @@ import (
 	"syscall"
 )
 
+// podUser is the user and group ID under which the pods run.
 const podUser = 65532
 
-// pod is a process with what Kubernetes gives to that of a pod.
+// pod is a local process that stands in for a Kubernetes pod, with the pod's name, address and
+// environment.
 type pod struct {
 	name, address string
 	env           map[string]string
@@ -19,6 +21,7 @@ type pod struct {
 	ended         chan struct{}
 }
 
+// syncBuffer is a bytes.Buffer that is safe for concurrent use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -36,7 +39,7 @@ func (o *syncBuffer) String() string {
 	return o.b.String()
 }
 
-// command is one within the pod.
+// command returns a command that runs minikv with the pod's root directory, user and environment.
 func (l *lab) command(p *pod, args ...string) *exec.Cmd {
 	cmd := exec.Command("/minikv", args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: l.rootDir(p.name), Credential: &syscall.Credential{Uid: podUser, Gid: podUser}}
@@ -48,7 +51,7 @@ func (l *lab) command(p *pod, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// exited says whether the process has ended.
+// exited reports whether the pod's process has exited.
 func (p *pod) exited() bool {
 	select {
 	case <-p.ended:

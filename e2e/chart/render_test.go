@@ -1,5 +1,9 @@
-// Package chart renders deploy/helm/minikv with Helm's own engine, reads the result as Kubernetes
-// would, and runs the pods of it as processes.
+// Package chart tests the Helm chart in deploy/helm/minikv. The untagged tests render the chart
+// with Helm's engine and decode the result strictly; begin with install in render_test.go.
+//
+// The tests with the build tag kubernetes install the chart on a real control plane (apiserver).
+// Some of them also run the pods as local processes, with a fake kubelet in an isolated network
+// (lab).
 package chart
 
 import (
@@ -28,8 +32,8 @@ import (
 
 const chartDir = "../../deploy/helm/minikv"
 
-// objectList is what `lookup` finds: the objects of an earlier install. None is what tools see that
-// only render.
+// objectList holds the objects of an earlier install, which the chart's `lookup` calls find. An
+// empty list stands for a first install, or for a tool that only renders charts.
 type objectList []runtime.Object
 
 func (k objectList) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
@@ -41,7 +45,8 @@ func (k objectList) GetClientFor(apiVersion, kind string) (dynamic.Namespaceable
 	return fake.NewSimpleDynamicClient(scheme.Scheme, k...).Resource(gvr), true, nil
 }
 
-// render gives the files of the chart by their names, for a release called minikv.
+// render renders the chart for a release named minikv, and returns the output by template name. It
+// renders an upgrade if before is not nil.
 func render(values string, before objectList) (map[string]string, error) {
 	c, err := loader.LoadDir(chartDir)
 	if err != nil {
@@ -67,7 +72,7 @@ func render(values string, before objectList) (map[string]string, error) {
 	return out, nil
 }
 
-// manifest is all of it, as `helm template` prints it.
+// manifest returns the YAML documents in the rendered files, ordered by file name.
 func manifest(files map[string]string) (docs []string) {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if !strings.HasSuffix(name, ".yaml") {
@@ -82,16 +87,17 @@ func manifest(files map[string]string) (docs []string) {
 	return docs
 }
 
-// What the operators of certificates and of Prometheus read.
+// Register the custom resources of cert-manager and of the Prometheus Operator, which the chart can
+// create.
 func init() {
 	utilruntime.Must(certmanager.AddToScheme(scheme.Scheme))
 	utilruntime.Must(monitoring.AddToScheme(scheme.Scheme))
 }
 
-// strictDecoder refuses fields that Kubernetes does not know, and those that stand twice.
+// strictDecoder decodes Kubernetes objects, and rejects unknown and duplicate fields.
 var strictDecoder = serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
 
-// install renders the chart and reads the result.
+// install renders the chart and returns the decoded objects. It does not contact an API server.
 func install(t *testing.T, values string, before objectList) (objects objectList) {
 	t.Helper()
 	files, err := render(values, before)
@@ -107,7 +113,8 @@ func install(t *testing.T, values string, before objectList) (objects objectList
 	return objects
 }
 
-// findOne is the only object of its type, with a name if there are several.
+// findOne returns the object of type T with the given name, or with any name if name is empty. It
+// fails the test unless exactly one object matches.
 func findOne[T runtime.Object](t *testing.T, objects objectList, name string) (found T) {
 	t.Helper()
 	n := 0

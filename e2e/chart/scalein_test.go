@@ -6,8 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestScaleInConfirmationAppliesOnce: Helm reuses values, and an old confirmation must not remove
-// nodes that were added since.
+// TestScaleInConfirmationAppliesOnce checks that the values scaleInFrom and scaleInTo confirm only
+// one scale-in. Helm reuses values, and an old confirmation must not remove nodes that were added
+// since.
 func TestScaleInConfirmationAppliesOnce(t *testing.T) {
 	five := install(t, "{replicas: 5}", nil)
 	_, err := render("{replicas: 4, scaleInFrom: 6, scaleInTo: 4}", five)

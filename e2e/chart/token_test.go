@@ -12,8 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestServiceAccountTokenReplacesAccessKey: a token of a service account stands in for an access
-// key, after the commands of the manuals.
+// TestServiceAccountTokenReplacesAccessKey runs the setup commands of the guides, and checks that a
+// client can then upload with a Kubernetes service account token instead of an access key. Tokens
+// of another service account or audience are refused.
 func TestServiceAccountTokenReplacesAccessKey(t *testing.T) {
 	binary := os.Getenv("MINIKV_BIN")
 	require.NotEmpty(t, binary, "MINIKV_BIN must name the binary")
@@ -66,7 +67,7 @@ func TestServiceAccountTokenReplacesAccessKey(t *testing.T) {
 	a.kubectl("create", "serviceaccount", "other")
 	upload := func(who, audience string) (string, error) {
 		a.write("token", strings.TrimSpace(a.kubectl("create", "token", who, "--audience="+audience)))
-		home := t.TempDir() // where the AWS CLI keeps credentials
+		home := t.TempDir() // a new home, because the AWS CLI caches credentials there
 		return run("echo hello | aws s3 cp - s3://photos/"+who, "HOME="+home,
 			"AWS_WEB_IDENTITY_TOKEN_FILE="+a.dir+"/token", "AWS_ROLE_ARN=arn:aws:iam::"+account+":role/ci")
 	}
@@ -80,7 +81,7 @@ func TestServiceAccountTokenReplacesAccessKey(t *testing.T) {
 	require.Contains(t, out, "InvalidIdentityToken")
 }
 
-// documentedCommands are the first ones below a heading of a manual.
+// documentedCommands returns the first sh block below a heading of a page in docs/.
 func documentedCommands(t *testing.T, file, heading string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/" + file)
