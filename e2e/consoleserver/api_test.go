@@ -21,6 +21,8 @@ import (
 	"minikv/gateway/rates"
 )
 
+// ticket is the console's response to a request for a download URL. Form is set if the ticket is
+// too long for a URL and must be posted.
 type ticket struct {
 	URL, Type string
 	Form      map[string]string
@@ -59,7 +61,7 @@ func TestSessionHasOnlyItsUsersPermissions(t *testing.T) {
 	backup := decode[ticket](ann.send("POST", "ticket", `{"backup":{"name":"b"}}`))
 	ann.navigate("GET", backup.URL, "").expect("403 AccessDenied")
 
-	// Each request for a ticket is authorized again.
+	// Each download with a ticket is authorized again, so removing the policy revokes the ticket.
 	own := ann.ticket("team", "ann/k", "save")
 	ann.navigate("GET", own.URL, "").expect("200")
 	root.send("POST", "api/iam/DeleteUserPolicy", `{"UserName":"ann","PolicyName":"p"}`).expect("200")
@@ -96,7 +98,7 @@ func TestObjectKeysAreSentInTheQuery(t *testing.T) {
 	b.send("POST", "s3/keys?delete", "<Delete><Object><Key>k</Key></Object></Delete>").expect("200")
 	b.send("GET", "api/../../metrics", "").expect("404 NotFound")
 
-	// The console's host name is neither a bucket nor a website.
+	// The console never treats the Host header as the name of a bucket or of a website.
 	cookie := b.cookies("session")[0]
 	for _, host := range []string{"keys.localhost", "keys.site.localhost"} {
 		require.Contains(t, b.send("GET", "s3/", "", "Host", host, "Cookie", cookie.String()).expect("200").body, "ListAllMyBucketsResult")
@@ -146,7 +148,7 @@ func TestStoredHeadersHaveNoEffect(t *testing.T) {
 		b.send("DELETE", objectPath("rest", key), "").expect("204")
 		require.Equal(t, sandbox, b.navigate("GET", shown.URL, "").expect("404 NoSuchKey").Header.Get("Content-Security-Policy"))
 	}
-	// The REST API serves objects in the console's origin.
+	// The REST API serves objects in the console's origin, so it must sandbox them too.
 	r := b.navigate("GET", strings.Replace(s.rest, "//", "//"+inproc.RootKey+":"+inproc.RootSecret+"@", 1)+"/x.html", "").expect("200")
 	require.Equal(t, sandbox, r.Header.Get("Content-Security-Policy"))
 }
@@ -194,7 +196,7 @@ func TestZipTickets(t *testing.T) {
 	short, long := issue(map[string]any{"prefixes": []string{"dir/"}, "name": "dir.zip"}), issue(map[string]any{"keys": keys, "name": "dir.zip"})
 	require.Empty(t, short.Form)
 	require.Less(t, len(long.URL), 200)
-	b.page = open(t, s.Store).page // another gateway knows the tickets too
+	b.page = open(t, s.Store).page // another gateway accepts the tickets too
 	for _, r := range []*response{b.navigate("GET", short.URL, ""), b.navigate("POST", long.URL, url.Values{"ticket": {long.Form["ticket"]}}.Encode())} {
 		require.Equal(t, "attachment; filename=dir.zip", r.expect("200").Header.Get("Content-Disposition"))
 		archive, err := zip.NewReader(strings.NewReader(r.body), int64(len(r.body)))
@@ -213,7 +215,9 @@ func TestRateLimitsApply(t *testing.T) {
 	require.Equal(t, map[string]bool{"200": true, "503 SlowDown": true}, outcomes)
 }
 
-// The REST port's connections have no timeouts of their own, on which the S3 handlers rely.
+// TestStalledUploadTimesOut checks that the idle timeout applies to uploads through the console.
+// The S3 handlers rely on the connection for that timeout, but the REST port's connections have
+// none of their own.
 func TestStalledUploadTimesOut(t *testing.T) {
 	s := start(t, func(o *gateway.Options) { o.IdleTimeout = time.Second })
 	b := s.signedIn(inproc.Root)

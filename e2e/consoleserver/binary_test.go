@@ -35,7 +35,7 @@ func TestOwnPortWithTLSOnAFullDisk(t *testing.T) {
 	n.Set("--volume.reserve", "1000TiB")
 	n.Restart()
 	require.Contains(t, n.Log(), "Console "+b.page+"\n")
-	b.send("PUT", objectPath("minikv", "more"), "text").expect("507 InsufficientStorage") // the session has survived
+	b.send("PUT", objectPath("minikv", "more"), "text").expect("507 InsufficientStorage") // the session survived the restart
 	b.signIn(root).expect("200")
 	backup := b.navigate("GET", decode[ticket](b.send("POST", "ticket", `{"backup":{"name":"meta.backup"}}`)).URL, "").expect("200")
 	require.Equal(t, "attachment; filename=meta.backup", backup.Header.Get("Content-Disposition"))
@@ -73,7 +73,7 @@ func TestClusterBehindABalancer(t *testing.T) {
 		ann.navigate("GET", download, "").expect(notSignedIn)
 	}
 
-	// Root signs in without a quorum, also at a node that starts without one.
+	// Root can sign in without a quorum, even at a node that has had no quorum since it started.
 	for _, n := range c.Nodes {
 		n.Kill()
 	}

@@ -1,5 +1,6 @@
-// Package consoleserver tests the web console's server over HTTP, without a browser. The tests of
-// the page are in e2e/console.
+// Package consoleserver tests the web console's server over HTTP, without a real browser. Most
+// tests start a site and send it requests through a simulated browser; begin with these two types
+// in browser_test.go. The tests of the user interface are in e2e/console.
 package consoleserver
 
 import (
@@ -30,7 +31,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 const notSignedIn = "401 NotSignedIn"
 
-// site is a gateway with a console, over a store in this process.
+// site is a gateway that serves the console for an in-process store.
 type site struct {
 	*inproc.Store
 	t        *testing.T
@@ -39,11 +40,13 @@ type site struct {
 	page     string // the URL of the console on the REST port
 }
 
+// start marks the test as parallel, and returns a site with a new store.
 func start(t *testing.T, change ...func(*gateway.Options)) *site {
 	t.Parallel()
 	return open(t, inproc.Start(t), change...)
 }
 
+// open adds a gateway with a console to an existing store.
 func open(t *testing.T, store *inproc.Store, change ...func(*gateway.Options)) *site {
 	s := &site{Store: store, t: t}
 	listen := func(url *string) net.Listener {
@@ -79,10 +82,12 @@ func withAudit(t *testing.T) (func(*gateway.Options), func() []audit.Record) {
 	}
 }
 
-// browser sends what the page would send.
+// browser is an HTTP client with a cookie jar that sends the same requests as the console's page.
 type browser struct {
-	t      *testing.T
-	page   string
+	t *testing.T
+	// page is the console's base URL.
+	page string
+	// proof is the random value that a request must send in addition to the session cookie.
 	proof  string
 	client *http.Client
 }
@@ -118,13 +123,15 @@ type response struct {
 	body string
 }
 
-// send is a request of the page's script. Headers are names and values; an empty value removes one.
+// send makes a request as the page's script does, with the session's proof header. The header
+// arguments are alternating names and values, and an empty value removes the header.
 func (b *browser) send(method, target, body string, header ...string) *response {
 	b.t.Helper()
 	return b.navigate(method, target, body, append([]string{"X-Minikv-Proof", b.proof}, header...)...)
 }
 
-// navigate is a request without the proof, as of a link or an image.
+// navigate makes a request without the session's proof header, as a browser does for a link or an
+// image. The target is an absolute URL or is relative to the console's page.
 func (b *browser) navigate(method, target, body string, header ...string) *response {
 	b.t.Helper()
 	if !strings.HasPrefix(target, "http") {
@@ -149,11 +156,12 @@ func (b *browser) navigate(method, target, body string, header ...string) *respo
 	return &response{res, b.t, string(text)}
 }
 
-// outcome is the status and the code of an error.
+// outcome returns the HTTP status, followed by the error code if there is one, such as "403
+// AccessDenied".
 func (r *response) outcome() string {
 	var e struct{ Code string }
 	if r.StatusCode >= 400 && json.Unmarshal([]byte(r.body), &e) != nil {
-		_ = xml.Unmarshal([]byte(r.body), &e) // without a body, there is no code
+		_ = xml.Unmarshal([]byte(r.body), &e) // an empty body leaves the code empty
 	}
 	return strings.TrimSpace(fmt.Sprint(r.StatusCode, " ", e.Code))
 }
@@ -186,13 +194,16 @@ func (b *browser) session(header ...string) sessionInfo {
 	return decode[sessionInfo](b.send("GET", "session", "", header...))
 }
 
-// cookies returns those that the browser would send to a path below the page.
+// cookies returns the cookies that the browser would send to path, which is relative to the
+// console's page.
 func (b *browser) cookies(path string) []*http.Cookie {
 	u, err := url.Parse(b.page + path)
 	require.NoError(b.t, err)
 	return b.client.Jar.Cookies(u)
 }
 
+// objectPath returns the console's relative URL for an object. The key is in the query, where
+// browsers and proxies do not normalize it.
 func objectPath(bucket, key string) string {
 	return "s3/" + bucket + "?x-key=" + strings.ReplaceAll(url.QueryEscape(key), "+", "%20")
 }

@@ -28,12 +28,13 @@ import (
 
 type claims = map[string]any
 
-// provider is an OpenID Connect provider on loopback. It checks the client and PKCE.
+// provider is a mock OpenID Connect provider on loopback. Its token endpoint verifies the client's
+// credentials and the PKCE challenge.
 type provider struct {
 	t     *testing.T
 	URL   string
 	key   ed25519.PrivateKey
-	codes sync.Map // from a code to its grant
+	codes sync.Map // maps an authorization code to its grant
 }
 
 type grant struct {
@@ -69,6 +70,8 @@ func newProvider(t *testing.T) *provider {
 	return p
 }
 
+// sign returns an ID token with the given claims. If the claim "forged" is present, the token is
+// signed with a wrong key.
 func (p *provider) sign(person claims) string {
 	all := claims{"iss": p.URL, "sub": "u-1", "aud": clientID, "exp": time.Now().Add(time.Minute).Unix()}
 	maps.Copy(all, person)
@@ -83,7 +86,8 @@ func (p *provider) sign(person claims) string {
 	return token
 }
 
-// authorize begins a sign-in and returns the URL to which the provider sends the person.
+// authorize begins a sign-in for a person with the given claims, and returns the callback URL to
+// which the provider would redirect the browser.
 func (p *provider) authorize(b *browser, returnTo string, person claims) string {
 	location, err := url.Parse(decode[ticket](b.send("POST", "oidc/start", jsonOf(claims{"return_to": returnTo}))).URL)
 	require.NoError(p.t, err)
@@ -96,7 +100,7 @@ func (p *provider) authorize(b *browser, returnTo string, person claims) string 
 	return request.Get("redirect_uri") + "?" + url.Values{"code": {code}, "state": {request.Get("state")}}.Encode()
 }
 
-// follow opens the callback and returns the route of the page that it leads to.
+// follow requests the callback URL, and returns the console route to which it redirects.
 func (b *browser) follow(callback string) string {
 	b.t.Helper()
 	route, ok := strings.CutPrefix(b.navigate("GET", callback, "").expect("303").Header.Get("Location"), "../")
@@ -116,7 +120,8 @@ func (p *provider) register(s *site) {
 	require.Empty(s.t, s.IAM(inproc.Root, nil, "CreateOpenIDConnectProvider", "Url", p.URL, "ClientIDList.member.1", clientID))
 }
 
-// addRole creates a role for the people who have a value in a claim.
+// addRole creates a role that allows actions, and that trusts the provider's users whose claim
+// contains value.
 func (p *provider) addRole(s *site, name, claim, value, actions string) {
 	host := strings.TrimPrefix(p.URL, "http://")
 	require.Empty(s.t, s.IAM(inproc.Root, nil, "CreateRole", "RoleName", name, "AssumeRolePolicyDocument", jsonOf(claims{
@@ -138,7 +143,7 @@ func TestOIDCChoosesRoleByGroup(t *testing.T) {
 	require.Contains(t, b.follow(p.authorize(b, "#/", ann)), "An administrator must register it")
 	p.register(s)
 
-	// Another gateway finishes what the first one began.
+	// A sign-in that began at one gateway can finish at another.
 	other := open(t, s.Store, p.option("missing", "arn:aws:iam::111111111111:role/readers", "admins"))
 	require.Equal(t, "#/buckets/x?prefix=a", b.follow(strings.Replace(p.authorize(b, "#/buckets/x?prefix=a", ann), s.page, other.page, 1)))
 	user := b.session().User
@@ -204,7 +209,7 @@ func TestOIDCFailureReportsItsReason(t *testing.T) {
 	refused(p.authorize(newBrowser(t, s.page), "#/", good), "state")
 	refused(p.authorize(b, "#/", good)+"&iss=https://another.test", "another.test")
 	refused(p.authorize(b, "#/", good)+"&error=access_denied", "access_denied")
-	// PKCE: a code is of no use in another sign-in.
+	// Because of PKCE, an authorization code cannot be used in another sign-in.
 	code, _, _ := strings.Cut(p.authorize(newBrowser(t, s.page), "#/", good), "&state=")
 	_, state, _ := strings.Cut(p.authorize(b, "#/", good), "&state=")
 	refused(code+"&state="+state, "invalid_grant")
@@ -213,7 +218,8 @@ func TestOIDCFailureReportsItsReason(t *testing.T) {
 	require.Equal(t, "#/", b.follow(callback))
 	require.Contains(t, b.follow(callback), "state")
 
-	// STS accepts a token without email_verified, as issuers for workloads make them.
+	// Unlike the console, STS accepts a token without the email_verified claim, because issuers of
+	// workload tokens omit it.
 	for verified, want := range map[any]string{true: "200", nil: "200", false: "403", "false": "403"} {
 		form := url.Values{"Action": {"AssumeRoleWithWebIdentity"}, "RoleArn": {"arn:aws:iam::111111111111:role/ann"}, "RoleSessionName": {"ann"},
 			"WebIdentityToken": {p.sign(ann("email_verified", verified))}}
@@ -245,8 +251,9 @@ func TestShareLinkOutlastsSingleSignOn(t *testing.T) {
 	b.navigate("GET", shared.URL, "").expect("403 AccessDenied")
 }
 
-// A cookie is signed with the secret of its credentials, so whoever has assumed a role can make
-// one.
+// TestOnlySingleSignOnExtendsShareLinks checks that a share link does not outlast credentials from
+// AssumeRole. A session cookie is signed with the secret key of its credentials, so anyone who has
+// assumed a role can construct a valid cookie, as this test does.
 func TestOnlySingleSignOnExtendsShareLinks(t *testing.T) {
 	s := start(t)
 	root := s.signedIn(inproc.Root)

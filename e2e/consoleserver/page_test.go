@@ -42,7 +42,8 @@ func TestPageAndAssets(t *testing.T) {
 			b.navigate("GET", path, "").expect("404 NotFound")
 		}
 		b.navigate("PUT", "", "").expect("405 MethodNotAllowed")
-		// Browsers also send the cookies of other programs on the host.
+		// Large cookies are accepted, because browsers also send the cookies of other applications on the
+		// same host. Other headers keep their size limit.
 		b.navigate("GET", "", "", "Cookie", "other="+strings.Repeat("x", 20<<10)).expect("200")
 		b.navigate("GET", "", "", "X-Other", strings.Repeat("x", 9<<10)).expect("400 RequestHeaderSectionTooLarge")
 	}
@@ -64,7 +65,8 @@ func TestOnlyBrowsersAreRedirected(t *testing.T) {
 	b.navigate("GET", off.s3+"/", "", "Accept", "text/html").expect("403 AccessDenied")
 }
 
-// The path of console.url may equal a route, and a proxy may or may not remove it.
+// TestPublicURL checks that the console works when the path of console.url equals one of its own
+// routes, whether or not a proxy strips that path.
 func TestPublicURL(t *testing.T) {
 	s := start(t, func(o *gateway.Options) {
 		o.Console.URL, _ = url.Parse("https://store.test/s3/")
@@ -93,7 +95,7 @@ func TestS3InTheConsolesOriginIsSandboxed(t *testing.T) {
 	})
 	b = newBrowser(t, s.page)
 	b.signIn(inproc.Root, "Referer", "https://store.test/ui/").expect("200")
-	b.signIn(inproc.Root).expect("200") // for a cookie that works without TLS
+	b.signIn(inproc.Root).expect("200") // without the HTTPS Referer, the cookie is not marked Secure
 	b.send("PUT", "s3/site", "").expect("200")
 	b.send("PUT", "s3/site?policy", `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::site/*"}}`).expect("204")
 	b.send("PUT", objectPath("site", "page"), "<script></script>", "Content-Type", "text/html").expect("200")

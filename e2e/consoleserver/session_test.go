@@ -37,7 +37,7 @@ func TestSessionNeedsCookieAndProof(t *testing.T) {
 	require.Equal(t, []string{s.s3, s.rest}, []string{info.S3URL, info.RESTURL})
 
 	stranger := newBrowser(t, s.page)
-	basic := "Basic QUtJTlBST0M6aW5wcm9jLXNlY3JldA==" // root's
+	basic := "Basic QUtJTlBST0M6aW5wcm9jLXNlY3JldA==" // root's credentials
 	for _, q := range [][2]string{{"GET", "s3/"}, {"PUT", "s3/new"}, {"POST", "api/iam/ListUsers"}, {"POST", "ticket"}} {
 		for _, r := range []*response{
 			b.navigate(q[0], q[1], "{}"),
@@ -49,10 +49,11 @@ func TestSessionNeedsCookieAndProof(t *testing.T) {
 			require.Empty(t, r.expect(notSignedIn).Header.Get("WWW-Authenticate"))
 		}
 	}
-	// A stolen cookie is of no use under the name that belongs to another proof.
+	// A stolen session cookie does not work with another proof, even when it is given the cookie name
+	// that belongs to that proof.
 	name := stranger.signIn(inproc.Callers[0]).Cookies()[0].Name
 	newBrowser(t, s.page).send("GET", "s3/", "", "X-Minikv-Proof", stranger.proof, "Cookie", name+"="+cookie.Value).expect(notSignedIn)
-	// The APIs' own paths do not know sessions.
+	// The admin API and the S3 port do not accept a console session.
 	b.send("POST", s.rest+"/admin/v1/iam/ListUsers", "{}", "Cookie", cookie.Name+"="+cookie.Value).expect("401 AccessDenied")
 	b.send("GET", s.s3+"/", "", "Cookie", cookie.Name+"="+cookie.Value).expect("403 AccessDenied")
 
@@ -102,7 +103,7 @@ func TestSessionExpires(t *testing.T) {
 	s := start(t, func(o *gateway.Options) { o.Console.SessionDuration = 50 * time.Millisecond })
 	b := newBrowser(t, s.page)
 	cookie := b.signIn(inproc.Root).expect("200").Cookies()[0]
-	b.client.Jar = nil // it would drop the cookie itself
+	b.client.Jar = nil // the jar would drop the expired cookie before the server sees it
 	harness.Eventually(t, time.Minute, "the session ends", func() error {
 		if outcome := b.send("GET", "s3/", "", "Cookie", cookie.Name+"="+cookie.Value).outcome(); outcome != notSignedIn {
 			return errors.New(outcome)
@@ -114,11 +115,13 @@ func TestSessionExpires(t *testing.T) {
 func TestSignInNeedsTLSOrLoopback(t *testing.T) {
 	s := start(t)
 	b := newBrowser(t, s.page)
-	remote := []string{"Host", "store.test:5000", "X-Forwarded-Proto", "https"} // no proxy is trusted
+	// X-Forwarded-Proto has no effect here, because no proxy is trusted.
+	remote := []string{"Host", "store.test:5000", "X-Forwarded-Proto", "https"}
 	info := b.session(remote...)
 	require.True(t, info.Plaintext && !info.KeySignIn)
 	require.Contains(t, b.signIn(inproc.Root, remote...).expect("403 AccessDenied").body, "console.plaintext")
-	// Behind a proxy on this machine, only the browser tells where the page is.
+	// Behind a proxy on the same machine, requests come from loopback, so only the Referer and Origin
+	// headers reveal the page's real URL.
 	require.False(t, b.session("Referer", "http://store.test/a/b/").KeySignIn)
 	secure := b.signIn(inproc.Root, "Origin", "https://store.test", "Sec-Fetch-Site", "same-origin")
 	require.True(t, secure.expect("200").Cookies()[0].Secure)
@@ -133,7 +136,8 @@ func TestFailedSignInsAreThrottled(t *testing.T) {
 	b := newBrowser(t, s.page)
 	from := []string{"X-Forwarded-For", "192.0.2.1"}
 	for range 10 {
-		b.signIn(inproc.Root, from...).expect("200") // neither counts nor resets the count
+		// A successful sign-in neither counts as a failure nor resets the number of failures.
+		b.signIn(inproc.Root, from...).expect("200")
 		b.signIn(inproc.Caller{Key: inproc.RootKey, Secret: "wrong"}, from...).expect("401 InvalidCredentials")
 	}
 	require.NotEmpty(t, b.signIn(inproc.Root, from...).expect("429 TooManyFailures").Header.Get("Retry-After"))
