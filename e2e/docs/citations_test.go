@@ -14,8 +14,8 @@ import (
 	"minikv/coordinator/meta"
 )
 
-// TestCitedTestsExist: every test and every mutation of the model that a page or a package comment
-// names is there.
+// TestCitedTestsExist checks that every test and every mutation of the formal model (MUTATE_...)
+// that a page or a doc.go file names exists.
 func TestCitedTestsExist(t *testing.T) {
 	mutations := map[string]bool{}
 	for _, name := range []string{"publish", "move"} {
@@ -33,7 +33,7 @@ func TestCitedTestsExist(t *testing.T) {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		for _, name := range regexp.MustCompile(`\b(?:Test|Fuzz)[A-Z]\w*`).FindAllString(string(text), -1) {
-			if strings.Contains(string(text), "-run "+name) { // the beginning of some names
+			if strings.Contains(string(text), "-run "+name) { // a -run pattern may be only a prefix of test names
 				continue
 			}
 			if strings.Contains(string(text), "s3:"+name) { // the name of an S3 event
@@ -53,8 +53,8 @@ func TestCitedTestsExist(t *testing.T) {
 	require.Greater(t, cited, 50, "the pattern no longer finds the cited tests")
 }
 
-// TestPromisesAreTested: for each promise of ARCHITECTURE.md, a test says that it tries to break
-// it.
+// TestPromisesAreTested checks that the number of each promise in ARCHITECTURE.md is cited in at
+// least one test file.
 func TestPromisesAreTested(t *testing.T) {
 	text, err := os.ReadFile("../../ARCHITECTURE.md")
 	require.NoError(t, err)
@@ -85,15 +85,16 @@ func testNames(t *testing.T) map[string]bool {
 	return names
 }
 
-// TestFormatPageListsTheCurrentLevel: a new level of commands is in docs/format.md, with its
-// commit.
+// TestFormatPageListsTheCurrentLevel checks that docs/format.md lists the current format level with
+// its commit.
 func TestFormatPageListsTheCurrentLevel(t *testing.T) {
 	text, err := os.ReadFile("../../docs/format.md")
 	require.NoError(t, err)
 	require.Regexp(t, fmt.Sprintf(`(?m)^\| %d \|.+\| [0-9a-f]{7} \|$`, meta.Level), string(text))
 }
 
-// walkSource calls f with each file of the repository whose name ends so.
+// walkSource calls f with the path and content of each file in the repository whose name has the
+// suffix end.
 func walkSource(t *testing.T, end string, f func(path string, text []byte)) {
 	require.NoError(t, filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, end) {

@@ -22,8 +22,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// notRun are the commands in the docs that no test can run, by how they begin. Every other
-// command in a block `sh` is run and must succeed.
+// notRun maps the prefix of each documented command that TestDocumentedCommands skips to the
+// reason. Every other command in an sh block is run and must succeed.
 var notRun = map[string]string{
 	"make ":                                 "takes minutes, but for `make run`, and `make e2e` is what runs this",
 	".ci/":                                  "takes minutes",
@@ -50,8 +50,8 @@ var notRun = map[string]string{
 	"minikv node remove":                         "waits until the node is empty; TestClusterGrowsAndShrinks does",
 }
 
-// TestDocumentedCommands runs what the README and the pages of docs/ tell readers to type,
-// against servers of its own.
+// TestDocumentedCommands runs the commands in the sh blocks of the README and of the hand-written
+// pages, against servers that it starts for each page.
 func TestDocumentedCommands(t *testing.T) {
 	t.Parallel()
 	binary, err := filepath.Abs(harness.Binary(t))
@@ -74,7 +74,8 @@ func TestDocumentedCommands(t *testing.T) {
 	}
 }
 
-// externalProgram matches a call of a program that a machine with only Go and make lacks.
+// externalProgram matches a call of a program that may be missing on a machine with only Go and
+// make.
 var externalProgram = regexp.MustCompile(`(?:^|[|;&(]) *(?:\w+=\S* +)*(aws|curl|jq|mc|nginx|openssl|promtool|python3|rclone|restic|s3cmd) `)
 
 // programsOf lists the external programs that the commands of a page call.
@@ -94,8 +95,10 @@ lines:
 	return programs
 }
 
-// runCommands runs them in the repository, where `make` works, or in a folder that has only
-// what readers may name.
+// runCommands runs the commands of one page in bash, after testdata/docs.sh, with the documented
+// addresses replaced by free ports. If inRepository is true, they run in the repository, where
+// `make` works. Otherwise they run in a temporary directory with links to README.md, docs and
+// deploy.
 func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 	testenv.NeedAll(t, programsOf(commands)...)
 	scratch, err := filepath.EvalSymlinks(t.TempDir())
@@ -116,14 +119,14 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 		commands = "export MINIKV_ROOT_USER=admin MINIKV_ROOT_PASSWORD=change-me-please\nminikv serve\n" + commands
 	}
 
-	port := reservePortRange(t, 600) // deploy/serve.sh counts up from that of REST
+	port := reservePortRange(t, 600) // deploy/serve.sh uses ports above the REST port
 	at := func(offset int) string { return fmt.Sprintf("127.0.0.1:%d", port+offset) }
 	s3, rest := []string{at(0)}, []string{at(10)}
 	replacements := []string{"127.0.0.1:9000", s3[0], "0.0.0.0:9000", s3[0], "127.0.0.1:5000", rest[0], "0.0.0.0:", "127.0.0.1:", "/tmp/", scratch + "/"}
 	replacements = append(replacements, "# Stop the server", "stop_servers #")
 	for i := range 5 {
 		s3, rest = append(s3, at(41+4*i)), append(rest, at(42+4*i))
-		replacements = append(replacements, fmt.Sprintf("host%d:5001", i+1), at(20+4*i)) // and Raft one above
+		replacements = append(replacements, fmt.Sprintf("host%d:5001", i+1), at(20+4*i)) // Raft uses the next port
 	}
 	for n := 1; n <= 3; n++ { // the tutorial's nodes, which run beside its first server
 		replacements = append(replacements, fmt.Sprintf("127.0.0.1:900%d", n), s3[n],
@@ -144,18 +147,19 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 	bash := exec.CommandContext(ctx, "bash", "-c", string(prelude)+strings.NewReplacer(replacements...).Replace(commands)+"\ntrap - DEBUG\n")
 	bash.Dir = dir
 	bash.Env = append(os.Environ(), "GOPATH="+cache[0], "GOMODCACHE="+cache[1], "GOCACHE="+cache[2], "GOENV="+cache[3],
-		"GIT_CONFIG_GLOBAL="+os.Getenv("HOME")+"/.gitconfig", // or make would build another version
+		"GIT_CONFIG_GLOBAL="+os.Getenv("HOME")+"/.gitconfig", // so that make builds the same version despite the new HOME
 		"HOME="+scratch, "SCRATCH="+scratch, "PATH="+scratch+"/bin:"+os.Getenv("PATH"), "DATA="+scratch+"/data",
 		"MINIKV_BIN="+binary, "MINIKV_DATA="+scratch+"/data", "MINIKV_S3="+s3[0], "MINIKV_REST="+rest[0], "MINIKV_ENDPOINT=http://"+rest[0], "MINIKV_S3_ENDPOINT=http://"+s3[0],
 		"MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=64MiB", "AWS_EC2_METADATA_DISABLED=true",
-		"HTTPS_PROXY=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9", // a command that names no server reaches nobody's
+		// A dead proxy keeps a command that lacks an endpoint from reaching a real service.
+		"HTTPS_PROXY=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9",
 		"NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1",
 		"NODES_S3="+strings.Join(s3, " "), "NODES_REST="+strings.Join(rest, " "), "NOT_RUN="+strings.Join(skipped, "\n"))
 	bash.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	bash.Cancel = func() error { return syscall.Kill(-bash.Process.Pid, syscall.SIGTERM) }
 	bash.WaitDelay = 10 * time.Second
 	out, err := bash.CombinedOutput()
-	_ = syscall.Kill(-bash.Process.Pid, syscall.SIGKILL) // who is left
+	_ = syscall.Kill(-bash.Process.Pid, syscall.SIGKILL) // kill any remaining processes
 	if err != nil {
 		log, _ := os.ReadFile(scratch + "/servers.log")
 		t.Fatalf("%v\n%s\nthe servers' log:\n%s", err, out, log)
@@ -163,8 +167,9 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 	t.Logf("%s", out)
 }
 
-// reservePortRange gives the first of n free ports, below those of the harness. The last of them is
-// taken, so that nobody else gets them.
+// reservePortRange returns the first of n consecutive free ports, below the range that the harness
+// uses. It listens on the last port until the test ends, so that no other test picks the same
+// range.
 func reservePortRange(t *testing.T, n int) int {
 	const first, end = 2000, 10240
 	listen := func(port int) net.Listener {

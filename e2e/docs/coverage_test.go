@@ -38,10 +38,11 @@ func TestOperationsAreTested(t *testing.T) {
 	require.Empty(t, tested, "%s names operations that do not exist", table)
 }
 
-// verb begins the name of each operation.
+// verb matches the first word of an operation's name, such as Get.
 var verb = regexp.MustCompile(`^[A-Z][a-z]+`)
 
-// expandOperations returns the operations of a folded name such as Get/PutBucketTagging.
+// expandOperations returns the operations that an abbreviation such as Get/PutBucketTagging stands
+// for.
 func expandOperations(short string) []string {
 	verbs := strings.Split(short, "/")
 	last := len(verbs) - 1
@@ -52,12 +53,15 @@ func expandOperations(short string) []string {
 	return verbs
 }
 
+// trimVerbs returns an abbreviated name without its verbs, such as BucketTagging for
+// Get/PutBucketTagging.
 func trimVerbs(short string) string {
 	name := short[strings.LastIndex(short, "/")+1:]
 	return name[len(verb.FindString(name)):]
 }
 
-// TestBehavioursAreTested: each promise of testdata/behaviours.txt has tests below it, which exist.
+// TestBehavioursAreTested checks that each behavior in testdata/behaviours.txt is followed by a
+// list of tests, and that these tests exist.
 func TestBehavioursAreTested(t *testing.T) {
 	const name = "testdata/behaviours.txt"
 	b, err := os.ReadFile(name)

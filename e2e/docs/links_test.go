@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLinksInDocs: each link from a page leads to a file, and to a heading if it names one.
+// TestLinksInDocs checks that each relative link in a page leads to an existing file, and to an
+// existing heading if the link has an anchor.
 func TestLinksInDocs(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
 	for _, page := range docPages(t) {
@@ -32,8 +33,8 @@ func TestLinksInDocs(t *testing.T) {
 	}
 }
 
-// TestDocsCitedInCodeExist: pages that code, scripts and messages name are there, and so are the
-// headings that they quote before "in docs/PAGE.md".
+// TestDocsCitedInCodeExist checks that the pages that source files and scripts mention exist. If a
+// quoted heading precedes the words "in docs/PAGE.md", the page must also have that heading.
 func TestDocsCitedInCodeExist(t *testing.T) {
 	named := regexp.MustCompile(`(?:"([^"\n]+)\\?" in )?\bdocs/([\w/]+\.(?:md|pml))`)
 	skipped := map[string]bool{".git": true, "data": true, "bin": true, "docs": true, "release": true}
@@ -67,7 +68,7 @@ var (
 	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// headings are the anchors of a page.
+// headings returns the set of anchors of a page's headings.
 func headings(t *testing.T, page string) map[string]bool {
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
@@ -78,7 +79,7 @@ func headings(t *testing.T, page string) map[string]bool {
 	return all
 }
 
-// anchor is what GitHub makes of a heading.
+// anchor returns the anchor that GitHub generates for a heading.
 func anchor(heading string) string {
 	kept := notInAnchor.ReplaceAllString(strings.ToLower(heading), "")
 	return strings.ReplaceAll(kept, " ", "-")

@@ -1,5 +1,5 @@
-// Package docs tests the documentation: it runs the commands of each page, and checks links and the
-// names of cited tests.
+// Package docs tests the documentation. It runs the commands of each page (see
+// TestDocumentedCommands), and checks the links, the line widths and the names of cited tests.
 package docs
 
 import (

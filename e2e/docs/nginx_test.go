@@ -23,8 +23,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// nginxMain includes the documented file as Debian's nginx.conf does, and keeps nginx's own files
-// in its prefix.
+// nginxMain is the main configuration file of nginx. It includes the documented file as Debian's
+// nginx.conf does, and keeps the files that nginx writes in its prefix directory.
 const nginxMain = `daemon off;
 master_process off;
 pid nginx.pid;
