@@ -10,7 +10,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// Release 2790657 has no live views. Its nodes are named as missing.
+// TestNodesOfAnOlderRelease checks that nodes of release 2790657, which has no live views, are
+// reported as missing because of their version.
 //
 //ci:part live
 func TestNodesOfAnOlderRelease(t *testing.T) {

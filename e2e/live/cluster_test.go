@@ -14,10 +14,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// joinGateway starts a node with only the gateway role, which no other node can connect to.
+// joinGateway starts a node that has only the gateway role, and to which no other node can connect.
+// If release is true, the node runs the older release's binary.
 func joinGateway(t *testing.T, c *harness.Cluster, name string, release bool) *harness.Node {
 	t.Helper()
-	// It advertises the address of a node that exists, as gateways with the default rpc setting do.
+	// The gateway advertises the address of another node, as can happen with the default rpc setting.
 	_, first, _ := strings.Cut(strings.Split(c.Peers(), ",")[0], "=")
 	g, _ := c.Join(name, "gateway", "--rpc-advertise", first)
 	g.SetRelease(release)
@@ -25,8 +26,8 @@ func joinGateway(t *testing.T, c *harness.Cluster, name string, release bool) *h
 	return g
 }
 
-// awaitSettings waits until exactly these nodes answer at n, and exactly those are named as
-// missing.
+// awaitSettings waits until the settings operation at n lists exactly the nodes in answering as
+// having responded, and exactly the nodes in missing as missing. It returns that response.
 func awaitSettings(t *testing.T, n *harness.Node, answering, missing []string) (a ops.SettingsAnswer) {
 	t.Helper()
 	harness.Eventually(t, waitTimeout, "settings of all nodes", func() error {
@@ -84,7 +85,8 @@ func TestClusterWithGatewayOnlyNode(t *testing.T) {
 	require.Contains(t, ended.Error, "leader")
 	require.Empty(t, ended.Result)
 
-	// Without a quorum, the remaining nodes still answer and the others are named.
+	// Without a quorum, the surviving nodes still respond, and they report the killed nodes as
+	// missing.
 	leader.Kill()
 	followers[1].Kill()
 	dead := slices.Sorted(slices.Values([]string{name(leader), name(followers[1])}))

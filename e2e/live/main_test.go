@@ -1,7 +1,8 @@
 //go:build e2e
 
-// Package live tests the operations that ask all nodes, with the real binary: jobs, metrics
-// history, settings, trace, top and log.
+// Package live uses the real binary to test the admin operations that query all nodes: jobs,
+// metrics history, settings, trace, top and log. The helpers are in main_test.go, where follower
+// runs the commands that stream their output.
 package live
 
 import (
@@ -39,7 +40,7 @@ func (k keys) run(t *testing.T, n *harness.Node, args ...string) harness.Ran {
 	return harness.Command(t, k.env(n), args...)
 }
 
-// runJSON runs a command with --json and expects an exit code.
+// runJSON runs a minikv command with --json, checks its exit code, and returns the decoded output.
 func runJSON[A any](t *testing.T, n *harness.Node, code int, args ...string) (a A) {
 	t.Helper()
 	r := n.CLI(t, append(args, "--json")...)
@@ -48,7 +49,8 @@ func runJSON[A any](t *testing.T, n *harness.Node, code int, args ...string) (a 
 	return a
 }
 
-// addUser creates a user of root's account with one policy, named like the user.
+// addUser creates a user in root's account, with an inline policy of the same name, and returns an
+// access key of that user.
 func addUser(t *testing.T, n *harness.Node, name, statements string) keys {
 	t.Helper()
 	var created struct {
@@ -67,7 +69,8 @@ func putPolicy(t *testing.T, n *harness.Node, user, statements string) {
 	}, new(any)))
 }
 
-// follower is a command that keeps running.
+// follower is a running command, such as `minikv trace`, whose output a test reads while it
+// arrives.
 type follower struct {
 	t        *testing.T
 	cmd      *exec.Cmd
@@ -105,7 +108,8 @@ func start(t *testing.T, program string, env map[string]string, args ...string) 
 	return f
 }
 
-// follow starts trace or log, and waits until the nodes feed it.
+// follow starts `minikv trace` or `minikv log`, and waits until the command reports that it is
+// watching the nodes.
 func (k keys) follow(t *testing.T, n *harness.Node, args ...string) *follower {
 	t.Helper()
 	f := start(t, harness.Binary(t), k.env(n), args...)
@@ -123,7 +127,7 @@ func (f *follower) await(b *buffer, text string) {
 	})
 }
 
-// wait returns the exit code.
+// wait waits for the command to exit, and returns its exit code.
 func (f *follower) wait() int {
 	f.t.Helper()
 	select {
@@ -134,7 +138,7 @@ func (f *follower) wait() int {
 	return f.cmd.ProcessState.ExitCode()
 }
 
-// interrupt presses Ctrl-C.
+// interrupt sends SIGINT to the command, as Ctrl-C does, and returns its exit code.
 func (f *follower) interrupt() int {
 	f.t.Helper()
 	require.NoError(f.t, f.cmd.Process.Signal(syscall.SIGINT))

@@ -23,7 +23,8 @@ func TestMinIOClient(t *testing.T) {
 		return start(t, program, map[string]string{"MC_HOST_store": host}, append([]string{"--config-dir", t.TempDir(), "--no-color", "admin"}, args...)...)
 	}
 	short, verbose, failures := mc(root, "trace", "store"), mc(root, "trace", "-v", "store"), mc(root, "trace", "--errors", "--json", "store")
-	harness.Eventually(t, waitTimeout, "traces", func() error { // mc does not say when it has connected
+	// Repeat the requests until they show up, because mc does not report when it has connected.
+	harness.Eventually(t, waitTimeout, "traces", func() error {
 		require.NoError(t, harness.PutKey(t.Context(), client, bucket, "a b", []byte("body-text")))
 		getStatus(t, n.S3+"/"+bucket+"/forbidden")
 		for _, f := range []*follower{short, verbose, failures} {
@@ -41,7 +42,8 @@ func TestMinIOClient(t *testing.T) {
 	logs := mc(root, "logs", "store")
 	logs.await(&logs.out, "INFO  ready")
 
-	// mc discards the body of an error, so the reasons are read from the server.
+	// Because mc discards the body of an error response, read the reasons for the refusals from the
+	// server's own trace.
 	refusals := root.follow(t, n, "trace", "--operation", "MinIOAdmin:trace", "--errors")
 	denied := mc(addUser(t, n, "ann", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`), "trace", "store")
 	require.NotZero(t, denied.wait())

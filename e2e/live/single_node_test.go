@@ -59,7 +59,7 @@ func TestTrace(t *testing.T) {
 	for _, r := range traced {
 		got = append(got, fmt.Sprintf("%s.%s %q %s %d recent=%v", r.API, r.Operation, r.Key, ops.CallerName(r.Caller), r.Status, r.Recent))
 	}
-	// A request is recorded after its response, so the next one may overtake it.
+	// A request is recorded after its response is sent, so the trace may list requests out of order.
 	got = slices.DeleteFunc(got, func(s string) bool { return strings.HasPrefix(s, "rest.admin") })
 	require.ElementsMatch(t, []string{
 		`s3.PutObject "secret/early" ann 403 recent=true`,
@@ -180,7 +180,8 @@ func TestStreamsAreLimitedAndEndAtShutdown(t *testing.T) {
 	require.Contains(t, string(text), "16 live streams")
 	require.Zero(t, n.CLI(t, "settings").Code, "other operations still work")
 
-	// Nobody reads the log streams, so these lines block the writes of the first.
+	// The test does not read the log streams, so the log lines of these requests block the server's
+	// writes to the first stream. That must not delay the shutdown.
 	for range 600 {
 		getStatus(t, n.REST+"/kv/"+strings.Repeat("x", 7000))
 	}
