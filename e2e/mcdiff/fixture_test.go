@@ -25,6 +25,8 @@ import (
 	"minikv/e2e/harness"
 )
 
+// These constants are the values of row.bucket for a versioned bucket and for a bucket with object
+// lock.
 const (
 	versioned = "versioned"
 	locked    = "locked"
@@ -33,10 +35,12 @@ const (
 // fileTime is the modification time of the fixture's files.
 var fileTime = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// side is one mc program with its own two stores.
+// side is one side of the comparison: an mc program with its own two minikv stores.
 type side struct {
-	hook          string // the URL of the first store's webhook targets, one and two
-	bin, setupBin string // directories with a program named mc
+	hook string // the URL of the first store's webhook targets, one and two
+	// bin and setupBin are directories with a program named mc: the program under test, and the
+	// built-in mc that runs row.setup.
+	bin, setupBin string
 	store, other  *harness.Node
 }
 
@@ -58,7 +62,8 @@ func newSide(t *testing.T, program string) *side {
 	return &side{hook.URL, link(program), link(harness.Binary(t)), harness.Start(t, harness.Options{Args: quiet, Env: targets}), harness.Start(t, harness.Options{Args: quiet, TLS: true})}
 }
 
-// result is what a line printed, and the state before and after it.
+// result is the exit code and output of a command line, and the state of the stores and files
+// before and after it. The before field is set only for rows that expect a refusal.
 type result struct {
 	code                          int
 	stdout, stderr, before, after string
@@ -68,10 +73,12 @@ func (r result) String() string {
 	return fmt.Sprintf("exit %d\n%s%s%s", r.code, r.stdout, r.stderr, r.after)
 }
 
-// run builds the row's fixture and runs a line in it.
+// run builds the fixture of a row, runs the command line in it, and returns the normalized result.
 func (s *side) run(t *testing.T, name string, r row, line string) result {
 	home, top := t.TempDir(), t.TempDir()
-	work := top + "/work" // the state includes top, where a key with ".." would end up
+	// The recorded state includes top, in order to catch files that a key with ".." writes outside of
+	// work.
+	work := top + "/work"
 	makeFiles(t, work, r.files)
 	version := makeBucket(t, s.store.AWS(), name, r.bucket, r.objects)
 	if strings.Contains(r.line, "$O") {
@@ -90,7 +97,7 @@ func (s *side) run(t *testing.T, name string, r row, line string) result {
 		"N=" + name, "B=s/" + name, "O=o/" + name, "L=l/" + name, "V=" + version,
 		"HOOK=" + s.hook, "S=" + s.store.S3, "KEY=" + harness.RootUser, "SECRET=" + harness.RootPassword,
 	}
-	for _, alias := range []string{"local", "play", "s3", "gcs"} { // by default, these lead to servers outside the test
+	for _, alias := range []string{"local", "play", "s3", "gcs"} { // by default, these aliases point to servers outside the test
 		env = append(env, "MC_HOST_"+alias+"="+host(s.store.S3))
 	}
 	if r.setup != "" {
@@ -128,7 +135,8 @@ var (
 	timestamp   = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z| UTC)`)
 )
 
-// normalize replaces what differs from run to run. A time becomes its distance from now in days.
+// normalize replaces the IDs and times that differ from run to run. A time that is today or within
+// the next 1000 days becomes its distance from now, such as DAY+7.
 func normalize(text string) string {
 	text = versionID.ReplaceAllString(text, "VERSION")
 	text = generatedID.ReplaceAllString(text, "${1}ID")
@@ -142,7 +150,8 @@ func normalize(text string) string {
 	})
 }
 
-// makeFiles creates files whose content is their name.
+// makeFiles creates dir, and in it the files, directories and links that files lists in the syntax
+// of row.files. The content of each file is its name.
 func makeFiles(t *testing.T, dir, files string) {
 	require.NoError(t, os.Mkdir(dir, 0o755))
 	for file := range strings.SplitSeq(files, ",") {
@@ -158,7 +167,8 @@ func makeFiles(t *testing.T, dir, files string) {
 	}
 }
 
-// makeBucket returns the version id of the first object.
+// makeBucket creates a bucket of the given kind with the comma-separated objects, and returns the
+// version ID of the first object.
 func makeBucket(t *testing.T, c *s3.Client, name, kind, objects string) (version string) {
 	_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name, ObjectLockEnabledForBucket: aws.Bool(kind == locked)})
 	require.NoError(t, err)
@@ -176,8 +186,9 @@ func makeBucket(t *testing.T, c *s3.Client, name, kind, objects string) (version
 	return version
 }
 
-// putObject stores an object whose content is its key. "-key" deletes the key, "+key" has headers,
-// metadata and tags, and "%key" is encrypted and has a retention.
+// putObject stores an object whose content is its key, and returns its version ID. A prefix on the
+// key changes that: "-" deletes the key instead, "+" adds headers, metadata and tags, and "%" adds
+// encryption and a retention period.
 func putObject(t *testing.T, c *s3.Client, bucket, key string) (version string) {
 	kind, key := key[0], strings.TrimLeft(key, "-+%")
 	in := &s3.PutObjectInput{Bucket: &bucket, Key: &key}

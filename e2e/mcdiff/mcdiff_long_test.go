@@ -8,7 +8,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// TestRowsMatchMinIO runs every row through both programs.
+// TestRowsMatchMinIO runs the table of command lines through the built-in mc and MinIO's mc, and
+// compares the results.
 //
 //ci:part mcdiff
 func TestRowsMatchMinIO(t *testing.T) {

@@ -1,9 +1,11 @@
 //go:build e2e
 
-// Package mcdiff compares the built-in mc with MinIO's. Each row of a table runs through both
-// programs, on equal fixtures in separate minikv stores, and the resulting buckets, users and files
-// must be equal. The comparison is the part mcdiff of .ci/run. `make e2e` runs only the rows that
-// state their own result, and checks that every command and flag has a row.
+// Package mcdiff compares the built-in mc with MinIO's. Each row of a table is a command line that
+// runs through both programs, on equal fixtures in separate minikv stores, and the resulting
+// buckets, users and files must be equal. Begin with the type row and the function runRows.
+//
+// The comparison runs in the part mcdiff of .ci/run. `make e2e` runs only the rows that state their
+// expected result, and checks that every command and flag has a row.
 package mcdiff
 
 import (
@@ -37,21 +39,27 @@ func TestMain(m *testing.M) { harness.Main(m) }
 //	$HOOK the URL of its webhook targets
 type row struct {
 	line      string
-	minioLine string // the line for MinIO's mc, if it has dropped this spelling
+	minioLine string // the line for MinIO's mc, if it needs a different one
 
 	bucket  string // "", versioned or locked
 	objects string // keys, separated by commas; see putObject for the prefixes
-	files   string // paths, separated by commas; "name>destination" is a link, "name/" a directory
-	setup   string // a line that the built-in mc runs on both sides first
+	// files lists the local paths to create, separated by commas. The form "name>destination" is a
+	// symbolic link, and "name/" is a directory.
+	files string
+	setup string // a line that runs first, with the built-in mc on both sides
 
-	output string // compare "text", or these fields of the JSON lines, in any order
+	// output selects how the two standard outputs are compared: "text" compares whole lines, and a
+	// list of field names compares those fields of JSON lines. The order of the lines is ignored. If
+	// output is empty, the outputs are not compared.
+	output string
 
-	// Every difference is declared, with one of these.
+	// A row must declare any difference from MinIO's mc in one of the next three fields.
 	refused     string // the built-in mc fails with this text and changes nothing
-	exitDiffers string // why only the exit code differs
-	differs     string // why the result differs; want then says what it is
+	exitDiffers string // the reason why the exit code, and nothing else, differs
+	differs     string // the reason why the result differs; want then states the result
 
-	// want lists texts that the result of the built-in mc has, or with "!" lacks: see result.String.
+	// want lists texts that the result of the built-in mc, as result.String formats it, must contain.
+	// A text with the prefix "!" must be absent.
 	want []string
 }
 
@@ -59,9 +67,11 @@ func rows() []row {
 	return slices.Concat(copyRows, moveRows, mirrorRows, removeRows, printRows, bucketRows, anonymousRows, ruleRows, eventRows, adminRows, clientRows)
 }
 
-// TestRows runs the rows that state their own result.
+// TestRows runs the rows that state their expected result, with only the built-in mc.
 func TestRows(t *testing.T) { runRows(t, nil) }
 
+// runRows runs the rows with the built-in mc, and compares the results with those of theirs. If
+// theirs is nil, it runs only the rows that state their expected result.
 func runRows(t *testing.T, theirs *side) {
 	testenv.Need(t, "bash")
 	ours := newSide(t, harness.Binary(t))
@@ -82,9 +92,10 @@ func runRows(t *testing.T, theirs *side) {
 	}
 }
 
-// externalProgram matches the programs in rows that not every machine has.
+// externalProgram matches the programs that rows call and that may not be installed.
 var externalProgram = regexp.MustCompile(`\b(curl|gzip|python3)\b`)
 
+// checkExpectations checks the result of the built-in mc against the row's refused and want fields.
 func checkExpectations(t *testing.T, r row, got result) {
 	if r.refused != "" {
 		require.Equal(t, 1, got.code, "%s\n%s", r.line, got)
@@ -107,7 +118,8 @@ func compare(t *testing.T, r row, ours, theirs result) {
 	}
 }
 
-// comparableOutput reduces an output to its sorted lines, or to some fields of its JSON lines.
+// comparableOutput returns the sorted lines of stdout. Unless fields is "text", each line is
+// decoded as JSON and reduced to the named fields.
 func comparableOutput(t *testing.T, fields, stdout string) []string {
 	var lines []string
 	for line := range strings.Lines(stdout) {
@@ -127,7 +139,8 @@ func comparableOutput(t *testing.T, fields, stdout string) []string {
 
 var shellWord = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|[^\s;|&'"])+|[;|&\n]`)
 
-// TestEveryFlagHasARow derives the commands and flags from the command tree, hidden ones included.
+// TestEveryFlagHasARow checks that each command and flag of the built-in mc, including the hidden
+// ones, occurs in the command line of some row.
 func TestEveryFlagHasARow(t *testing.T) {
 	root := mc.Commands()
 	usedCommands, usedFlags := map[*cobra.Command]bool{}, map[*pflag.Flag]bool{}
@@ -141,7 +154,7 @@ func TestEveryFlagHasARow(t *testing.T) {
 			args = args[:slices.IndexFunc(args, func(w string) bool { return strings.Contains(";|&\n", w) })]
 			c, _, err := root.Find(args)
 			if err != nil {
-				continue // a row for a command that is missing
+				continue // the row tests a command that does not exist
 			}
 			usedCommands[c] = true
 			for _, arg := range args {
@@ -154,7 +167,8 @@ func TestEveryFlagHasARow(t *testing.T) {
 	}
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
-		if !c.HasSubCommands() && !c.DisableFlagParsing && !usedCommands[c] { // without parsing, a command only refuses
+		// A command that disables flag parsing is a placeholder that always fails, and needs no row.
+		if !c.HasSubCommands() && !c.DisableFlagParsing && !usedCommands[c] {
 			t.Errorf("%s has no row", c.CommandPath())
 		}
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {

@@ -103,7 +103,8 @@ var bucketRows = []row{
 
 const defaultRetention = `mc retention set --default governance 30d $B`
 
-// policy writes policy.json, and sets it on the bucket. Its statements are for everybody.
+// policy returns a command line that writes policy.json and sets it as the bucket's policy. Each
+// statement allows access to everyone, and "@" in it stands for the bucket's ARN.
 func policy(statements ...string) string {
 	text := ""
 	for _, s := range statements {
@@ -185,7 +186,7 @@ var adminRows = append([]row{
 	{line: `mc admin policy set s readonly user=$N`, minioLine: `mc admin policy attach s readonly --user $N`, setup: user},
 	{line: `mc admin policy entities s --user $N --group $N-group --policy readonly | grep -c $N >/dev/null`, setup: member + `; mc admin policy attach s readonly -u $N`},
 	{line: `mc admin info --json s`, output: "status"},
-	{line: `mc admin service restart s`, minioLine: `true`}, // nothing needs a restart
+	{line: `mc admin service restart s`, minioLine: `true`}, // the built-in mc has nothing to restart
 	{line: `mc admin cluster iam export s; mc admin cluster iam export s --output users.zip`},
 	{line: `mc admin cluster iam import s users.zip`, setup: user + `; mc admin cluster iam export s -o all.zip; mc admin user rm s $N; ` + onlyOwnUser},
 	{line: `mc admin cluster bucket export $B --output settings.zip`, minioLine: `mc admin cluster bucket export $B; mv s/*.zip settings.zip; rmdir s`},
@@ -198,7 +199,8 @@ var adminRows = append([]row{
 		minioLine: `mc admin accesskey create s $N --access-key $N-key --secret-key key-secret --expiry-duration 48h`},
 }, append(keyRows("mc admin accesskey", "create"), keyRows("mc admin user svcacct", "add")...)...)
 
-// onlyOwnUser rewrites an export, so that importing it does not revive the users of other rows.
+// onlyOwnUser is a command that reduces an IAM export to the row's own user, so that importing it
+// does not recreate the users of other rows.
 const onlyOwnUser = `python3 -c '
 import json, os, zipfile
 with zipfile.ZipFile("all.zip") as old, zipfile.ZipFile("users.zip", "w") as new:

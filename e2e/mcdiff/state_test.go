@@ -31,8 +31,8 @@ import (
 	"minikv/gateway/minioadmin"
 )
 
-// state describes the buckets and identities whose names start with the row's name, and the files
-// below top, one on each line.
+// state describes the buckets and identities that are named after the row, and the files below top,
+// with one item on each line.
 func (s *side) state(t *testing.T, name, top string, r row) string {
 	lines := slices.Concat(bucketsState(t, s.store, "s", name), filesState(t, top))
 	if strings.Contains(r.line, "$O") {
@@ -70,11 +70,12 @@ func bucketsState(t *testing.T, n *harness.Node, alias, prefix string) (lines []
 	return lines
 }
 
-// comparedHeader matches the headers that belong to an object. It leaves out CRC checksums, which
-// clients and the server add by themselves.
+// comparedHeader matches the response headers that are part of an object's state. It omits CRC
+// checksums, which clients and the server add automatically.
 var comparedHeader = regexp.MustCompile(`^(Content-(Type|Encoding|Language|Disposition)|Cache-Control|Expires|X-Amz-(Meta|Storage|Object-Lock|Server-Side|Website|Checksum-Sha).*)$`)
 
-// strayHeader is metadata that MinIO's mc adds when it copies an object with tags.
+// strayHeader is metadata that MinIO's mc adds when it copies an object with tags. The comparison
+// ignores it.
 const strayHeader = "X-Amz-Meta-X-Amz-Tagging-Count"
 
 func objectState(t *testing.T, c *s3.Client, bucket string, v types.ObjectVersion) string {
@@ -124,7 +125,7 @@ func tagsState(tags []types.Tag) string {
 	return values.Encode()
 }
 
-// emptyJSONField matches the elements of JSON that have no value.
+// emptyJSONField matches a JSON field whose value is null or the empty string.
 var emptyJSONField = regexp.MustCompile(`"\w+":(null|""),?`)
 
 func settingsState(t *testing.T, n *harness.Node, c *s3.Client, bucket string) (lines []string) {
@@ -202,7 +203,8 @@ func policyState(t *testing.T, document string) (lines []string) {
 	return slices.Compact(lines)
 }
 
-// leaves flattens JSON into one line for each value, preceded by the names that lead to it.
+// leaves flattens decoded JSON into sorted lines, one for each scalar value, prefixed with path and
+// the field names that lead to the value.
 func leaves(path string, value any) (lines []string) {
 	switch v := value.(type) {
 	case map[string]any:
@@ -261,7 +263,7 @@ func filesState(t *testing.T, top string) (lines []string) {
 		default:
 			body, err := os.ReadFile(path)
 			line := fmt.Sprintf("file %s %s %s", name, content(body), st.Mode())
-			if strings.HasSuffix(name, ".zip") { // an export has the times of its store
+			if strings.HasSuffix(name, ".zip") { // exports contain timestamps, so their content differs
 				line = fmt.Sprintf("file %s %s", name, st.Mode())
 			}
 			if st.ModTime().Equal(fileTime) {
@@ -275,7 +277,8 @@ func filesState(t *testing.T, top string) (lines []string) {
 	return lines
 }
 
-// aliasesState describes the alias x. MinIO's mc also writes aliases of its own.
+// aliasesState describes the alias x in an mc configuration file. It ignores other aliases, because
+// MinIO's mc also writes its default ones.
 func aliasesState(t *testing.T, file string) []string {
 	b, err := os.ReadFile(file)
 	if os.IsNotExist(err) {

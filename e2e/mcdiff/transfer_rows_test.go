@@ -3,7 +3,7 @@
 package mcdiff
 
 const (
-	tree             = "d/a,d/s/b b.txt,dx,d2/c" // d is also the start of the names beside it
+	tree             = "d/a,d/s/b b.txt,dx,d2/c" // the directory name d is also a prefix of dx and d2
 	links            = "d/a,d/empty/,d/file>../x,d/folder>../y,d/broken>nowhere,x,y/z,current>d"
 	markers          = "d/,d/e/,d/f/,d/f/a"
 	large            = "head -c 18000000 /dev/zero >large"
@@ -39,7 +39,7 @@ var copyRows = []row{
 	{line: `mc cp -r $B/d/ $B/d/s/`, objects: "d/a,d/s/a,d/s/s/a", differs: "MinIO's mc races when it overwrites its own sources",
 		want: []string{`/d/s/a "d/a"`, `/d/s/s/a "d/s/a"`, `/d/s/s/s/a "d/s/s/a"`}},
 
-	// Downloads stay inside their folder.
+	// A download must not write outside its target directory.
 	{line: `mc cp -r $B/ out/`, objects: "a,../settings", files: "settings,out/", refused: errOutsideTarget},
 	{line: `mc cp -r $B/ out/`, objects: "a,b/../../../x", files: "out/", refused: errOutsideTarget},
 	{line: `mc cp -r $B/ out/`, objects: "a,link/b", files: "out/link>../elsewhere,elsewhere/", refused: errOutsideTarget},
@@ -48,7 +48,7 @@ var copyRows = []row{
 	{line: `mc cp -r $B/ out/`, objects: "file,link/b", files: "out/link>real,out/real/,out/file>../z,out/file.part.minio>../z,z", want: []string{`file z "z"`, "file out/real/b"}},
 	{line: `mc cp -r $B/ out/`, objects: "k", files: "out>real,real/"},
 
-	// Headers, tags, checksums and locks.
+	// These rows test headers, tags, checksums and object locks.
 	{line: `mc cp -r d/ $B`, files: "d/a.html,d/a.js,d/a.JPG,d/a.md,d/a.yaml,d/a.gz,d/a.xml,d/a.py,d/a"},
 	{line: `mc cp --attr 'Content-Type="text/html; charset=utf-8";Content-Language=de;a=b=c;X-Amz-Meta-D=' f $B`, files: "f",
 		want: []string{"Content-Language=de Content-Type=text/html; charset=utf-8 X-Amz-Meta-A=b=c"}},
@@ -183,7 +183,7 @@ var removeRows = []row{
 	{line: `mc rm -r $B`, objects: tree, refused: "--force"},
 	{line: `mc rm -r --force $B/d/`, objects: tree + ",d/,d/e/"},
 	{line: `mc rm --recursive --force --dangerous $B/d`, objects: tree + ",e", output: "text"},
-	{line: `mc rm -r --force --versions $B/d >/dev/null`, objects: "e", bucket: versioned, // more than one page
+	{line: `mc rm -r --force --versions $B/d >/dev/null`, objects: "e", bucket: versioned, // the listing has more than one page
 		setup: `mkdir d; touch d/{1..1010}; mc mv -q -r d/ $B/d/`},
 	{line: `mc rm -r --force --dangerous s`, refused: "bucket is missing"},
 	{line: `printf '%s\n' "$B/report old.pdf" | mc rm --force --stdin`, objects: "report,report old.pdf", want: []string{`NAME/report "`, `!old.pdf "`}},
