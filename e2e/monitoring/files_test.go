@@ -1,6 +1,7 @@
 //go:build e2e
 
-// Package monitoring tests the alerting rules and the dashboard in deploy/ with a real Prometheus.
+// Package monitoring tests the alerting rules and the dashboard in deploy/. The tests in
+// files_test.go check the files themselves, and TestPrometheus evaluates them in a real Prometheus.
 package monitoring
 
 import (
@@ -45,7 +46,8 @@ func readRules(t *testing.T) []rule {
 	return file.Groups[0].Rules
 }
 
-// panelQueries returns the dashboard's queries by panel title and letter.
+// panelQueries returns the dashboard's queries, keyed by the panel's title and the query's
+// reference ID, such as A.
 func panelQueries(t *testing.T) map[string]string {
 	var dashboard struct {
 		Panels []struct {
@@ -74,7 +76,8 @@ var (
 	matcher  = regexp.MustCompile(`(\w+)(?:=~|!~|!=|=)"`)
 )
 
-// TestExpressionsUseDeclaredMetrics and their labels, and select only minikv's jobs.
+// TestExpressionsUseDeclaredMetrics checks that the rules and the dashboard use only metrics and
+// labels that minikv declares, and select only minikv's Prometheus jobs.
 func TestExpressionsUseDeclaredMetrics(t *testing.T) {
 	t.Parallel()
 	labels := map[string][]string{}
@@ -107,7 +110,8 @@ func TestExpressionsUseDeclaredMetrics(t *testing.T) {
 	}
 }
 
-// TestEveryAlertFires in promtool's tests, has a severity and a remedy, and is in the guide.
+// TestEveryAlertFires checks that each alert fires in a promtool unit test, has a severity, a
+// summary and a remedy, and is listed in the monitoring guide.
 func TestEveryAlertFires(t *testing.T) {
 	t.Parallel()
 	var file struct {

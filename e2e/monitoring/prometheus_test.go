@@ -32,14 +32,16 @@ import (
 
 var realDelay = flag.Bool("alerts.real-delay", false, "wait the 2 minutes of MinikvNodeDown, not 1 s")
 
-// TestPrometheus scrapes three nodes under load, and evaluates the dashboard and the rules.
+// TestPrometheus has a real Prometheus scrape three nodes under load. Every dashboard query must
+// return data, no alert may fire while the cluster is healthy, and killing a node must raise
+// alerts.
 //
 //ci:part monitoring
 func TestPrometheus(t *testing.T) {
 	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(collector.Close)
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Change: func(name string, o *harness.Options) {
-		if name == "n1" { // it is scraped as OpenMetrics, the others as text
+		if name == "n1" { // with tracing on, n1 serves OpenMetrics; the others serve text
 			o.Env["OTEL_EXPORTER_OTLP_ENDPOINT"] = collector.URL
 		}
 	}})
@@ -114,7 +116,7 @@ func load(t *testing.T, n *harness.Node) (stop func()) {
 					t.Error(err)
 					return
 				}
-				harness.Pause(ctx, 50*time.Millisecond) // other tests need the processors too
+				harness.Pause(ctx, 50*time.Millisecond) // leave CPU time for other tests
 			}
 		})
 	}
@@ -123,7 +125,7 @@ func load(t *testing.T, n *harness.Node) (stop func()) {
 	return stop
 }
 
-// prometheus is the URL of a server.
+// prometheus is the base URL of a Prometheus server.
 type prometheus string
 
 func startPrometheus(t *testing.T, nodes []*harness.Node) prometheus {
@@ -150,7 +152,7 @@ scrape_configs:
 	cmd.Stdout, cmd.Stderr = &log, &log
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = cmd.Wait() // the end of the test's context has killed it
+		_ = cmd.Wait() // canceling the test's context has killed the process
 		if t.Failed() {
 			t.Logf("log of Prometheus:\n%s", &log)
 		}
@@ -176,7 +178,7 @@ func (p prometheus) get(api, expr string, data any) error {
 
 type sample struct {
 	Metric map[string]string
-	Value  [2]any // time, and the number as a string
+	Value  [2]any // the timestamp, and the value as a string
 }
 
 func (s sample) finite() bool {
