@@ -19,7 +19,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestBackgroundWorkHasItsOwnTraces: staging, repair, shard moves and lifecycle rules.
+// TestBackgroundWorkHasItsOwnTraces checks that moves of staged objects, repair, shard moves and
+// lifecycle rules each start their own traces.
 //
 //ci:part tracing
 func TestBackgroundWorkHasItsOwnTraces(t *testing.T) {
@@ -45,7 +46,7 @@ func TestBackgroundWorkHasItsOwnTraces(t *testing.T) {
 	harness.Eventually(t, time.Minute, "a move of several staged objects", func() error {
 		put(t, c, bucket, rand.Text(), small)
 		moved = r.all().where(func(s span) bool {
-			n, _ := strconv.Atoi(s.attributes["minikv.objects"]) // 0 in other spans
+			n, _ := strconv.Atoi(s.attributes["minikv.objects"]) // 0 if the span lacks the attribute
 			return s.name == "staging.move" && n > 1
 		})
 		if len(moved) == 0 {

@@ -14,7 +14,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// TestNodesOfAnOlderRelease serve traced requests, whatever their role, and have no spans.
+// TestNodesOfAnOlderRelease checks that nodes of a release without tracing serve traced requests in
+// every role, and that only upgraded nodes record spans.
 //
 //ci:part tracing
 func TestNodesOfAnOlderRelease(t *testing.T) {

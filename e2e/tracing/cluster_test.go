@@ -20,21 +20,23 @@ import (
 	"minikv/e2e/harness"
 )
 
-// Sizes of objects that take different ways to the volumes.
+// Objects of these sizes take different paths to the volumes.
 const (
+	// An object of size small is staged in the metadata before it reaches the volumes.
 	small  = 1 << 10
-	medium = 64 << 10      // the largest blob that shares a call
-	large  = 5<<20 + 12345 // two blobs, over data connections
+	medium = 64 << 10      // the largest blob that can share an RPC with other blobs
+	large  = 5<<20 + 12345 // two blobs, sent over data connections
 )
 
-// Paths of spans.
+// These constants are span paths, in the format of spans.path.
 const (
 	proposePath = "PutObject > metadata.write > raft.propose"
 	preparePath = "PutObject > blob.write > volume.prepare"
 	readPath    = "GetObject > blob.read > volume.read"
 )
 
-// putPaths are the spans of a PUT whose blobs must be on so many volumes.
+// putPaths returns the span paths that the trace of a PUT must have, each with the minimum number
+// of nodes that record it. The spans of a blob's write must come from at least volumes nodes.
 func putPaths(volumes int) map[string]int {
 	return map[string]int{
 		"PutObject > authenticate": 1, "PutObject > authorize": 1,
@@ -47,8 +49,9 @@ func getPaths() map[string]int {
 	return map[string]int{"GetObject > authenticate": 1, "GetObject > authorize": 1, "GetObject > metadata.read > raft.read": 1, readPath: 1}
 }
 
-// startFleet runs three nodes with all roles, and a gateway that has to call others for everything.
-// They use both protocols.
+// startFleet starts three nodes with all roles, and a gateway-only node that must call them for
+// everything. Half of the nodes export their spans over gRPC, and half over HTTP. The nodes named
+// in release run an older release.
 func startFleet(t *testing.T, b backend, release ...string) *harness.Fleet {
 	return harness.StartFleet(t, harness.Plan{Nodes: 3, Gateways: 1, Change: func(name string, o *harness.Options) {
 		maps.Copy(o.Env, b.environment(map[bool]string{true: "grpc", false: "http/protobuf"}[name == "n2" || name == "g1"]))
@@ -64,7 +67,8 @@ func TestCluster(t *testing.T) {
 	checkCluster(t, startReceiver(t))
 }
 
-// checkCluster follows a small PUT, a large PUT and a GET through a cluster.
+// checkCluster checks the traces of PUTs and GETs of several sizes, sent to a gateway-only node and
+// to a follower.
 func checkCluster(t *testing.T, b backend) {
 	f := startFleet(t, b)
 	bucket := f.Nodes["g1"].Bucket(t)
@@ -74,7 +78,8 @@ func checkCluster(t *testing.T, b backend) {
 	}
 	for _, gateway := range []string{"g1", follower} {
 		c := f.Nodes[gateway].AWS(harness.Retries)
-		// A small object may be acknowledged from the Raft log, and reach the volumes later.
+		// A small object may be acknowledged once it is in the Raft log and reach the volumes later, so
+		// its trace need not have spans of volumes.
 		for size, volumes := range map[int]int{small: 0, medium: 2, large: 2} {
 			key := fmt.Sprint(gateway, "/", size)
 			all := awaitTrace(t, b, put(t, c, bucket, key, size), putPaths(volumes))
@@ -100,8 +105,9 @@ func checkCluster(t *testing.T, b backend) {
 
 func withLinks(all spans) spans { return all.where(func(s span) bool { return len(s.links) > 0 }) }
 
-// awaitSharedSpan returns the span of the work that a member shared with others, and checks that
-// the two link to each other.
+// awaitSharedSpan waits for the span, with the given name, of the batch that included member, such
+// as a Raft entry or a group commit. It checks that the two spans link to each other, and returns
+// the batch's span.
 func awaitSharedSpan(t *testing.T, b backend, member span, name string) span {
 	t.Helper()
 	require.Len(t, member.links, 1)
@@ -118,8 +124,9 @@ func awaitSharedSpan(t *testing.T, b backend, member span, name string) span {
 	return s
 }
 
-// checkSharedWork sends PUTs at the same time, every other one traced, until an entry and an fsync
-// have served two traced ones. Calls between the nodes are then shared too.
+// checkSharedWork sends concurrent PUTs, half of them traced, until one Raft entry and one fsync
+// have each served two traced requests. The requests then also share RPCs between the nodes, and no
+// trace may receive the spans of another request.
 func checkSharedWork(t *testing.T, b backend, c *s3.Client, bucket string) {
 	body := string(harness.Noise(2, medium/2))
 	var entry, fsync bool

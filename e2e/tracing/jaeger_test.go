@@ -28,15 +28,15 @@ func startJaeger(t *testing.T) *jaeger {
 	web, grpc, query := harness.FreePort(t), harness.FreePort(t), harness.FreePort(t)
 	args := []string{"--collector.otlp.http.host-port", web, "--collector.otlp.grpc.host-port", grpc, "--query.http-server.host-port", query}
 	for _, unused := range []string{"admin.http", "collector.grpc-server", "collector.http-server", "query.grpc-server"} {
-		args = append(args, "--"+unused+".host-port", harness.FreePort(t)) // by default they listen on all addresses
+		args = append(args, "--"+unused+".host-port", harness.FreePort(t)) // by default, these listen on all interfaces
 	}
 	var log bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), testenv.Need(t, "jaeger"), args...)
-	cmd.Env = []string{"OTEL_TRACES_SAMPLER=always_off"} // it does not trace itself
+	cmd.Env = []string{"OTEL_TRACES_SAMPLER=always_off"} // keep Jaeger from tracing itself
 	cmd.Stdout, cmd.Stderr = &log, &log
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = cmd.Wait() // the end of the test's context has killed it
+		_ = cmd.Wait() // canceling the test's context has killed the process
 		if t.Failed() {
 			t.Logf("log of Jaeger:\n%s", &log)
 		}
@@ -99,7 +99,8 @@ func (j *jaeger) trace(id string) (all spans, err error) {
 	return all, nil
 }
 
-// TestJaeger is TestCluster with a real Jaeger, which e2e/jaeger builds.
+// TestJaeger runs the checks of TestCluster with a real Jaeger as the collector. The module
+// e2e/jaeger builds that program.
 //
 //ci:part jaeger
 func TestJaeger(t *testing.T) {

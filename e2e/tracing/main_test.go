@@ -1,7 +1,8 @@
 //go:build e2e
 
-// Package tracing tests the OpenTelemetry spans of the real binary, with a collector inside the
-// test and with Jaeger.
+// Package tracing tests the OpenTelemetry spans of the real binary. The nodes export their spans to
+// a backend, which is either a collector inside the test (receiver) or Jaeger, and the tests read
+// the traces back from it. Begin with spans_test.go.
 package tracing
 
 import (

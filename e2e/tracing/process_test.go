@@ -29,7 +29,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// fetch makes a GET without credentials, with headers as pairs, and returns the body.
+// fetch sends a GET request without credentials, and returns the response body. The headers are
+// alternating names and values.
 func fetch(t *testing.T, url string, headers ...string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -45,7 +46,7 @@ func fetch(t *testing.T, url string, headers ...string) string {
 	return string(body)
 }
 
-// awaitText waits until what read returns contains a text.
+// awaitText waits until the string that read returns contains text.
 func awaitText(t *testing.T, read func() string, text string) {
 	t.Helper()
 	harness.Eventually(t, 30*time.Second, text, func() error {
@@ -58,7 +59,8 @@ func awaitText(t *testing.T, read func() string, text string) {
 
 const openMetrics = "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5"
 
-// TestOneProcess records the same tree as a cluster, and connects it with logs and metrics.
+// TestOneProcess checks that a single process records the same tree of spans as a cluster, that
+// logs and metrics refer to the traces, and that spans contain no secrets.
 func TestOneProcess(t *testing.T) {
 	t.Parallel()
 	r := startReceiver(t)
@@ -128,7 +130,7 @@ func TestOneProcess(t *testing.T) {
 		id, _ := newTrace()
 		fetch(t, link.URL, "traceparent", "00-"+id+"-"+clientSpan+"-01", "tracestate", "a=hunter2", "baggage", "a=hunter2",
 			"User-Agent", secret, "Cookie", "a=hunter2", "Referer", "http://localhost/hunter2")
-		fetch(t, n.S3+"/"+bucket+"/%ff%fe") // invalid UTF-8 must not cost the batch
+		fetch(t, n.S3+"/"+bucket+"/%ff%fe") // invalid UTF-8 must not make the export of a batch fail
 		harness.RESTAsRoot(t, n, http.MethodGet, "/admin/status", "")
 		for _, probe := range []string{n.REST + "/health/live", n.REST + "/health/ready", n.REST + "/metrics", n.S3 + "/minio/health/ready"} {
 			fetch(t, probe)
@@ -144,7 +146,8 @@ func TestOneProcess(t *testing.T) {
 	})
 }
 
-// TestShutdownSendsTheLastSpans, here to a collector that requires mutual TLS and a header.
+// TestShutdownSendsTheLastSpans checks that a node exports its queued spans when it stops. The
+// collector requires mutual TLS, and must receive the configured header.
 func TestShutdownSendsTheLastSpans(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"http/protobuf", "grpc"} {
@@ -181,8 +184,9 @@ func TestShutdownSendsTheLastSpans(t *testing.T) {
 	}
 }
 
-// TestADeadCollectorDelaysNothing is T6. This one takes connections and never responds, and the
-// exporter would wait an hour for it.
+// TestADeadCollectorDelaysNothing checks that requests and shutdown do not wait for the collector,
+// and that dropped spans are counted (T6 in internal/tracing/otlp). The collector accepts
+// connections but never responds, and the export timeout is an hour.
 func TestADeadCollectorDelaysNothing(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"http/protobuf", "grpc"} {
@@ -217,7 +221,8 @@ func TestARefusingCollectorIsCountedAndLogged(t *testing.T) {
 	require.Positive(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="failed"}`))
 }
 
-// TestDisabledTracingHasNoEffect leaves logs and metrics as they are without tracing.
+// TestDisabledTracingHasNoEffect checks that, with OTEL_SDK_DISABLED, a node exports no spans, and
+// its logs and metrics show no sign of tracing.
 func TestDisabledTracingHasNoEffect(t *testing.T) {
 	t.Parallel()
 	r := startReceiver(t)

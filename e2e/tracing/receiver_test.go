@@ -31,7 +31,7 @@ type receiver struct {
 
 	mu      sync.Mutex
 	spans   []span
-	raw     []byte   // all requests, to search for secrets
+	raw     []byte   // all export requests, marshaled, for the search for secrets
 	tenants []string // values of the header X-Tenant
 }
 
@@ -43,7 +43,7 @@ func startReceiver(t *testing.T) *receiver {
 	require.NoError(t, err)
 	server := grpc.NewServer()
 	collector.RegisterTraceServiceServer(server, r)
-	go func() { _ = server.Serve(l) }() // until Stop
+	go func() { _ = server.Serve(l) }() // returns when the server is stopped
 	t.Cleanup(server.Stop)
 	r.endpoints = endpoints{http: web.URL, grpc: "http://" + l.Addr().String()}
 	return r
@@ -74,7 +74,7 @@ func (r *receiver) Export(ctx context.Context, req *collector.ExportTraceService
 func (r *receiver) keep(req *collector.ExportTraceServiceRequest, tenants []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.raw, _ = proto.MarshalOptions{}.MarshalAppend(r.raw, req) // it was just unmarshaled
+	r.raw, _ = proto.MarshalOptions{}.MarshalAppend(r.raw, req) // cannot fail, because req was just unmarshaled
 	r.tenants = append(r.tenants, tenants...)
 	for _, resource := range req.ResourceSpans {
 		for _, scope := range resource.ScopeSpans {
@@ -104,7 +104,7 @@ func attributesOf(list []*common.KeyValue) map[string]string {
 	return m
 }
 
-// all returns the spans that have arrived.
+// all returns a copy of the spans that have arrived so far.
 func (r *receiver) all() spans {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -29,7 +29,8 @@ type backend interface {
 // endpoints are the OTLP URLs of a collector.
 type endpoints struct{ http, grpc string }
 
-// environment has a node record only the requests that a test asks for.
+// environment returns the OTEL_* variables that make a node export to the collector over protocol.
+// The node records only requests that carry a sampled traceparent header.
 func (e endpoints) environment(protocol string) map[string]string {
 	return map[string]string{
 		"OTEL_EXPORTER_OTLP_ENDPOINT": map[string]string{"http/protobuf": e.http, "grpc": e.grpc}[protocol],
@@ -47,7 +48,7 @@ type ref struct{ traceID, spanID string }
 type span struct {
 	ref
 	parent, name string
-	attributes   map[string]string // with those of the resource
+	attributes   map[string]string // includes the attributes of the resource
 	links        []ref
 	failed       bool
 }
@@ -72,11 +73,12 @@ func (all spans) path(s span) string {
 	return "? > " + s.name
 }
 
+// at returns the spans that have the given path.
 func (all spans) at(path string) spans {
 	return all.where(func(s span) bool { return all.path(s) == path })
 }
 
-// nodes returns the nodes that recorded the spans, each once.
+// nodes returns the sorted, distinct names of the nodes that recorded the spans.
 func (all spans) nodes() (nodes []string) {
 	for _, s := range all {
 		nodes = append(nodes, s.node())
@@ -94,7 +96,8 @@ func (all spans) String() string {
 	return "\n" + strings.Join(lines, "\n")
 }
 
-// awaitTrace waits until a trace is one tree in which each path occurs on at least so many nodes.
+// awaitTrace waits until no span of a trace lacks its parent, and each path in paths was recorded
+// by at least the given number of nodes. It returns the trace's spans.
 func awaitTrace(t *testing.T, b backend, id string, paths map[string]int) (all spans) {
 	t.Helper()
 	harness.Eventually(t, 30*time.Second, "trace "+id, func() (err error) {
@@ -114,10 +117,11 @@ func awaitTrace(t *testing.T, b backend, id string, paths map[string]int) (all s
 	return all
 }
 
-// clientSpan is the parent in every traceparent header of the tests.
+// clientSpan is the parent span ID in every traceparent header that the tests send.
 const clientSpan = "00f067aa0ba902b7"
 
-// newTrace returns a new trace id, and the option that makes a request a sampled part of it.
+// newTrace returns a new trace ID, and a client option that makes a request a sampled part of that
+// trace.
 func newTrace() (string, func(*s3.Options)) {
 	b := make([]byte, 16)
 	rand.Read(b)
@@ -138,7 +142,8 @@ func put(t *testing.T, c *s3.Client, bucket, key string, size int) string {
 	return id
 }
 
-// get downloads what put uploaded and returns the id of its trace.
+// get downloads an object that put has uploaded, checks its content, and returns the ID of the
+// request's trace.
 func get(t *testing.T, c *s3.Client, bucket, key string, size int) string {
 	t.Helper()
 	id, option := newTrace()
