@@ -12,14 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// commentMax is how many characters a line has at most that is a comment, its tabs included.
+// commentMax is the maximum number of characters in a comment line. A tab counts as one character.
 const commentMax = 100
 
-// sourceDirs are the folders whose comments are held to it.
+// sourceDirs are the top-level directories whose source files the style tests check.
 var sourceDirs = []string{"cmd", "coordinator", "deploy", "e2e", "gateway", "internal", "proto", "sigv4", "volume"}
 
-// TestCommentWidth finds comments that are too long to be read beside each other. Tables
-// and lists, which are indented, may be longer, and so may addresses and directives.
+// TestCommentWidth checks that no comment line is longer than commentMax. Indented lines, such as
+// tables and lists, are exempt, and so are lines with a URL or a directive.
 func TestCommentWidth(t *testing.T) {
 	long := regexp.MustCompile(`^\s*// ?[^\s]`)
 	for _, folder := range sourceDirs {

@@ -11,11 +11,11 @@ import (
 	"testing"
 )
 
-// pkg is what `go list -json` tells of a package.
+// pkg is a package as `go list -json` describes it.
 type pkg struct {
 	ImportPath string
 	Imports    []string
-	Deps       []string // all, indirect ones included
+	Deps       []string // direct and indirect dependencies
 	Doc        string
 }
 
@@ -53,40 +53,47 @@ func listPackages(t *testing.T) []pkg {
 	return pkgs
 }
 
-// within says that a path is a package or below it.
+// within reports whether an import path equals one of roots or lies below it.
 func within(path string, roots ...string) bool {
 	return slices.ContainsFunc(roots, func(r string) bool { return path == r || strings.HasPrefix(path, r+"/") })
 }
 
-// The three roles never import one another; only the wiring sees them all.
+// roles are the packages of the three roles. They never import one another; only the wiring package
+// assembles them.
 var roles = []string{"minikv/gateway", "minikv/coordinator", "minikv/volume"}
 
-// wiring assembles a node from the roles. Only the command line and the end-to-end tests import it.
+// wiring is the package that assembles a node from the roles. Only the command line and the
+// end-to-end tests import it.
 const wiring = "minikv/internal/node"
 
-// The protocols of a gateway share gateway/internal/request and s3port, and never import one
-// another. Only package gateway, which has their table, imports them.
+// protocols are the packages that implement the gateway's protocols. They share
+// gateway/internal/request and s3port, and never import one another. Only package gateway, which
+// has the table of protocols, imports them.
 var protocols = []string{
 	"minikv/gateway/internal/s3api", "minikv/gateway/internal/iamapi", "minikv/gateway/internal/minioapi",
 	"minikv/gateway/internal/kmsapi",
 }
 
-// pure packages know nothing of transports, logs, Raft and disks, not even indirectly.
+// pure lists the packages that must not depend on any module in impure, even indirectly, and must
+// not import os or net.
 var pure = []string{
 	"minikv/internal/object", "minikv/internal/errs", "minikv/internal/digest", "minikv/internal/lifecycle", "minikv/gateway/s3", "minikv/gateway/iam", "minikv/gateway/iam/policy", "minikv/gateway/documents",
 	"minikv/internal/stripe", "minikv/internal/layout", "minikv/gateway/internal/frame", "minikv/sigv4", "minikv/gateway/seal", "minikv/coordinator/placement", "minikv/coordinator/register", "minikv/coordinator/lists", "minikv/volume/record", "minikv/volume/index",
 }
 
+// impure lists the modules for RPC, logging, Raft, routing, metrics and configuration, on which
+// pure packages must not depend.
 var impure = []string{
 	"google.golang.org/grpc", "go.uber.org/zap", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/gorilla/mux",
 	"github.com/prometheus", "github.com/spf13", "github.com/knadh/koanf",
 }
 
-// stateMachine is deterministic: no Raft, no transports, no clock of its own; it may know its
-// store.
+// stateMachine is the package of the metadata state machine. Because it must be deterministic, it
+// may not use Raft, the network, logging, a clock or randomness. It may depend on its database.
 var stateMachine = "minikv/coordinator/meta"
 
-// allowedImporters says which packages alone may import a module directly.
+// allowedImporters maps a module to the only packages that may import it directly. A nil list
+// allows only test files to import the module. The packages in e2e are exempt.
 var allowedImporters = map[string][]string{
 	"github.com/hashicorp/raft":           {"minikv/coordinator/consensus", "minikv/internal/rpc", "minikv/internal/vfs/walfs"},
 	"github.com/hashicorp/raft-wal":       {"minikv/coordinator/consensus", "minikv/internal/vfs"},
@@ -112,8 +119,8 @@ var allowedImporters = map[string][]string{
 	"github.com/prometheus/client_golang": {"minikv/internal/telemetry", "minikv/gateway", wiring, "minikv/cmd"},
 }
 
-// TestArchitecture holds the house rules on who may import whom. Tests of a package may import
-// more.
+// TestArchitecture checks the rules for which package may import which, and that packages have a
+// package comment. The imports of test files are not checked.
 func TestArchitecture(t *testing.T) {
 	for _, p := range listPackages(t) {
 		if p.Doc == "" && !within(p.ImportPath, "minikv/proto", "minikv/e2e") {

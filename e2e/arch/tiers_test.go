@@ -13,10 +13,10 @@ import (
 
 var (
 	longTag = regexp.MustCompile(`(?m)^//go:build .*\blong\b`)
-	// A test with the marks above it.
+	// markedTest matches a test function and the //ci:part marks above it.
 	markedTest = regexp.MustCompile(`(?m)((?:^//ci:part \w+\n)*)^func (Test\w+)\(t `)
 	partMark   = regexp.MustCompile(`//ci:part (\w+)`)
-	// A part of .ci/run, on one line or on several.
+	// partFunction matches a part_NAME function of .ci/run, on one line or on several.
 	partFunction = regexp.MustCompile(`(?m)^part_(\w+)\(\) \{(?:.*; \}.*|(?:.*\n)*?\})$`)
 	partTests    = regexp.MustCompile(`\btests (\S+?);? `)
 )
