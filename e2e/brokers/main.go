@@ -1,5 +1,6 @@
 // Command brokers runs a NATS server or an in-memory Kafka broker for the tests of bucket
-// notifications, until it is killed. It is a module of its own, so that nothing else compiles them.
+// notifications, until it is killed or an hour has passed. It is a separate module, so that other
+// builds do not compile the brokers.
 //
 //	brokers nats CONFIG-FILE
 //	brokers kafka LISTEN-ADDRESS ADVERTISED-ADDRESS TOPIC USER PASSWORD
@@ -44,7 +45,8 @@ func startNATS(file string) error {
 	return nil
 }
 
-// advertised makes the broker announce the address of a proxy.
+// advertised is a listener that reports addr as its address, so that the Kafka broker directs its
+// clients to a proxy.
 type advertised struct {
 	net.Listener
 	addr net.Addr

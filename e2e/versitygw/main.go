@@ -1,5 +1,6 @@
-// Command versitygw is another S3 server: VersityGW from its Go module, with only the backend that
-// keeps objects as files. `minikv import` is tried against it.
+// Command versitygw runs the S3 server VersityGW, built from its Go module with only the backend
+// that stores objects as files. The tests of `minikv import` and of bucket replication use it as a
+// third-party server.
 package main
 
 import (
