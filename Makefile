@@ -1,4 +1,5 @@
-# minikv: everything needs only Go. `make check` is what CI runs first.
+# Building and testing minikv needs only Go. `make help` lists the main targets.
+# CI runs `make check` first.
 SHELL    := /bin/sh
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
@@ -8,9 +9,9 @@ DATA     ?= ./data
 FUZZTIME ?= 5s
 BENCH    ?= .
 PKGS     := ./...
-# Builds and tests share the cache, wherever the clone lies.
+# With -trimpath, builds and tests share the build cache regardless of the clone's location.
 export GOFLAGS ?= -trimpath
-# The binary is static: what is built without cgo for it serves the checks and tests, too.
+# The binary is static. Checks and tests also disable cgo, so that they reuse its compiled packages.
 export CGO_ENABLED := 0
 # The tiers of tests are selected by build tags; see docs/testing.md. The first tier is every package
 # with untagged tests, except the tools, which `make check` tests. The slowest start first.
@@ -21,50 +22,52 @@ E2E_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//
 TESTENV   = GO=$(GO) MINIKV_BIN=$(CURDIR)/bin/minikv
 
 PREFIX   ?= /usr/local
-# The time of the commit, so that everybody makes the same files of it.
+# EPOCH is the time of the commit. Using it as the build time makes the output reproducible.
 EPOCH    ?= $(or $(shell git log -1 --format=%ct 2>/dev/null),0)
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-# The project's page, and where a release's files will be, for packages and the Homebrew formula.
+# The project's home page and the download URL of a release, for packages and the Homebrew formula.
 HOMEPAGE ?= $(shell git config remote.origin.url | sed -En -e 's,^git@([^:]+):,https://\1/,' -e 's,^https://([^/@]*@)?(.*[^/])$$,https://\2,' -e 's,\.git$$,,' -e '/^https:/p')
 RELEASE  ?= $(or $(and $(HOMEPAGE),$(HOMEPAGE)/releases/download/$(VERSION)),file://$(CURDIR)/bin/packages)
 
 .PHONY: help run build binary image image-minio install uninstall manual packages shared test race check fmt vet staticcheck arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
 
-build: binary bin/share/man/man1/minikv.1 ## one static binary, bin/minikv, and its manual, bin/share
+build: binary bin/share/man/man1/minikv.1 ## build the static binary bin/minikv, and its man pages in bin/share
 
 binary:
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/minikv ./cmd/minikv
 
-# Files for `docker load`, built without docker. PUSH=REPOSITORY sends the image to a registry, too.
+# The images are files for `docker load`, and are built without Docker. PUSH=REPOSITORY also pushes
+# the image to a registry.
 ARCHS ?= amd64 arm64
 IMAGE ?= minikv
-image: ## container images, bin/minikv-image-ARCH.tar
+image: ## build the container images, bin/minikv-image-ARCH.tar
 	@for arch in $(ARCHS); do \
 		GOARCH=$$arch GOOS=linux $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/linux-$$arch/minikv ./cmd/minikv || exit 1; \
 	done
 	@$(GO) run ./deploy/image -image $(IMAGE) -out bin -push '$(PUSH)' -version '$(VERSION)' -commit '$(COMMIT)' -time $(EPOCH) \
 		$(foreach a,$(ARCHS),$(a)=bin/linux-$(a)/minikv)
 
-# Its shells are Debian's: apt-get fetches them.
-image-minio: ## the image that takes MinIO's place, bin/minikv-minio-image-ARCH.tar
+# This image includes Debian's busybox and bash, which apt-get downloads.
+image-minio: ## build the drop-in replacement for MinIO's image, bin/minikv-minio-image-ARCH.tar
 	@deploy/image/shells bin/shells $(ARCHS)
 	@$(MAKE) --no-print-directory image IMAGE=minikv-minio
 
-run: binary ## one process with everything in it, data in ./data
+run: binary ## run one process with all roles, and its data in ./data
 	./bin/minikv serve --data $(DATA)
 
-# What a release is made of. `make build && sudo make install` builds nothing as root, who may have no Go.
+# `make install` rebuilds only if one of SOURCES has changed, so `make build && sudo make install`
+# compiles nothing as root, who may not have Go.
 SOURCES = $(shell find cmd coordinator gateway internal proto sigv4 volume -name '*.go' ! -name '*_test.go') go.mod $(wildcard $(shell git rev-parse --git-path logs/HEAD 2>/dev/null))
 SHARE   = $(DESTDIR)$(PREFIX)/share
 MANUAL  = $(SHARE)/man/man1 $(SHARE)/bash-completion/completions $(SHARE)/zsh/site-functions $(SHARE)/fish/vendor_completions.d
 LIB     = $(DESTDIR)$(PREFIX)/lib
-# Where systemd looks for units.
+# The systemd unit is installed only on Linux, and only for the prefixes that systemd searches.
 SERVICE = $(and $(filter /usr /usr/local,$(PREFIX)),$(filter Linux,$(shell uname)))
-# Only root and the service read them: secrets may stand there.
+# The configuration file may contain secrets, so only root and the service can read it.
 SETTINGS = $(DESTDIR)/etc/minikv/minikv.yaml
 
 install: ours = [ -O . ] || { echo "$@ is missing, or older than the sources: its owner runs 'make build' first"; exit 1; }
-install: bin/minikv bin/share/man/man1/minikv.1 ## into PREFIX (/usr/local), below DESTDIR
+install: bin/minikv bin/share/man/man1/minikv.1 ## install into PREFIX (default /usr/local), below DESTDIR
 	install -d $(DESTDIR)$(PREFIX)/bin $(MANUAL)
 	install -m 755 bin/minikv $(DESTDIR)$(PREFIX)/bin/minikv
 	@for d in $(MANUAL); do install -m 644 bin/share$${d#$(SHARE)}/* $$d/ || exit 1; done
@@ -78,45 +81,47 @@ ifneq ($(SERVICE),)
 	$(if $(DESTDIR),,@echo "As a service: systemctl enable --now minikv")
 endif
 
-uninstall: ## what make install put there; settings and data stay
+uninstall: ## remove the installed files, but keep the settings and the data
 	rm -f $(DESTDIR)$(PREFIX)/bin/minikv $(LIB)/systemd/system/minikv.service $(LIB)/sysusers.d/minikv.conf
 	rm -f $(SHARE)/man/man1/minikv.1 $(SHARE)/man/man1/minikv-*.1 $(SHARE)/bash-completion/completions/minikv
 	rm -f $(SHARE)/zsh/site-functions/_minikv $(SHARE)/fish/vendor_completions.d/minikv.fish
 
-manual: ## man pages and completions, bin/share
+manual: ## generate the man pages and shell completions in bin/share
 	@rm -rf bin/share
 	GOOS= GOARCH= SOURCE_DATE_EPOCH=$(EPOCH) $(GO) run ./cmd/manual bin/share '$(VERSION)'
 
-packages: manual ## deb, rpm, tar.gz, Homebrew formula, checksums for TARGETS, bin/packages
+packages: manual ## build deb, rpm and tar.gz packages for TARGETS, the Homebrew formula and checksums in bin/packages
 	SOURCE_DATE_EPOCH=$(EPOCH) $(GO) run ./internal/tools/release -version '$(VERSION)' -ldflags '$(LDFLAGS)' \
 		-targets '$(TARGETS)' -home '$(HOMEPAGE)' -from '$(RELEASE)'
 
-# Compiled first: two commands side by side would both compile it. The memory spares large packages a
-# fifth of their time.
+# The target shared compiles the common packages first, because two concurrent go commands would
+# each compile them. GOGC=400 uses more memory to compile large packages faster.
 shared:
 	@GOGC=400 $(GO) build ./cmd/minikv/command ./e2e/harness
 
-test: shared binary bin/testreport ## unit tests, the simulation, and whole nodes in one process; needs only Go
+test: shared binary bin/testreport ## run the unit tests, the simulation, and the tests of whole nodes in one process; needs only Go
 	@$(TESTENV) bin/testreport -vet=off -timeout 20m $(PACKAGES)
 
-# One package at a time: tests that measure time or memory must not run beside other servers.
-e2e: binary bin/testreport ## the real binary, as one process and as clusters, with real clients
+# The packages run one at a time, because tests that measure time or memory must not run beside
+# other servers.
+e2e: binary bin/testreport ## test the real binary, as one process and as clusters, with real clients
 	@$(TESTENV) bin/testreport -tags e2e -vet=off -count=1 -p 1 -parallel 4 -timeout 20m $(E2E_PACKAGES)
 
 bin/testreport: $(wildcard internal/tools/testreport/*.go)
 	@$(GO) build -o $@ ./internal/tools/testreport
 
-# The first time it compiles everything once more, which takes longer than the tests. Random cases are a fifth
-# of those of `make test`: a race shows by how things meet, not by which bytes they carry. RACE= tries all.
-# The short run also leaves out slow packages whose code is sequential, or runs in e2e/s3api too,
-# and the clusters of e2e/nodes and e2e/simulator, which take minutes.
+# The first run recompiles everything for the race detector, which takes longer than the tests. With
+# -short, property tests try a fifth of their random cases, because races depend on timing and not
+# on the data. The short run also skips slow packages whose code is sequential or is covered by
+# e2e/s3api, and the clusters of e2e/nodes and e2e/simulator, which take minutes. `make race RACE=`
+# runs everything.
 RACE ?= -short
 RACE_SKIP = $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/nodes ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference,none)
-race: binary ## the packages under the race detector; needs a C compiler
+race: binary ## run the tests under the race detector; needs a C compiler
 	@$(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m \
 		$$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
 
-check: fmt vet staticcheck arch generated ## what must hold before anything is tested
+check: fmt vet staticcheck arch generated ## run the static checks: gofmt, vet, staticcheck, import rules and generated files
 
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '^proto/metapb/')); \
@@ -129,15 +134,15 @@ vet: shared
 staticcheck:
 	$(GO) tool staticcheck -tags e2e,long $(PKGS)
 
-arch: ## who may import whom
+arch: ## check the import rules and the style rules of e2e/arch
 	$(GO) test ./e2e/arch
 
-generated: ## proto/metapb, the MD5 assembly and the generated pages of docs/reference are current
+generated: ## check that proto/metapb, the MD5 assembly and the generated pages of docs/reference are current
 	@cd internal/digest/md5lanes && before=$$(cksum blocks_amd64.s) && $(GO) generate . && \
 	if [ "$$before" != "$$(cksum blocks_amd64.s)" ]; then echo "$$PWD/blocks_amd64.s was stale: commit the new file"; exit 1; fi
 	$(GO) test -vet=off ./internal/tools/... ./cmd/internal/reference
 
-bench: binary bin/minikv-599c349 ## clusters and single processes against a release and other servers, about 6 minutes; see docs/benchmarks.md
+bench: binary bin/minikv-599c349 ## benchmark clusters and single processes against a release and other servers (about 6 minutes); see docs/benchmarks.md
 	$(GO) run ./e2e/bench $(BENCHFLAGS)
 
 bin/minikv-2790657 bin/minikv-599c349: bin/minikv-%:
@@ -145,16 +150,16 @@ bin/minikv-2790657 bin/minikv-599c349: bin/minikv-%:
 	cd $@.src && $(GO) build -trimpath -ldflags '-s -w -X minikv/internal/buildinfo.Version=$*' -o ../$(@F) ./cmd/minikv
 	rm -rf $@.src
 
-microbench: ## Benchmark* of the packages
+microbench: ## run the Go benchmarks that match BENCH
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(PKGS)
 
-enginebench: ## the volume engine beside its limits, about 5 minutes; MINIKV_BENCH_DIR says on which disk
+enginebench: ## benchmark the volume engine (about 5 minutes); MINIKV_BENCH_DIR selects the disk
 	$(GO) test ./volume/store -run '^$$' -bench 'Put|Sequential|Get|CompactionUnderLoad' -benchtime 0.3s -timeout 20m
 	$(GO) test ./volume/store -run '^$$' -bench Reopen -benchtime 20x
 	$(GO) test ./volume/store -run '^$$' -bench Reopen -benchtime 20x -blobs 10000000 -timeout 20m
 	$(GO) test ./volume/index -run '^$$' -bench Index/1M -benchtime 0.5s
 
-fuzz: ## every fuzz target for FUZZTIME
+fuzz: ## run every fuzz target for FUZZTIME
 	@GO=$(GO) .ci/fuzz $(FUZZTIME)
 
 proto: ## regenerate the Go code of proto/*.proto
@@ -164,13 +169,13 @@ docs: ## regenerate the reference pages in docs/reference from the code
 	$(GO) run ./cmd/internal/reference docs/reference
 
 CONSOLE = gateway/internal/console
-console: ## bundle the web console's source into the committed folder dist; needs Node.js
+console: ## bundle the web console's source into its committed dist directory; needs Node.js
 	cd $(CONSOLE)/src && npm ci --no-audit --no-fund --loglevel=error && npm run --silent check && npm run --silent build
 
-console-pictures: binary ## screenshots of every page of the console, bin/pictures; needs Node.js and Chromium
+console-pictures: binary ## save screenshots of every console page in bin/pictures; needs Node.js and Chromium
 	cd e2e/console && npm ci --no-audit --no-fund --loglevel=error && PICTURES=$(CURDIR)/bin/pictures npx playwright test views
 
-help: ## this list
+help: ## print this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / {printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 clean:
