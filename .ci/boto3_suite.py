@@ -1,4 +1,4 @@
-"""boto3 against the server: files, checksums, multipart, paging, conditions, presigned URLs, errors."""
+"""Tests the S3 API with boto3: objects, multipart uploads, listings, presigned URLs and errors."""
 import io
 import os
 import random
@@ -12,7 +12,8 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 endpoint, label = sys.argv[1], sys.argv[2]
-# Like every client of S3 it tries again what was answered 503 SlowDown, on a machine that stands still for a while.
+# Like other S3 clients, retry after 503 SlowDown, which the server may return if the machine
+# stalls.
 s3 = boto3.client("s3", endpoint_url=endpoint, config=Config(
     signature_version="s3v4", s3={"addressing_style": "path"}, retries={"mode": "standard", "total_max_attempts": 4}))
 bucket = "boto-" + label
@@ -34,7 +35,7 @@ s3.create_bucket(Bucket=bucket)
 assert bucket in [b["Name"] for b in s3.list_buckets()["Buckets"]]
 assert s3.get_bucket_location(Bucket=bucket)["LocationConstraint"] is None
 
-# Objects of many sizes, and what comes back with them.
+# Objects of several sizes, their metadata, and range requests.
 for size in (0, 1, 70000, 5 << 20):
     body = rng.randbytes(size)
     s3.put_object(Bucket=bucket, Key=f"size/{size}", Body=body, Metadata={"foo": "bar", "MiXed": "case"}, CacheControl="no-cache")
@@ -49,7 +50,7 @@ for spec, want in (("bytes=0-9", body[:10]), ("bytes=-5", body[-5:]), ("bytes=99
     assert got["Body"].read() == want and got["ResponseMetadata"]["HTTPStatusCode"] == 206
 fails(416, "InvalidRange", s3.get_object, Bucket=bucket, Key="r", Range="bytes=100000-")
 
-# Multipart through the transfer manager, with threads.
+# Multipart uploads, downloads and copies through the threaded transfer manager.
 big = rng.randbytes(23 << 20)
 s3.upload_fileobj(io.BytesIO(big), bucket, "big", Config=TransferConfig(multipart_threshold=5 << 20, multipart_chunksize=5 << 20))
 out = io.BytesIO()
@@ -70,7 +71,7 @@ if new:
     got = s3.get_object_attributes(Bucket=bucket, Key="big", ObjectAttributes=["ETag", "ObjectParts", "ObjectSize", "Checksum"])
     assert got["ObjectSize"] == len(big) and got["ObjectParts"]["TotalPartsCount"] == 5, got
 
-# Paging, one key at a time, and common prefixes.
+# Paginated listings with small pages, and common prefixes.
 for k in ("p/a", "p/b/1", "p/b/2", "p/c", "p/ü"):
     s3.put_object(Bucket=bucket, Key=k, Body=k.encode())
 keys = [o["Key"] for p in s3.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix="p/", PaginationConfig={"PageSize": 1}) for o in p.get("Contents", [])]
@@ -79,7 +80,7 @@ pages = list(s3.get_paginator("list_objects").paginate(Bucket=bucket, Prefix="p/
 assert [c["Prefix"] for p in pages for c in p.get("CommonPrefixes", [])] == ["p/b/"]
 assert [o["Key"] for p in pages for o in p.get("Contents", [])] == ["p/a", "p/c", "p/ü"]
 
-# Conditions, tags, errors.
+# Conditional requests, tags and errors.
 if new:
     fails(412, "PreconditionFailed", s3.put_object, Bucket=bucket, Key="r", Body=b"", IfNoneMatch="*")
 fails(304, "304", s3.get_object, Bucket=bucket, Key="r", IfNoneMatch=s3.head_object(Bucket=bucket, Key="r")["ETag"])
@@ -90,7 +91,8 @@ assert s3.get_object_tagging(Bucket=bucket, Key="r")["TagSet"] == []
 fails(404, "NoSuchKey", s3.get_object, Bucket=bucket, Key="absent")
 fails(404, "NoSuchBucket", s3.list_objects_v2, Bucket="no-such-bucket-here")
 fails(409, "BucketNotEmpty", s3.delete_bucket, Bucket=bucket)
-# Configuration that was never set is answered as AWS does, so that tools that look before they work go on; setting it is 501.
+# Reading a configuration that was never set gives the same response as on AWS, so that tools that
+# inspect a bucket first can proceed.
 assert "Status" not in s3.get_bucket_versioning(Bucket=bucket)
 acl = s3.get_bucket_acl(Bucket=bucket)
 assert [g["Permission"] for g in acl["Grants"]] == ["FULL_CONTROL"] and acl["Grants"][0]["Grantee"]["ID"] == acl["Owner"]["ID"], acl
@@ -122,7 +124,8 @@ fails(400, "InvalidRequest", s3.put_bucket_replication, Bucket=bucket, Replicati
     "Role": "arn:aws:iam::000000000000:role/r", "Rules": [{"Status": "Enabled", "Destination": {"Bucket": "arn:aws:s3:::other"}}]})
 fails(404, "NoSuchUpload", s3.abort_multipart_upload, Bucket=bucket, Key="r", UploadId="nope")
 
-# An old version is read, a deleted object comes back without its marker, and the bucket can be emptied.
+# Versioning: read an old version, undelete an object by removing its delete marker, and empty the
+# bucket.
 kept = bucket + "-versions"
 s3.create_bucket(Bucket=kept)
 s3.put_bucket_versioning(Bucket=kept, VersioningConfiguration={"Status": "Enabled"})
@@ -135,7 +138,7 @@ assert s3.get_object(Bucket=kept, Key="k")["VersionId"] == two
 boto3.resource("s3", endpoint_url=endpoint).Bucket(kept).object_versions.delete()
 s3.delete_bucket(Bucket=kept)
 
-# What errors say of the part, version or digest that they are about.
+# Error responses name the part, upload or argument that they are about.
 up = {"Bucket": bucket, "Key": "m", "UploadId": s3.create_multipart_upload(Bucket=bucket, Key="m")["UploadId"]}
 parts = [{"PartNumber": n, "ETag": s3.upload_part(**up, PartNumber=n, Body=b"small")["ETag"]} for n in (1, 2)]
 fails(400, "InvalidRequest", s3.complete_multipart_upload, **up)
@@ -161,7 +164,7 @@ subprocess.run(curl + ["-X", "PUT", "--data-binary", "@-", url], input=b"by url"
 url = s3.generate_presigned_url("get_object", Params={"Bucket": bucket, "Key": "signed +ü"}, ExpiresIn=600)
 assert subprocess.run(curl + [url], stdout=subprocess.PIPE, check=True).stdout == b"by url"
 
-# Pages of other origins.
+# Cross-origin requests (CORS).
 rules = [{"ID": "app", "AllowedOrigins": ["https://app.example"], "AllowedMethods": ["PUT", "GET"], "AllowedHeaders": ["*"], "ExposeHeaders": ["ETag"],
           "MaxAgeSeconds": 60}]
 s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": rules})
@@ -170,7 +173,7 @@ out = subprocess.run(curl + ["-I", "-X", "GET", "-H", "Origin: https://app.examp
 assert b"access-control-allow-origin: https://app.example" in out and b"access-control-expose-headers: etag" in out, out
 s3.delete_bucket_cors(Bucket=bucket)
 
-# Forms, with fields that each version of the signature signs.
+# Browser form uploads (POST), signed with Signature Version 4 and Version 2.
 for version in ("s3v4", "s3"):
     signer = boto3.client("s3", endpoint_url=endpoint, config=Config(signature_version=version, s3={"addressing_style": "path"}))
     form = signer.generate_presigned_post(bucket, "form/${filename}", Fields={"success_action_status": "201"}, Conditions=[
@@ -182,7 +185,8 @@ for version in ("s3v4", "s3"):
     out = subprocess.run(curl[:1] + ["-sS"] + curl[2:] + fields + ["-F", "file=longer than ten", form["url"]], stdout=subprocess.PIPE, check=True).stdout
     assert b"<Code>EntityTooLarge</Code>" in out, out
 
-# Without a signature_version boto3 presigns with version 2 for an own endpoint, and signs for whatever region it has.
+# Without signature_version, boto3 presigns with Signature Version 2 for a custom endpoint. It also
+# signs for its configured region, which the server must accept.
 plain = boto3.client("s3", endpoint_url=endpoint, region_name="eu-west-1")
 assert bucket in [b["Name"] for b in plain.list_buckets()["Buckets"]]
 url = plain.generate_presigned_url("put_object", Params={"Bucket": bucket, "Key": "v2 +ü", "ContentType": "text/plain", "Metadata": {"a": "b"}})
@@ -198,7 +202,7 @@ assert b"<KeyCount>1<" in subprocess.run(curl + [url], stdout=subprocess.PIPE, c
 url = plain.generate_presigned_url("get_object", Params={"Bucket": bucket, "Key": "v2 +ü"}, ExpiresIn=-5)
 assert b"Request has expired" in subprocess.run([a for a in curl if a != "-fsS"] + ["-s", url], stdout=subprocess.PIPE, check=True).stdout
 
-# Encrypted: by the store, by a key that has a name, and by one that boto3 brings, which takes TLS.
+# Server-side encryption: SSE-S3, SSE-KMS, and SSE-C, which requires TLS.
 ways = [{"ServerSideEncryption": "AES256"}, {"ServerSideEncryption": "aws:kms", "SSEKMSEncryptionContext": "eyJhIjoiYiJ9"}]
 if endpoint.startswith("https"):
     ways.append({"SSECustomerAlgorithm": "AES256", "SSECustomerKey": b"k" * 32})
@@ -216,7 +220,7 @@ if len(ways) > 2:
 else:
     fails(400, "InvalidArgument", s3.put_object, Bucket=bucket, Key="sealed", SSECustomerAlgorithm="AES256", SSECustomerKey=b"k" * 32)
 
-# Many at once.
+# Concurrent uploads.
 errors = []
 
 
@@ -239,7 +243,7 @@ for p in s3.get_paginator("list_objects_v2").paginate(Bucket=bucket):
     total += len(out["Deleted"])
 assert total >= 160
 
-# Emptied by versions, as clean-up scripts do.
+# Empty the bucket by listing and deleting versions, as cleanup scripts do.
 for i in range(5):
     s3.put_object(Bucket=bucket, Key=f"v {i % 2}/ü&{i}", Body=b"v")
 pages = list(s3.get_paginator("list_object_versions").paginate(Bucket=bucket, PaginationConfig={"PageSize": 1}))

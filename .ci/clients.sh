@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Client suites against the real binary: aws, rclone, s3cmd, boto3, curl, and s3blob and e2e/js if they were built. Takes the binary's path.
-# Everything is compared byte by byte, again after kill -9 and restart. With CLUSTER=1 the server is 3 coordinators, 3 volumes and 2 gateways,
-# of which the clients use now the one, now the other.
+# .ci/clients.sh [BINARY] runs real S3 clients against the binary: the AWS CLI, rclone, s3cmd,
+# boto3, curl, mc, restic, and s3blob and e2e/js if they were built. Downloads are compared byte by
+# byte, and a synced tree is compared again after kill -9 and a restart. With CLUSTER=1, the server
+# is a cluster of 3 coordinators, 3 volumes and 2 gateways, and the clients use both gateways.
 set -euo pipefail
 CLUSTER=${CLUSTER:-}
 cd "$(dirname "$0")/.."
@@ -12,13 +13,14 @@ export MINIKV_ROOT_USER=cikey MINIKV_ROOT_PASSWORD=ci-secret-0123456789
 export AWS_ACCESS_KEY_ID=$MINIKV_ROOT_USER AWS_SECRET_ACCESS_KEY=$MINIKV_ROOT_PASSWORD AWS_DEFAULT_REGION=us-east-1
 unset AWS_CA_BUNDLE # Debian's rclone refuses it with its own transport
 export AWS_CONFIG_FILE=$work/aws.config AWS_EC2_METADATA_DISABLED=true AWS_PAGER=
-# free PORT...: nobody listens there.
+# free PORT... succeeds if nothing listens on any of the ports.
 free() {
   local p
   for p; do ! (exec 3<>"/dev/tcp/127.0.0.1/$p") 2>/dev/null || return 1; done
 }
-# Two ports for S3 and two for REST, and behind them all that deploy/serve.sh counts up from the latter. They lie below the ports of the Go suites
-# and those that the kernel gives to outgoing connections. The suites of one process and of a cluster may run side by side.
+# Find free ports: two for S3, two for REST, and those that deploy/serve.sh derives from the REST
+# port. They lie below the ports of the Go tests and the kernel's ephemeral range. A run with
+# CLUSTER=1 uses other ranges than a run without, so the two can run concurrently.
 ports=
 for first in $(seq $((2000 + ${CLUSTER:+60}0)) 1200 9200 | shuf); do
   rest=$((first + 10))
@@ -38,7 +40,7 @@ server=
 S3_OTHER=$S3
 [ -z "$CLUSTER" ] || S3_OTHER=http://$S3_ADDR2
 
-# ready REST-URL CURL-OPTION...: it says so.
+# ready REST-URL CURL-OPTION... succeeds if the server reports that it is ready.
 ready() { curl -fs -m 10 "${@:2}" "$1/health/ready" >/dev/null 2>&1; }
 start() {
   if [ -n "$CLUSTER" ]; then
@@ -54,7 +56,7 @@ start() {
   done
   echo "the server did not get ready"; tail -n 30 "$work/server.log"; tail -q -n 3 "$work"/data/*.log; exit 1
 }
-# kill -9, of all processes of a cluster at once.
+# stop kills the server, or all processes of the cluster, with SIGKILL.
 stop() {
   [ -n "$server" ] || return 0
   kill -9 "$server" 2>/dev/null || :
@@ -63,7 +65,9 @@ stop() {
     pids=$(pgrep -f -- "--data $work/data/" || :)
     # shellcheck disable=SC2086
     kill -9 $pids 2>/dev/null || :
-    # Not children of this script. Their locks and ports are free when they are gone, or to be buried and without further threads.
+    # The cluster's processes are not children of this script, so `wait` does not work for them. A
+    # process has released its locks and ports when it is gone, or is a zombie with no other
+    # threads.
     for pid in $pids; do
       until [ "$(awk '/^State:/ {s = $2} /^Threads:/ {t = $2} END {print s t}' "/proc/$pid/status" 2>/dev/null)" = Z1 ] ||
         ! [ -e "/proc/$pid" ]; do sleep 0.02; done
@@ -79,10 +83,10 @@ finish() {
 }
 trap finish EXIT
 
-# check NAME COMMAND...: one test.
+# check NAME COMMAND... runs COMMAND as one test, and reports and counts its result.
 check() {
   local name=$1 begin=$SECONDS rc; shift
-  # Not in an `if`: bash ignores -e in everything below one.
+  # Do not run the command as the condition of an `if`, because bash ignores -e there.
   set +e
   ( set -e; "$@" ) >"$work/out" 2>&1
   rc=$?
@@ -101,11 +105,11 @@ printf x >"$work/files/one"
 head -c $((5 << 20)) /dev/urandom >"$work/files/five"
 head -c $((200 << 20)) /dev/urandom >"$work/files/two-hundred"
 head -c 12345 /dev/urandom >"$work/files/a name + 100% für 日本.txt"
-# Enough files for two pages of a listing; CLIENT_TREE names a larger tree.
+# The tree has enough files for two pages of a listing. CLIENT_TREE can name a larger tree.
 tree=${CLIENT_TREE:-$(go env GOROOT)/src/internal}
 
 # ------------------------------------------------------------------------------------------------------------ aws
-# aws_suite LABEL AWS-COMMAND
+# aws_files LABEL AWS-COMMAND uploads, downloads, moves and deletes files with the AWS CLI.
 aws_files() {
   local aws="$2 --endpoint-url $S3" b=s3://cli-$1
   $aws s3 mb "$b"
@@ -133,9 +137,9 @@ aws_tree() {
   $aws s3 sync --only-show-errors "$tree" "$b/src"
   [ -z "$($aws s3 sync --dryrun "$tree" "$b/src")" ]
 }
-# with_other COMMAND...: at the other gateway.
+# with_other COMMAND... runs COMMAND against the second gateway.
 with_other() { S3=$S3_OTHER; "$@"; }
-# aws_users LABEL AWS-COMMAND: aws iam and aws sts, one at each gateway.
+# aws_users LABEL AWS-COMMAND tests `aws iam` at the first gateway, and `aws sts` at the second.
 aws_users() {
   local name=cli-$1 key session account
   local iam="$2 --endpoint-url $S3 iam" sts="$2 --endpoint-url $S3_OTHER sts" s3="$2 --endpoint-url $S3_OTHER s3"
@@ -235,7 +239,8 @@ s3cmd_tree() {
   ! grep -E "^(upload|delete)" <<<"$out" || { echo "$out" | head; return 1; }
 }
 # --------------------------------------------------------------------------------------------------------- restic
-# Backups in a bucket whose new objects are locked: what restic removes stays as older versions.
+# restic_locked RESTIC backs up to a bucket with a default retention period. The data that restic
+# prunes must remain as noncurrent versions that cannot be deleted.
 restic_locked() {
   local aws="$aws_new --endpoint-url $S3" kept
   export RESTIC_REPOSITORY=s3:$S3_OTHER/restic RESTIC_PASSWORD=ci RESTIC_CACHE_DIR=$work/restic
@@ -255,7 +260,8 @@ restic_locked() {
   ! $aws s3api delete-object --bucket restic --key "$(cut -f1 "$work/version")" --version-id "$(cut -f2 "$work/version")"
 }
 # ----------------------------------------------------------------------------------------------------------- curl
-# curl tries again what was answered 503, as other clients do by themselves: a cluster may elect a leader at any moment.
+# Make curl retry after a 503, as other clients do by default, because a cluster may elect a new
+# leader at any moment.
 again=(--retry 10 --retry-delay 1)
 curl_s3() {
   local sig=("${again[@]}" --aws-sigv4 "aws:amz:us-east-1:s3" --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H x-amz-content-sha256:UNSIGNED-PAYLOAD --path-as-is -fsS)
@@ -280,7 +286,7 @@ curl_rest() {
   [ "$(curl "${again[@]}" -s -o /dev/null -w '%{http_code}' -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" "$REST/some/key")" = 404 ]
   [ "$(curl "${again[@]}" -s -o /dev/null -w '%{http_code}' "$REST/b/1")" = 401 ]
   curl "${u[@]}" "$REST/metrics" | grep '^minikv_'
-  # The same objects as the S3 bucket minikv.
+  # The REST API's objects are also visible through S3, in the bucket minikv.
   aws --endpoint-url $S3 s3 cp s3://minikv/b/1 - | grep -x one
 }
 cli() {
@@ -298,7 +304,7 @@ cli() {
   "$BIN" version
 }
 
-# skip WHAT names a suite that cannot run, and under CI fails it.
+# skip NAME reports a suite that cannot run. Under CI, that counts as a failure.
 skip() { if [ -n "${CI-}" ]; then check "$1" false; else echo "skip $1"; fi; }
 
 aws_old=/usr/bin/aws
@@ -306,7 +312,8 @@ aws_new=$(command -v aws || :)
 rclone_config; s3cmd_config
 RCLONE_NEW=${RCLONE_NEW:-}
 
-# Of two versions, the system's runs only at full size, which sets CLIENT_TREE.
+# If two versions of the AWS CLI are installed, the system's version runs only at full size, where
+# CLIENT_TREE is set.
 [ ! -x $aws_old ] || [[ $aws_new != "$aws_old" && -z ${CLIENT_TREE:-} ]] || check "aws ($($aws_old --version 2>&1 | cut -d' ' -f1)) files" aws_files old $aws_old
 [ "$aws_new" = "$aws_old" ] || check "aws ($($aws_new --version 2>&1 | cut -d' ' -f1)) files" aws_files new "$aws_new"
 [ -z "$CLUSTER" ] || check "aws files at the other gateway" with_other aws_files other "$aws_new"
@@ -330,19 +337,19 @@ for py in $pythons; do
   check "boto3 manages users" "$py" .ci/iam_suite.py "$S3" "$S3_OTHER" "$($py -c 'import boto3; print(boto3.__version__.replace(".", "-"))')"
   check "boto3 with temporary credentials" "$py" .ci/sessions_suite.py "$S3" "$S3_OTHER" "$($py -c 'import boto3; print(boto3.__version__.replace(".", "-"))')"
 done
-# over_tls COMMAND...: beside a server of its own that speaks TLS.
+# over_tls COMMAND... starts a separate server with TLS, and runs COMMAND while it is up.
 over_tls() {
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=localhost \
     -addext subjectAltName=IP:127.0.0.1 -keyout "$work/tls.key" -out "$work/tls.crt"
   "$BIN" serve --data "$work/tls-data" --s3 "$S3_ADDR2" --rest "$REST_ADDR2" --tls-cert "$work/tls.crt" --tls-key "$work/tls.key" \
     >"$work/tls.log" 2>&1 &
-  # Expanded now: what is local is gone when the trap runs.
+  # Expand $! here, so that the trap does not depend on this function's state when it runs.
   # shellcheck disable=SC2064
   trap "kill -9 $!; wait" EXIT
   for _ in $(seq 3600); do ! ready "https://$REST_ADDR2" --cacert "$work/tls.crt" || break; kill -0 $!; sleep 0.05; done
   "$@"
 }
-# Over TLS SDKs send their checksums as trailers.
+# Over TLS, SDKs send their checksums as trailers.
 boto3_tls() { AWS_CA_BUNDLE=$work/tls.crt "$1" .ci/boto3_suite.py "https://$S3_ADDR2" tls; }
 encrypted() { .ci/encrypted.sh "https://$S3_ADDR2" "$work/tls.crt" "$work/tls-data" "$BIN" "https://$REST_ADDR2" "$RCLONE_NEW"; }
 [ -n "$CLUSTER" ] || for py in $pythons; do
@@ -352,9 +359,10 @@ encrypted() { .ci/encrypted.sh "https://$S3_ADDR2" "$work/tls.crt" "$work/tls-da
 done
 [ -n "$CLUSTER" ] || check "clients that encrypt" over_tls encrypted
 rm -rf "$work/tls-data"
-# Built by .ci/run. The endpoint is what keeps both from AWS.
+# at_endpoint COMMAND... runs COMMAND with the endpoint set to the server under test. Without that
+# variable, the SDKs would contact AWS.
 at_endpoint() { AWS_ENDPOINT_URL_S3=$S3_OTHER AWS_REGION=us-east-1 "$@"; }
-s3blob() { # its own tests, which "record" what the server answers
+s3blob() { # gocloud.dev's conformance tests, which use a live server with -record
   aws --endpoint-url "$S3_OTHER" s3 mb s3://go-cloud-testing-2
   mkdir "$work/s3blob" && cd "$work/s3blob"
   at_endpoint "$OLDPWD/bin/s3blob.test" -test.run '^TestConformance' -record
@@ -374,7 +382,7 @@ if command -v node >/dev/null; then
 else
   skip "k6 scenarios: node is missing"
 fi
-mc=$(command -v mc || :) # another program has this name, too
+mc=$(command -v mc || :) # Midnight Commander is also called mc
 if [ -n "$mc" ] && [[ $("$mc" --version 2>/dev/null) == *MinIO* ]]; then
   check "mc admin" .ci/mc.sh "$mc" "$S3" "$S3_OTHER"
 else

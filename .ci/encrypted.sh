@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Clients that encrypt, against a server with TLS: aws, rclone, and the search for what must not be found.
+# Tests server-side encryption with the AWS CLI and rclone against a server with TLS, and then
+# checks that neither the plaintext nor the customer's key was stored.
 #
 #   .ci/encrypted.sh S3-URL CERTIFICATE DATA-FOLDER MINIKV REST-URL [RCLONE]
 set -euo pipefail
@@ -7,7 +8,7 @@ s3=$1 cert=$2 data=$3 minikv=$4 rest=$5 rclone=${6:-}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 known=the-known-words-that-nobody-may-find
-for _ in $(seq 300000); do printf '%s\n' $known; done >"$work/large" # two blobs and more
+for _ in $(seq 300000); do printf '%s\n' $known; done >"$work/large" # larger than two blobs
 printf '%s' $known >"$work/small"
 aws() { AWS_CA_BUNDLE=$cert command aws --endpoint-url "$s3" "$@"; }
 key=0123456789abcdef0123456789abcdef
@@ -48,7 +49,7 @@ CONF
   rc cat mk:sealed/mine-small | cmp - "$work/small"
 fi
 
-# Nothing on the disk tells the text, nor does a backup.
+# The plaintext and the customer's key must not appear in the data directory, a backup or the log.
 "$minikv" --endpoint "$rest" --ca-cert "$cert" --access-key "$AWS_ACCESS_KEY_ID" --secret-key "$AWS_SECRET_ACCESS_KEY" backup "$work/backup"
 found=$(grep -rlaF -e "${known:4:20}" -e "$key" "$data" "$work/backup" "$(dirname "$cert")"/*.log || :)
 [ -z "$found" ] || { echo "plain text in: $found"; exit 1; }

@@ -1,4 +1,4 @@
-"""boto3 manages users, groups, policies, roles and keys, as scripts and Terraform do."""
+"""Tests managing users, groups, policies and access keys with boto3, as scripts and Terraform do."""
 import json
 import sys
 
@@ -6,7 +6,7 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-endpoint, other, label = sys.argv[1:]  # two gateways, or one twice
+endpoint, other, label = sys.argv[1:]  # the URLs of two gateways, which may be the same
 name = "iam-" + label
 iam = boto3.client("iam", endpoint_url=endpoint)
 
@@ -52,7 +52,7 @@ root.put_object(Bucket=name, Key="k", Body=b"v")
 assert s3.get_object(Bucket=name, Key="k")["Body"].read() == b"v"
 refused("AccessDenied", s3.put_object, Bucket=name, Key="k", Body=b"w")
 iam.create_policy_version(PolicyArn=policy, PolicyDocument=allow("s3:PutObject"), SetAsDefault=True)
-s3.put_object(Bucket=name, Key="k", Body=b"w")  # at once, and at the other gateway
+s3.put_object(Bucket=name, Key="k", Body=b"w")  # the new policy applies immediately at the other gateway
 refused("AccessDenied", s3.get_object, Bucket=name, Key="k")
 iam.update_access_key(UserName=name, AccessKeyId=key["AccessKeyId"], Status="Inactive")
 try:

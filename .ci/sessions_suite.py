@@ -1,4 +1,4 @@
-"""boto3 with credentials for a while: every way to send a session token."""
+"""Tests temporary credentials with boto3, with the session token in a header, a URL and a form."""
 import json
 import subprocess
 import sys
@@ -7,7 +7,7 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-endpoint, other, label = sys.argv[1:]  # two gateways, or one twice
+endpoint, other, label = sys.argv[1:]  # the URLs of two gateways, which may be the same
 name, bucket = "suite-" + label, "sessions-" + label
 
 
@@ -48,7 +48,7 @@ refused("AccessDenied", client("s3", **credentials(limited)).put_object, Bucket=
 refused("InvalidToken", client("s3", **dict(mine, aws_session_token="x")).get_object, Bucket=bucket, Key="k")
 
 curl = ["curl", "-fsS"]
-for version in ("s3v4", "s3"):  # botocore takes version 2 for an own endpoint unless it is told otherwise
+for version in ("s3v4", "s3"):  # "s3" is Signature Version 2, botocore's default for presigning at a custom endpoint
     signer = client("s3", version, **mine)
     key = {"Bucket": bucket, "Key": "by " + version}
     subprocess.run(curl + ["-X", "PUT", "-H", "Content-Type:", "--data-binary", "@-", signer.generate_presigned_url("put_object", Params=key)], input=b"by url", check=True)

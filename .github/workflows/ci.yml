@@ -4,7 +4,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "0 2 * * *" # with the long campaigns
+    - cron: "0 2 * * *" # the nightly run, at full size and with the long suites
 permissions:
   contents: read
 env:
@@ -30,13 +30,13 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the releases are built from their commits
+          fetch-depth: 0 # the tests build earlier releases from their commits
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - uses: mamba-org/setup-micromamba@v3 # for mc and restic
+      - uses: mamba-org/setup-micromamba@v3 # .ci/run installs mc, restic and other programs with it
       - run: bash .ci/run $SIZE ${{ matrix.name }}
-  ci: # the one check that a branch rule requires
+  ci: # sums up all parts, so that branch protection needs to require only this check
     if: always()
     needs: part
     runs-on: ubuntu-24.04

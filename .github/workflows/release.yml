@@ -1,11 +1,12 @@
-# A tag like v1.2.3 or v1.2.3-rc.1 becomes a release: checked, packaged, with its images.
+# For a tag such as v1.2.3 or v1.2.3-rc.1, this workflow runs the tests and publishes a release with
+# its packages, images and Helm chart.
 name: release
 on:
   push:
     tags: ["v[0-9]*"]
 permissions:
-  contents: write # the release
-  packages: write # the images
+  contents: write # to create the release
+  packages: write # to push the images
 jobs:
   release:
     runs-on: ubuntu-24.04
@@ -15,11 +16,11 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the last release is built from its commit
+          fetch-depth: 0 # the tests build earlier releases from their commits
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - uses: mamba-org/setup-micromamba@v3 # for mc and restic
+      - uses: mamba-org/setup-micromamba@v3 # .ci/run installs mc, restic and other programs with it
       - run: bash .ci/run
       - run: make packages
       - name: Images, for the registry and as files
