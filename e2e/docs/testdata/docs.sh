@@ -1,22 +1,24 @@
-# What the commands of a page run in (commands_test.go). They stand below as a reader types them; step sees each one first: it starts
-# servers in the background, waits until they are ready, and leaves out what NOT_RUN lists.
+# This is the prelude for the commands of one documentation page, which commands_test.go appends to
+# it as a reader would type them. A DEBUG trap calls step before each command, to start servers in
+# the background, wait until they are ready, and skip the commands that NOT_RUN lists.
 shopt -s extdebug expand_aliases
 set +E
-unset MAKEFLAGS MAKELEVEL       # of the make that runs this test
-unset AWS_CA_BUNDLE AWS_PROFILE # Debian's rclone refuses the first with its own transport
-exec 9>&1                       # the report, also from within $(...)
+unset MAKEFLAGS MAKELEVEL       # inherited from the make that runs this test
+unset AWS_CA_BUNDLE AWS_PROFILE # Debian's rclone fails if AWS_CA_BUNDLE is set
+exec 9>&1                       # fd 9 reaches the test's output even from within $(...)
 printf '%s\n' fail-with-body silent show-error >"$HOME/.curlrc"
-export AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY=change-me-please AWS_DEFAULT_REGION=us-east-1 # the README sets them
+export AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY=change-me-please AWS_DEFAULT_REGION=us-east-1 # the README tells readers to set these
 _servers=() _starting=() _nodes=0 _left_out=
 read -ra _s3 <<<"$NODES_S3"
 read -ra _rest <<<"$NODES_REST"
 
-# ready REST: a server there says so.
+# ready ADDRESS succeeds if the server with that REST address reports that it is ready.
 ready() {
   local code=
   { exec 3<>"/dev/tcp/${1%:*}/${1##*:}" && printf 'GET /health/ready HTTP/1.0\r\n\r\n' >&3 && read -r _ code _ <&3; } 2>/dev/null
-  [ "$code" = 200 ] || { [ "$code" = 400 ] && curl --insecure "https://$1/health/ready" >/dev/null 2>&1; } # 400: it speaks TLS
+  [ "$code" = 200 ] || { [ "$code" = 400 ] && curl --insecure "https://$1/health/ready" >/dev/null 2>&1; } # 400 means that the port uses TLS
 }
+# await waits until the servers that were just started are ready.
 await() {
   local rest pid
   for rest in "${_starting[@]}"; do
@@ -29,9 +31,10 @@ await() {
   done
   _starting=()
 }
+# end stops all servers and waits for them to exit.
 end() {
   local pid
-  for pid in "${_servers[@]}"; do # a shell that is about to become the server may lose the signal
+  for pid in "${_servers[@]}"; do # wait for the exec, because the subshell could lose the signal before it
     while [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = bash ]; do sleep 0.01; done
   done
   [ ${#_servers[@]} = 0 ] || kill "${_servers[@]}" 2>/dev/null
@@ -39,9 +42,11 @@ end() {
   _servers=() _starting=() _nodes=0
 }
 
+# step COMMAND runs before each command of the page. If it returns 1, bash skips the command
+# (extdebug), either because step has run it or because NOT_RUN lists it.
 step() {
   local line=$1 pattern data rest
-  [ "$line" != 'trap - DEBUG' ] || return 0 # the page's end
+  [ "$line" != 'trap - DEBUG' ] || return 0 # the end of the page
   _left_out=1
   case $line in
   'make run'* | 'deploy/serve.sh '*)
@@ -50,14 +55,14 @@ step() {
     _servers+=($!) _starting+=("$MINIKV_REST")
     return 1
     ;;
-  'stop_servers'*) # stands for a comment that tells the reader to stop them
+  'stop_servers'*) # replaces the page's comment "Stop the server"
     await
     end
     return 1
     ;;
   'minikv serve'*)
     [ $_nodes != 0 ] || end
-    [[ $line != *--join* ]] || await # there is a cluster to join
+    [[ $line != *--join* ]] || await # the cluster must be ready before a node joins
     data=$SCRATCH/data
     [[ $line != *--node* ]] || data=$SCRATCH/node$_nodes
     rest=${_rest[_nodes]}
@@ -73,7 +78,7 @@ step() {
   done <<<"$NOT_RUN"
   _left_out=
   await
-  [[ $line != 'minikv volume '* ]] || end # tools for a stopped volume
+  [[ $line != 'minikv volume '* ]] || end # these commands need a stopped server
   echo "--- $line" >&9
 }
 failed() {
