@@ -1,19 +1,21 @@
 #!/bin/sh
-# A cluster on this machine, each part a process of its own: C coordinators, V volumes and G gateways. Ctrl-C stops all, the gateways
-# first; so does a process that ends before the cluster is ready. One that ends later is named, and the others go on.
+# Runs a cluster on this machine, with C coordinators, V volumes and G gateways as separate
+# processes. Ctrl-C stops them all, the gateways first. If a process exits before the cluster is
+# ready, the script stops the others too. If one exits later, the script reports it and the others
+# keep running.
 #
 #   deploy/serve.sh [C [V [G]]]      default: 3 3 1
 #
-#   MINIKV_DATA                      data and logs; default ./data
-#   MINIKV_ROOT_USER, _ROOT_PASSWORD credentials of root; needed
-#   MINIKV_BIN                       default: bin/minikv of this repository, built if it is not there
+#   MINIKV_DATA                      directory for data and logs; default ./data
+#   MINIKV_ROOT_USER, _ROOT_PASSWORD credentials of root; required
+#   MINIKV_BIN                       default: bin/minikv of this repository, built if it is missing
 #   MINIKV_REPLICATION               default: 3, or V if that is less
 #
 #   MINIKV_S3, MINIKV_REST           addresses of the first gateway; default 127.0.0.1:9000 and 127.0.0.1:5000
 #
-# Further gateways have the next ports; coordinators have theirs counted up from the REST port of the
-# first start + 110, volumes from + 510. The cluster's secret is made then, too, and kept beside the
-# data.
+# Further gateways use the following ports. The coordinators' ports begin at the REST port of the
+# first start plus 110, and the volumes' ports at that port plus 510. The first start also generates
+# the cluster secret, which is kept in the data directory.
 set -eu
 
 coordinators=${1:-3}
@@ -59,7 +61,7 @@ export MINIKV_CLUSTER_SECRET
 MINIKV_REPLICATION=${MINIKV_REPLICATION:-$([ "$volumes" -lt 3 ] && echo "$volumes" || echo 3)}
 export MINIKV_REPLICATION
 
-# Nodes are found where they were at the first start, also when the gateways have other ports.
+# Coordinators and volumes keep the ports of the first start, even if the gateways' ports change.
 [ -s "$data/first-port" ] || echo "$rest_port" >"$data/first-port"
 first_port=$(cat "$data/first-port")
 
@@ -76,8 +78,9 @@ done
 gateway_pids=''
 store_pids=''
 running=''
-# Gateways end first, so that what they have begun finds the rest. Ctrl-C reaches this script alone (setsid): a second signal would
-# end a process at once, as a second Ctrl-C here does.
+# The gateways stop first, so that their running requests can still reach the other nodes. Because
+# of setsid, Ctrl-C reaches only this script; otherwise a node would get two signals, and the second
+# would end it immediately. A second Ctrl-C kills all processes.
 stop() {
 	trap - EXIT
 	trap 'kill -9 $gateway_pids $store_pids 2>/dev/null; exit 1' INT TERM HUP
@@ -90,7 +93,7 @@ stop() {
 trap 'stop 0' INT TERM HUP
 trap 'stop 1' EXIT
 
-start() { # name, roles, flags
+start() { # arguments: NAME ROLES FLAGS...
 	name=$1
 	roles=$2
 	shift 2
@@ -123,7 +126,7 @@ while [ "$i" -le "$gateways" ]; do
 done
 echo "logs  $data/*.log"
 
-# ready: the first gateway serves, and it is this cluster's.
+# ready succeeds if the first gateway responds, and its status lists this cluster's gateway g1.
 ready() {
 	answer=$(MINIKV_ACCESS_KEY=$MINIKV_ROOT_USER MINIKV_SECRET_KEY=$MINIKV_ROOT_PASSWORD \
 		"$bin" status --endpoint "http://$rest" 2>/dev/null) || [ $? -eq 8 ] || return 1

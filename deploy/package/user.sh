@@ -1,5 +1,6 @@
 #!/bin/sh
-# Before the files come: some of them are for the user of the service.
+# Creates the service's user and group. This runs before the package's files are installed, because
+# some of them belong to that user or group.
 set -e
 getent group minikv >/dev/null || groupadd --system minikv
 getent passwd minikv >/dev/null ||
