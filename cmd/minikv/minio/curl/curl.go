@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -37,13 +38,20 @@ const (
 
 const redirectsMax = 50
 
-type options struct {
-	fail, silent, showError, head, follow, insecure, include, verbose, retryRefused bool
+// transientStatuses are the statuses that --retry retries, with or without --fail.
+var transientStatuses = []int{
+	http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,
+	http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+}
 
-	method, output, format  string
-	seconds, connect, delay float64
-	retries                 int
-	headers                 []string
+type options struct {
+	silent, showError, head, follow, insecure, include, verbose bool
+	fail, failWithBody, retryRefused, retryAll                  bool
+
+	method, output, format            string
+	seconds, connect, delay, retryFor float64
+	retries                           int
+	headers                           []string
 }
 
 // Main runs curl with the given arguments, and returns its exit code.
@@ -67,12 +75,13 @@ func Main(args []string) int {
 	fs.IntVar(&o.retries, "retry", 0, "how often to try again")
 	fs.Float64Var(&o.delay, "retry-delay", 0, "seconds between two tries")
 	fs.BoolVar(&o.retryRefused, "retry-connrefused", false, "try again also when nothing listens")
+	fs.BoolVar(&o.retryAll, "retry-all-errors", false, "try again after any error")
+	fs.Float64Var(&o.retryFor, "retry-max-time", 0, "seconds after which it does not try again")
+	fs.BoolVar(&o.failWithBody, "fail-with-body", false, "like --fail, but print the response")
 	version := fs.BoolP("version", "V", false, "show the version")
-	for _, name := range []string{"noproxy", "retry-max-time"} {
-		_ = fs.String(name, "", "")
-		_ = fs.MarkHidden(name) // The flag exists, so this cannot fail.
-	}
-	for _, name := range []string{"no-progress-meter", "fail-with-body", "retry-all-errors", "ipv4", "http1.1"} {
+	_ = fs.String("noproxy", "", "")
+	_ = fs.MarkHidden("noproxy") // The flag exists, so this cannot fail.
+	for _, name := range []string{"no-progress-meter", "ipv4", "http1.1"} {
 		_ = fs.Bool(name, false, "")
 		_ = fs.MarkHidden(name)
 	}
@@ -87,10 +96,6 @@ func Main(args []string) int {
 	if err != nil || fs.NArg() != 1 {
 		fmt.Fprintln(os.Stderr, "curl: this is minikv, which asks one address of this machine, for health checks:", errorTextOr(err, "give one URL"))
 		return exitUsage
-	}
-	for _, all := range []string{"fail-with-body", "retry-all-errors"} {
-		on, _ := fs.GetBool(all)
-		o.fail, o.retryRefused = o.fail || on && all == "fail-with-body", o.retryRefused || on && all == "retry-all-errors"
 	}
 	code, err := o.requestWithRetries(fs.Arg(0))
 	if err != nil && (!o.silent || o.showError) {
@@ -119,10 +124,13 @@ func (o *options) requestWithRetries(address string) (code int, err error) {
 		defer cancel()
 	}
 	backoff := pace.Backoff{First: time.Second, Max: 10 * time.Minute}
+	start := time.Now()
 	for i := 0; ; i++ {
 		var retryable bool
 		code, retryable, err = o.request(ctx, address)
-		if code == exitOK || !retryable || i == o.retries || ctx.Err() != nil {
+		retryable = retryable || o.retryAll && code != exitOK && code != exitUsage
+		late := o.retryFor > 0 && time.Since(start) >= seconds(o.retryFor)
+		if !retryable || i == o.retries || late || ctx.Err() != nil {
 			return code, err
 		}
 		wait := backoff.After(i + 1)
@@ -168,8 +176,8 @@ func (o *options) request(ctx context.Context, address string) (code int, retrya
 	if o.verbose {
 		fmt.Fprintln(os.Stderr, "<", a.Proto, a.Status)
 	}
-	bad := o.fail && a.StatusCode >= http.StatusBadRequest
-	if !bad {
+	bad := (o.fail || o.failWithBody) && a.StatusCode >= http.StatusBadRequest
+	if !bad || o.failWithBody {
 		if err := o.writeResponse(a); err != nil {
 			return exitWrite, false, err
 		}
@@ -177,11 +185,11 @@ func (o *options) request(ctx context.Context, address string) (code int, retrya
 	if o.format != "" {
 		fmt.Print(strings.NewReplacer(`\n`, "\n", "%{http_code}", fmt.Sprintf("%03d", a.StatusCode), "%{response_code}", fmt.Sprintf("%03d", a.StatusCode)).Replace(o.format))
 	}
-	transient := a.StatusCode == http.StatusRequestTimeout || a.StatusCode == http.StatusTooManyRequests || a.StatusCode >= http.StatusInternalServerError
+	transient := slices.Contains(transientStatuses, a.StatusCode)
 	if bad {
 		return exitHTTP, transient, fmt.Errorf("The requested URL returned error: %d", a.StatusCode) //nolint:staticcheck // curl has the same message
 	}
-	return exitOK, false, nil
+	return exitOK, transient, nil
 }
 
 func (o *options) writeResponse(a *http.Response) error {

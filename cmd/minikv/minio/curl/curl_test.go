@@ -7,9 +7,12 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -68,4 +71,32 @@ func TestExitCodes(t *testing.T) {
 	b, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Equal(t, "text", string(b))
+}
+
+// TestRetriesAndErrorBodies has the expected results of curl 8.
+func TestRetriesAndErrorBodies(t *testing.T) {
+	for _, c := range []struct {
+		flags                  string
+		status, code, requests int
+		body                   string
+	}{
+		{"--retry 2", 503, exitOK, 3, "text"},
+		{"--retry 2", 501, exitOK, 1, "text"},
+		{"--retry 2 --retry-all-errors", 404, exitOK, 1, "text"},
+		{"--retry 2 --retry-all-errors -f", 404, exitHTTP, 3, ""},
+		{"--retry 2 --retry-max-time 0.000000001 -f", 503, exitHTTP, 1, ""},
+		{"--fail-with-body", 404, exitHTTP, 1, "text"},
+	} {
+		var requests atomic.Int64
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			requests.Add(1)
+			w.WriteHeader(c.status)
+			_, _ = w.Write([]byte("text"))
+		}))
+		file := filepath.Join(t.TempDir(), "out")
+		code := Main(append(strings.Fields(c.flags), "-s", "--retry-delay", "0.001", "-o", file, s.URL))
+		s.Close()
+		body, _ := os.ReadFile(file)
+		assert.Equal(t, []any{c.code, c.requests, c.body}, []any{code, int(requests.Load()), string(body)}, "%s, status %d", c.flags, c.status)
+	}
 }
