@@ -242,3 +242,18 @@ func TestMinIOAdminRights(t *testing.T) {
 	require.Empty(t, minioAdmin(p, p.URL, root, "GET", "info", "", nil))
 	require.Equal(t, "SignatureDoesNotMatch", add(inproc.Caller{Name: "", Key: inproc.RootKey, Secret: "wrong"}, "x"))
 }
+
+func TestMinIOGroupsKeepLetterCase(t *testing.T) {
+	p := inproc.Start(t)
+	do := func(method, path, body string, into any) {
+		require.Empty(t, minioAdmin(p, p.URL, inproc.Root, method, path, body, into))
+	}
+	do("PUT", "add-user?accessKey=Ann", `{"secretKey":"ann-secret","status":"enabled"}`, nil)
+	do("PUT", "update-group-members", `{"group":"Devs","members":["Ann"]}`, nil)
+	var groups []string
+	do("GET", "groups", "", &groups)
+	require.Equal(t, []string{"Devs"}, groups)
+	var group struct{ Members []string }
+	do("GET", "group?group=Devs", "", &group)
+	require.Equal(t, []string{"Ann"}, group.Members)
+}

@@ -129,7 +129,7 @@ var minioGroupActions = []Verb{
 			Members   []string `json:"members"`
 			Policy    string   `json:"policy"`
 			UpdatedAt Time     `json:"updatedAt"`
-		}{group.Name, stateOf(group), each(members, nameOf), strings.Join(policyNames(group, policies), ","), Time(group.CreatedMs)}, err
+		}{group.Name, stateOf(group), each(members, exactName), strings.Join(policyNames(group, policies), ","), Time(group.CreatedMs)}, err
 	}),
 	newAction("groups", func(d *Draft, _ *struct{}) (any, error) {
 		d.authorizeAs(opListGroups)
@@ -140,7 +140,7 @@ var minioGroupActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		return each(rows, nameOf), nil
+		return each(rows, exactName), nil
 	}),
 }
 
@@ -165,3 +165,7 @@ func (d *Draft) minioRemoveMembers(name string, members []string) error {
 	}
 	return err
 }
+
+// exactName returns an identity's name in its own letter case. For MinIO's clients, a user's name
+// is also its access key, which is case-sensitive.
+func exactName(row *metapb.IdentityRow) string { return row.Name }
