@@ -150,3 +150,24 @@ func TestImportRenamesMinIOReadonlyPolicy(t *testing.T) {
 		require.Equal(t, []string{want}, has.Names)
 	}
 }
+
+// TestSyncRemovesAKeyWithTheNameOfAGroup revokes an access key at the source, together with a group
+// of the same name.
+func TestSyncRemovesAKeyWithTheNameOfAGroup(t *testing.T) {
+	p := inproc.Start(t)
+	x := &inproc.Sender{Store: p, T: t}
+	sync := func(source minioadmin.Identities) {
+		text, err := source.Archive()
+		require.NoError(t, err)
+		require.NoError(t, sendArchive(p, inproc.Root, "PUT", "minikv-sync-iam?source=old&root=admin", text, new(any)))
+	}
+	const name = "deploy"
+	key := inproc.Caller{Key: name, Secret: "deploy-secret"}
+	sync(minioadmin.Identities{
+		Groups: map[string]minioadmin.Group{name: {Status: "enabled"}},
+		Keys:   map[string]minioadmin.ServiceAccount{name: {Parent: "admin", AccessKey: name, SecretKey: key.Secret, Status: "on"}},
+	})
+	require.Equal(t, "200", x.Send(p.URL, key, "GET", "/", ""))
+	sync(minioadmin.Identities{})
+	require.Contains(t, x.Send(p.URL, key, "GET", "/", ""), "403")
+}

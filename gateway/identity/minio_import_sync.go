@@ -144,7 +144,9 @@ func (i *importer) removeDeletedAtSource() error {
 				keys = append(keys, row.AccessKeys...)
 				if i.fromThisSource(row.Imported) && !i.atSource[kind+" "+row.Name] {
 					gone[kind] = append(gone[kind], row.Name)
-					keys = without(keys, row.Name) // the key with the user's name is deleted together with the user
+					if kind == KindUser { // the key with the user's name is deleted together with the user
+						keys = without(keys, row.Name)
+					}
 				}
 			}
 		}
