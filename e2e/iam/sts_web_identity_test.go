@@ -197,3 +197,13 @@ func TestWebIdentity(t *testing.T) {
 	require.Equal(t, inproc.Denied, x.Send(second, who, "GET", "/bucket/k", "", "X-Amz-Security-Token", session))
 	require.Equal(t, "400 InvalidToken", x.Send(second, who, "GET", "/bucket/k", "", "X-Amz-Security-Token", session))
 }
+
+func TestThumbprintLimitAppliesToUpdates(t *testing.T) {
+	p := inproc.Start(t)
+	require.Empty(t, p.IAM(inproc.Root, nil, "CreateOpenIDConnectProvider", "Url", "https://issuer.test"))
+	params := []string{"OpenIDConnectProviderArn", "arn:aws:iam::111111111111:oidc-provider/issuer.test"}
+	for _, n := range []string{"1", "2", "3", "4", "5", "6"} {
+		params = append(params, "ThumbprintList.member."+n, n)
+	}
+	require.Equal(t, "LimitExceeded", p.IAM(inproc.Root, nil, "UpdateOpenIDConnectProviderThumbprint", params...))
+}

@@ -150,6 +150,9 @@ var providerActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
+		if len(q.ThumbprintList) > thumbprintsMax {
+			return nil, fail(LimitExceeded, "A provider has at most %d thumbprints.", thumbprintsMax)
+		}
 		row.Thumbprints = q.ThumbprintList
 		d.Put(row)
 		return nil, nil
