@@ -95,7 +95,8 @@ func FuzzCopySource(f *testing.F) {
 		if !succeeded(t, err) {
 			return
 		}
-		if _, err := object.ParseBucket(string(c.Bucket)); err != nil {
+		_, _, alias := object.CutAlias(string(c.Bucket))
+		if _, err := object.ParseBucket(string(c.Bucket)); err != nil && !alias {
 			t.Fatal(err)
 		}
 		if _, err := object.ParseKey(string(c.Key)); err != nil {
