@@ -178,7 +178,8 @@ func (n *Node) StatusWithin(d time.Duration) (ClusterStatus, error) {
 	if resp.StatusCode != http.StatusOK {
 		return out.Store, fmt.Errorf("status %d: %s", resp.StatusCode, text)
 	}
-	return out.Store, json.Unmarshal(text, &out)
+	err = json.Unmarshal(text, &out)
+	return out.Store, err
 }
 
 // Roles waits until a node reports a leader, and returns the leader and the followers.

@@ -172,5 +172,6 @@ func (b *backend) ScrubAt(ctx context.Context, address string, q *ops.VerifyRequ
 	if err != nil {
 		return nil, err
 	}
-	return found, json.Unmarshal(answer, &found)
+	err = json.Unmarshal(answer, &found)
+	return found, err
 }

@@ -47,7 +47,8 @@ func newKeyring(e *env) *cobra.Command {
 		if err != nil {
 			return a, err
 		}
-		return a, callAdmin(ctx, cl, "keyring/UnlockKeyring", request{"Secret": text}, &a)
+		err = callAdmin(ctx, cl, "keyring/UnlockKeyring", request{"Secret": text}, &a)
+		return a, err
 	}, func(a unlocked) error {
 		said := fmt.Sprintf("%d keys unlocked", a.UnlockedKeys)
 		if a.UnlockedKeys == 0 {

@@ -24,12 +24,14 @@ func newKMS(e *env) *cobra.Command {
 	about := add.Flags().String("description", "", "description of the key")
 	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (identity.MasterKey, error) {
 		var a answer
-		return a.KeyMetadata, callAdmin(ctx, cl, "kms/CreateKey", request{"Name": args[0], "Description": *about}, &a)
+		err := callAdmin(ctx, cl, "kms/CreateKey", request{"Name": args[0], "Description": *about}, &a)
+		return a.KeyMetadata, err
 	}, func(k identity.MasterKey) error { return show(k) })
 	list := &cobra.Command{Use: "list", Short: "List KMS keys", Args: noArgs}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, _ []string) ([]identity.MasterKey, error) {
 		var a struct{ Keys []identity.MasterKey }
-		return a.Keys, callAdmin(ctx, cl, "kms/ListKeys", request{}, &a)
+		err := callAdmin(ctx, cl, "kms/ListKeys", request{}, &a)
+		return a.Keys, err
 	}, func(all []identity.MasterKey) error { return show(all...) })
 	change := func(use, short, verb string) *cobra.Command {
 		c := &cobra.Command{Use: use + " NAME", Short: short, Args: oneArg("name")}
