@@ -176,7 +176,7 @@ console-pictures: binary ## save screenshots of every console page in bin/pictur
 	cd e2e/console && npm ci --no-audit --no-fund --loglevel=error && PICTURES=$(CURDIR)/bin/pictures npx playwright test views
 
 help: ## print this list
-	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / {printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "%-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 clean:
 	rm -rf bin
