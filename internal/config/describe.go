@@ -30,6 +30,10 @@ func (s *setting) describe() Setting {
 	return d
 }
 
+// Reloadable lists the settings that a reload applies to a running node. Certificates are not
+// listed, because they are reloaded automatically when their files change.
+var Reloadable = []string{"log-level", "users", "root-user", "root-password", "root-user-old", "root-password-old", "rates", "notify.targets"}
+
 // Settings describes all settings, group by group: the common ones first, the advanced ones last.
 func Settings() []Setting {
 	var all, advanced []Setting

@@ -110,7 +110,7 @@ var settings = []*setting{
 		usage: "reverse proxies whose X-Forwarded-For, X-Forwarded-Host and X-Forwarded-Proto headers are trusted",
 		set:   fieldSetter(func(c *Config) *[]netip.Prefix { return &c.TrustedProxies }, parsePrefixes)},
 	{key: "reach.allow", typ: "list", def: "", group: groupAccess, allowed: "addresses and networks (10.0.0.0/8), separated by commas",
-		usage: "private addresses that the server may connect to for OIDC issuers, webhooks, notification targets and bucket origins (SSRF allowlist)",
+		usage: "private addresses that the server may connect to for OIDC issuers, webhooks, notification targets, remotes, standby sites and bucket origins (SSRF allowlist)",
 		set:   fieldSetter(func(c *Config) *[]netip.Prefix { return &c.ReachAllow }, parsePrefixes)},
 
 	{key: "console.address", typ: "address", def: "", group: groupConsole, allowed: "host:port, or off",

@@ -73,7 +73,7 @@ func measureRoles(coord *coordinator.Coordinator, volumes []*localVolume, set fu
 func (n *Node) settings(name string) (all []ops.SettingInfo) {
 	reloaded := cmp.Or(n.reloaded.Load(), n.cfg).Effective()
 	for i, s := range n.cfg.Effective() {
-		if slices.Contains(live, s.Key) {
+		if slices.Contains(config.Reloadable, s.Key) {
 			s = reloaded[i]
 		}
 		all = append(all, settingInfo(name, s))

@@ -12,10 +12,6 @@ import (
 	"minikv/internal/config"
 )
 
-// live lists the settings that a reload applies to a running node. Certificates are not listed,
-// because they are reloaded automatically when their files change.
-var live = []string{"log-level", "users", "root-user", "root-password", "root-user-old", "root-password-old", "rates", "notify.targets"}
-
 // reloadLoop reloads the configuration each time Options.Reloads delivers a value, until ctx is
 // canceled.
 func (n *Node) reloadLoop(ctx context.Context, self *nodeInfo) {
@@ -74,7 +70,7 @@ func (n *Node) reload(before *config.Config, self *nodeInfo) *config.Config {
 	for _, w := range next.Warnings {
 		n.log.Warn(w)
 	}
-	isLive := func(key string) bool { return slices.Contains(live, key) }
+	isLive := func(key string) bool { return slices.Contains(config.Reloadable, key) }
 	taken := slices.DeleteFunc(next.Changed(before), func(key string) bool { return !isLive(key) })
 	n.log.Info("settings reloaded", zap.Strings("changed", taken))
 	if later := slices.DeleteFunc(next.Changed(n.cfg), isLive); len(later) > 0 {

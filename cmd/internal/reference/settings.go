@@ -14,7 +14,7 @@ func settingsPage(p *page) {
 		"Secrets have no flag, because other users of the machine can see flags.\n\n" +
 		"The server refuses to start with an unknown key, an unknown `MINIKV_*` variable or an invalid " +
 		"value. An empty variable counts as unset. `SIGHUP` reloads the settings and applies changes to " +
-		"`users`, the root credentials, `rates` and `log-level`; all others need a restart.")
+		"`" + strings.Join(config.Reloadable, "`, `") + "`; all others need a restart.")
 	p.block("yaml", `s3: 0.0.0.0:9000
 default-buckets: [backups, photos]
 volume:

@@ -24,8 +24,8 @@ func newServe(e *env) *cobra.Command {
 			"which override the file. A size is written as 512MiB or 2G, a duration as 90s or 7d, and a " +
 			"list with commas.\n\n" +
 			"SIGTERM and SIGINT shut the server down after running requests finish; a second signal " +
-			"exits immediately. SIGHUP reloads the settings and applies changes to users, root " +
-			"credentials, rates and log-level. If the terminal has been closed, SIGHUP shuts the server " +
+			"exits immediately. SIGHUP reloads the settings and applies changes to " +
+			strings.Join(config.Reloadable, ", ") + ". If the terminal has been closed, SIGHUP shuts the server " +
 			"down instead, except under nohup.\n\n" +
 			"Secrets have no flag, because other local users can see flags. Set them in the environment " +
 			"or in the file:\n" +
