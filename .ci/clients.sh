@@ -123,7 +123,7 @@ aws_files() {
   [ "$($aws s3 cp "$b/from-stdin" -)" = stdin ]
   $aws s3 mv --no-progress "$b/from-stdin" "$b/moved"
   $aws s3api head-object --bucket "cli-$1" --key moved
-  ! $aws s3api head-object --bucket "cli-$1" --key from-stdin
+  ! $aws s3api head-object --bucket "cli-$1" --key from-stdin || return 1
   $aws s3 presign "$b/dir/one" | xargs curl -fsS | cmp - "$work/files/one"
   $aws s3 cp --no-progress --acl public-read "$work/files/one" "$b/public"
   curl -fsS "$S3/cli-$1/public" | cmp - "$work/files/one"
@@ -257,7 +257,7 @@ restic_locked() {
   kept=$($aws s3api list-object-versions --bucket restic --prefix data/ --query 'sum(Versions[].Size)')
   [ "${kept%.*}" -gt $((200 << 20)) ]
   $aws s3api list-object-versions --bucket restic --prefix data/ --query 'Versions[0].[Key,VersionId]' --output text >"$work/version"
-  ! $aws s3api delete-object --bucket restic --key "$(cut -f1 "$work/version")" --version-id "$(cut -f2 "$work/version")"
+  ! $aws s3api delete-object --bucket restic --key "$(cut -f1 "$work/version")" --version-id "$(cut -f2 "$work/version")" || return 1
 }
 # ----------------------------------------------------------------------------------------------------------- curl
 # Make curl retry after a 503, as other clients do by default, because a cluster may elect a new

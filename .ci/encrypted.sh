@@ -22,7 +22,7 @@ for f in large small; do
   aws s3 cp --no-progress "s3://sealed/store-$f" - | cmp - "$work/$f"
   aws s3 cp --no-progress "s3://sealed/kms-$f" - | cmp - "$work/$f"
   aws s3 cp --no-progress --sse-c AES256 --sse-c-key "fileb://$work/key" "s3://sealed/mine-$f" - | cmp - "$work/$f"
-  ! aws s3 cp --no-progress "s3://sealed/mine-$f" - >/dev/null 2>&1
+  ! aws s3 cp --no-progress "s3://sealed/mine-$f" - >/dev/null 2>&1 || exit 1
 done
 [ "$(aws s3api head-object --bucket sealed --key store-large --query ServerSideEncryption --output text)" = AES256 ]
 aws s3api put-bucket-encryption --bucket sealed \
