@@ -78,7 +78,7 @@
 //   - Groups of commands are bounded. Otherwise memory use and the log grow without limit.
 //     TestGroupsAreBounded, TestCommandsAreBatchedWhileTwoEntriesAreInFlight
 //   - Coordinators compare a hash of all rows after the same entry. Otherwise diverged replicas go
-//     unnoticed. TestDigestsDetectDivergedReplicas, TestACoordinatorThatDiffersIsTold
+//     unnoticed. TestDigestsDetectDivergedReplicas, TestStatusReportsDivergedCoordinator
 //
 // Reads:
 //
@@ -86,7 +86,7 @@
 //     TestANewLeaderHasAppliedAllBeforeItIsReady, TestReadsNeedTheBarrierOfTheTerm
 //   - A read waits until a majority of the voters has confirmed the leader's term, in a round that
 //     began after the read arrived. Otherwise a leader that was suspended serves stale data.
-//     TestAThawedLeaderServesNothingOld, TestReadsDuringARoundWaitForTheNextRound,
+//     TestThawedLeaderServesNoStaleReads, TestReadsDuringARoundWaitForTheNextRound,
 //     TestAMinorityDoesNotConfirm, TestOnlyVotersCount,
 //     TestATermThatEndsDuringTheRoundConfirmsNothing
 //   - Reads do not use VerifyLeader, AppliedIndex or LastContact. The first may count responses
@@ -109,7 +109,7 @@
 //     that are committed here, the coordinator refuses the sender's entries, snapshots and vote
 //     requests, and keeps its own log. TestDivergedHistoriesAreDetected, TestSimulatedFolderPutBack
 //   - Nodes report to the leader the newest entry that they have seen. Otherwise lost writes are
-//     noticed only when a coordinator that still has them returns. TestANodeHasHeardOfMore
+//     noticed only when a coordinator that still has them returns. TestLeaderDetectsLostEntriesFromHeartbeat
 //   - Raft's main loop never stalls: heartbeats pass through it, a request that stops midway closes
 //     its connection, and NotifyCh is drained. TestHeartbeatsGoThroughTheMainLoop,
 //     TestStalledSnapshotDoesNotBlockFollower, TestFrequentLeadershipChangesDoNotBlockRaft
