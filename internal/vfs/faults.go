@@ -20,36 +20,38 @@ import (
 // kinds that modify the disk. A waiting operation continues as soon as its rule is removed.
 const faultFile = "FAULTS_OF_MINIKV_DISK"
 
-// disturbed wraps fs so that operations are delayed by the rules in the fault file, if one is set.
-func disturbed(fs FS) FS {
+// withFaultFile wraps fs so that operations are delayed by the rules in the fault file, if one is
+// set.
+func withFaultFile(fs FS) FS {
 	name := os.Getenv(faultFile)
 	if name == "" {
 		return fs
 	}
 	return NewInject(fs, Hooks{Before: func(op Op) Fault {
-		slowed(name, op)
+		delayByRules(name, op)
 		return Fault{}
 	}})
 }
 
-// faultLook is the interval at which a delayed operation checks whether its rule still exists.
-const faultLook = 20 * time.Millisecond
+// faultPollInterval is the interval at which a delayed operation checks whether its rule still
+// exists.
+const faultPollInterval = 20 * time.Millisecond
 
-// slowed sleeps for the duration that the rule for op demands, or until the rule is removed.
-func slowed(name string, op Op) {
+// delayByRules sleeps for the duration that the rule for op demands, or until the rule is removed.
+func delayByRules(name string, op Op) {
 	least, most, ok := faultOf(name, op)
 	if !ok {
 		return
 	}
 	end := time.Now().Add(least + rand.N(most-least+1))
 	for ok && time.Now().Before(end) {
-		time.Sleep(min(faultLook, time.Until(end)))
+		time.Sleep(min(faultPollInterval, time.Until(end)))
 		_, _, ok = faultOf(name, op)
 	}
 }
 
-// meant reports whether the KINDS field of a rule includes k.
-func meant(kinds string, k OpKind) bool {
+// includesKind reports whether the KINDS field of a rule includes k.
+func includesKind(kinds string, k OpKind) bool {
 	return kinds == "changes" && k.Changes() || slices.Contains(strings.Split(kinds, ","), k.String())
 }
 
@@ -61,7 +63,7 @@ func faultOf(name string, op Op) (least, most time.Duration, ok bool) {
 	}
 	for line := range strings.Lines(string(text)) {
 		f := strings.Fields(line)
-		if len(f) != 4 || !strings.Contains(op.Path, f[0]) || !meant(f[1], op.Kind) {
+		if len(f) != 4 || !strings.Contains(op.Path, f[0]) || !includesKind(f[1], op.Kind) {
 			continue
 		}
 		least, err1 := time.ParseDuration(f[2])

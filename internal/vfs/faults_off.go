@@ -2,5 +2,5 @@
 
 package vfs
 
-// disturbed returns fs unchanged. Only builds with the faults tag inject delays.
-func disturbed(fs FS) FS { return fs }
+// withFaultFile returns fs unchanged. Only builds with the faults tag inject delays.
+func withFaultFile(fs FS) FS { return fs }

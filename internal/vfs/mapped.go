@@ -39,7 +39,7 @@ func MapShared(f File, length int64) (b []byte, unmap func() error, err error) {
 		return nil, nil, nil
 	}
 	if b, unmap, err = m.Map(length); err == nil {
-		readSingly(b)
+		disableReadahead(b)
 	}
 	return b, unmap, err
 }

@@ -8,7 +8,7 @@ import (
 
 // OS returns the operating system's file system. It is Pebble's default implementation with
 // OpenFile added.
-func OS() FS { return disturbed(osFS{pvfs.Default}) }
+func OS() FS { return withFaultFile(osFS{pvfs.Default}) }
 
 type osFS struct{ FS }
 

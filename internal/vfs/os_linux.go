@@ -106,9 +106,9 @@ func (f linuxFile) Map(length int64) ([]byte, func() error, error) {
 	return b, func() error { return unix.Munmap(b) }, nil
 }
 
-// readSingly disables readahead for a mapping, so that a page fault reads only the page that is
-// needed.
-func readSingly(mapped []byte) { _ = unix.Madvise(mapped, unix.MADV_RANDOM) } // a failure only leaves readahead on
+// disableReadahead advises the kernel of random access to a mapping, so that a page fault reads
+// only the page that is needed.
+func disableReadahead(mapped []byte) { _ = unix.Madvise(mapped, unix.MADV_RANDOM) } // a failure only leaves readahead on
 
 // ReadCached calls preadv2(2) with RWF_NOWAIT.
 func (f linuxFile) ReadCached(p []byte, off int64) (n int) {

@@ -16,4 +16,4 @@ func (f plainFile) SyncTo(int64) (bool, error)   { return true, f.Sync() }
 func (plainFile) Preallocate(int64, int64) error { return nil }
 func (plainFile) Prefetch(int64, int64) error    { return nil }
 
-func readSingly([]byte) {}
+func disableReadahead([]byte) {}
