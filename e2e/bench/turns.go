@@ -35,7 +35,7 @@ func sum(turns []turn) (s turn) {
 	return s
 }
 
-// series holds the turns of one store for one row.
+// series holds one store's timed measurements (turns) of one workload.
 type series struct {
 	store          *store
 	session        *bench.Session

@@ -45,8 +45,7 @@ type Work struct {
 	Keys
 	Needs   []Action // actions that must be allowed
 	Effects []Action // actions that need no Allow, but that no policy may deny
-	// OtherAccounts records that the store's root explicitly asked to include buckets of other
-	// accounts.
+	// OtherAccounts allows the store's root to do the work on a bucket of another account.
 	OtherAccounts bool
 }
 

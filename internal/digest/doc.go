@@ -1,6 +1,7 @@
 // Package digest computes the checksums and ETags of S3. Hasher (hasher.go) computes several
 // digests of a body in one pass, while the data is in the CPU cache. Checksum and ETag are the
-// results, and Joiner and ETagJoiner combine those of the parts of a multipart upload.
+// results, and Joiner and ETagJoiner combine those of the parts of a multipart upload. Begin
+// reading at Hasher.
 //
 // The package is pure and deterministic, so the coordinator's state machine can use it too.
 //

@@ -206,7 +206,8 @@ func (x *Index) New() int64 {
 // BaseLen returns the number of entries in the base.
 func (x *Index) BaseLen() int64 { return x.levels.Load().base.Len() }
 
-// Dead returns the number of dropped segments to which hidden entries may still refer.
+// Dead returns the number of dropped segments whose entries may still be stored in the index,
+// although lookups no longer return them.
 func (x *Index) Dead() int { return len(*x.dead.Load()) }
 
 // Bytes returns the memory size of the index, including the mapped base.

@@ -2,7 +2,7 @@
 // MinIO's admin API and the REST API.
 //
 // A protocol has one value per request, which embeds [Request] and implements [Handler], and passes
-// it to [Pipeline.Serve]. A request then takes these steps:
+// it to [Pipeline.Serve], which is where to begin reading. A request then takes these steps:
 //
 //  1. It gets an ID and is counted as running.
 //  2. The protocol's Handle parses it, calls [Request.Authenticate] and [Request.LimitRate], has it
