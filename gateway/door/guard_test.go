@@ -172,19 +172,16 @@ func FuzzGuard(f *testing.F) {
 			}
 			if br.Buffered() > 0 {
 				rest, _ := br.Peek(br.Buffered())
-				if _, refused := parseHead(untilBlank(rest), 0); refused != nil && g.refusal == nil && bytes.Contains(rest, []byte("\r\n\r\n")) {
+				end := bytes.Index(rest, []byte("\r\n\r\n"))
+				if end < 0 { // the reader's buffer ends within the head, and parseHead needs all of it
+					continue
+				}
+				if _, refused := parseHead(rest[:end+4], 0); refused != nil && g.refusal == nil {
 					t.Fatalf("net/http begins a request where the guard did not: %q", rest)
 				}
 			}
 		}
 	})
-}
-
-func untilBlank(b []byte) []byte {
-	if i := bytes.Index(b, []byte("\r\n\r\n")); i >= 0 {
-		return b[:i+4]
-	}
-	return b
 }
 
 // suspendedConn imitates a process that is suspended during its next read: the deadline has passed
