@@ -3,6 +3,7 @@ package payload
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -128,12 +129,26 @@ func FuzzCompressedStream(f *testing.F) {
 	_, run := put(f, s, b, WriteOptions{Compress: true})
 	id := object.RunBase(run.Base).Blob(0)
 	stream := c.fakes[1].blobs[id]
+	isFrameNumber := func(i int) bool {
+		for offset := range slices.Chunk(stream[len(stream)-3*8:], 8) {
+			if at := i - int(binary.LittleEndian.Uint64(offset)); at >= 4 && at < object.FrameHeaderBytes {
+				return true
+			}
+		}
+		return false
+	}
 	f.Add(uint16(0), uint8(1), uint8(0), uint32(0), uint32(len(b)))
 	f.Add(uint16(len(stream)-8), uint8(8), uint8(0), uint32(2*frameLen), uint32(9))
 	f.Add(uint16(0), uint8(0), uint8(8), uint32(frameLen), uint32(9))
 	f.Fuzz(func(t *testing.T, at uint16, flip, cut uint8, off, n uint32) {
+		i := int(at) % len(stream)
+		// A shorter length shifts the table of offsets, which only the frames' numbers reveal. No read
+		// can detect it if a number is changed to match.
+		if cut > 0 && isFrameNumber(i) {
+			flip = 0
+		}
 		changed := bytes.Clone(stream)
-		changed[int(at)%len(changed)] ^= flip
+		changed[i] ^= flip
 		c.forEachVolume(func(_ uint32, v *fakeVolume) { v.blobs[id] = changed })
 		short := &metapb.Run{Base: run.Base, Length: run.Length, Ranges: run.Ranges, Frames: &metapb.Frames{
 			Length: run.Frames.Length - min(run.Frames.Length, uint64(cut)), BlobSize: run.Frames.BlobSize,
