@@ -157,7 +157,9 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 	if text := formatMark(m.source, obj.Row, m.remote.RemoteBucket, key); marksFit(obj.Row, text, "") {
 		u.mark = text
 	}
-	if now, err := sites.Position(object.WithCaller(ctx, nil), m.meta); err != nil {
+	// S3 has no condition against an upload that undoes a later delete. The turn is therefore checked
+	// last, since the worker's next holder may have sent such a delete while this gateway was cut off.
+	if now, err := sites.PositionInTurn(object.WithCaller(ctx, nil), m.meta, m.bucket.Id, m.worker().Name, m.turn); err != nil {
 		return outageError{err}
 	} else if now != nil && u.mark != "" && marksFit(obj.Row, u.mark, formatPosition(now)) {
 		u.position = formatPosition(now)

@@ -189,6 +189,33 @@ func TestALateDeleteRequestDoesNotRemoveANewerObject(t *testing.T) {
 	})
 }
 
+// A gateway that was cut off may go on with a change after another gateway has taken over its
+// worker, and has replicated a later delete of the key. An upload would then bring the object back.
+func TestFormerHolderOfTheWorkerUploadsNothing(t *testing.T) {
+	withSites(t, func(t *testing.T, a, b *site) {
+		a.replicate(b, standbyRules)
+		var once sync.Once
+		b.fail(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			once.Do(func() {
+				assert.Equal(t, http.MethodHead, r.Method)
+				answer, err := a.meta.Read(t.Context(), &metapb.Query{Q: &metapb.Query_Replication{Replication: &metapb.ReplicationQuery{BucketId: a.row().Id}}})
+				assert.NoError(t, err)
+				row := answer.GetReplication().Workers[0]
+				_, err = a.meta.Do(t.Context(), &metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
+					BucketId: row.BucketId, Name: row.Name, Node: "other", Beat: row.Beat,
+				}}})
+				assert.NoError(t, err)
+			})
+			next.ServeHTTP(w, r)
+		})
+		a.put("key", strings.Repeat("x", 100<<10)) // large enough for a HEAD before the upload
+		advanceTime(5 * time.Second)
+		require.Zero(t, len(b.contents()))
+		a.sync() // the gateway takes the worker back, because the other holder is silent
+		require.Equal(t, 1, len(b.contents()))
+	})
+}
+
 func TestChangesWaitInTheFeedWhileTheRemoteIsDown(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.put("deleted", "0")

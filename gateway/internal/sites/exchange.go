@@ -35,6 +35,15 @@ func Position(ctx context.Context, meta metadata.Store) (*metapb.LogPosition, er
 	return a.GetPosition(), err
 }
 
+// PositionInTurn is like Position, but fails if the given turn of a bucket's worker is over.
+func PositionInTurn(ctx context.Context, meta metadata.Store, bucketID []byte, worker string, turn uint64) (*metapb.LogPosition, error) {
+	a, err := (&Local{Meta: meta}).query(ctx, &metapb.ReplicationQuery{BucketId: bucketID, Worker: worker})
+	if err == nil && (len(a.Workers) == 0 || a.Workers[0].Turn != turn) {
+		err = errs.E("sites.PositionInTurn", errs.Unavailable, "turn %d of worker %s is over", turn, worker)
+	}
+	return a.GetPosition(), err
+}
+
 var errOtherPair = errs.E("sites", errs.InvalidBucketState, object.ReplicaOtherPair)
 
 // queryWorker reads the row of the pair's worker and the store's log position. The result's Lost
