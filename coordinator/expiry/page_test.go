@@ -27,7 +27,8 @@ type oneBucket struct {
 	rules    string
 	versions []*metapb.VersionEntry
 	uploads  []*metapb.UploadEntry
-	refuse   int // number of proposals to refuse as if the bucket had changed
+	refuse   int  // number of proposals to refuse as if the bucket had changed
+	down     bool // proposals fail as if there were no quorum
 
 	walk     *metapb.Walk
 	proposed []string
@@ -38,6 +39,9 @@ var actions = map[uint32]string{
 }
 
 func (b *oneBucket) Propose(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
+	if b.down {
+		return nil, errs.E("fake", errs.Unavailable, "no quorum")
+	}
 	if b.refuse > 0 {
 		b.refuse--
 		return &metapb.Result{Failed: true, Kind: uint32(errs.StaleBucket)}, nil
@@ -164,4 +168,20 @@ func TestUnreadableRulesAreReportedAndSkipped(t *testing.T) {
 	_, err := w.Step(t.Context(), today)
 	require.True(t, errs.Is(err, errs.Corrupt), "%v", err)
 	require.Empty(t, b.finish(t, w, today))
+}
+
+func TestRepeatedPageCountsItsVersionsOnce(t *testing.T) {
+	b := &oneBucket{
+		rules: rule("", "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays>"+
+			"<NewerNoncurrentVersions>2</NewerNoncurrentVersions></NoncurrentVersionExpiration>"),
+		versions: []*metapb.VersionEntry{current("a", 20), noncurrent("a", "3", 20), noncurrent("a", "2", 30), noncurrent("a", "1", 40)},
+	}
+	w := b.walker()
+	_, err := w.Step(t.Context(), today)
+	require.NoError(t, err)
+	w.unsaved, b.down = savePages, true // the page of version 3 must store the position
+	_, err = w.Step(t.Context(), today)
+	require.Error(t, err)
+	b.down = false
+	require.Equal(t, []string{"version a 1"}, b.finish(t, w, today))
 }

@@ -60,7 +60,10 @@ func (w *Walker) Step(ctx context.Context, now time.Time) (more bool, err error)
 	}
 	ctx, span := tracing.StartRoot(ctx, "lifecycle.page")
 	span.Text("aws.s3.bucket", w.walk.GetBucket())
-	err = w.scanPage(ctx, now)
+	counted := w.noncurrent
+	if err = w.scanPage(ctx, now); err != nil {
+		w.noncurrent = counted // the page is scanned again
+	}
 	span.End(err)
 	return true, errs.Wrap(op, err)
 }
