@@ -14,6 +14,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -393,11 +394,7 @@ func randomKey(n int) []byte {
 // The client is configured with one follower and one dead address, and still finds the leader.
 func TestUnconfiguredLeaderIsFound(t *testing.T) {
 	c := newTrio(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	gone := l.Addr().String()
-	require.NoError(t, l.Close())
-	client := c.client(t, c.addrs[0], gone)
+	client := c.client(t, c.addrs[0], testenv.RefusingAddress(t))
 	for _, leads := range []int{2, 1, 0, 2} {
 		c.leads.Store(int64(leads))
 		a, err := client.Read(t.Context(), &metapb.Query{})

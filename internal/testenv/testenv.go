@@ -1,7 +1,7 @@
 // Package testenv decides whether a test can run on this machine. A test calls [Need] for each
 // external program that it uses. If the program is missing, the test is skipped with a hint on how
 // to install it. Under CI it fails instead, because .ci/run installs everything. `make test` ends
-// with the list of skipped tests.
+// with the list of skipped tests. [RefusingAddress] stands in for a server that is down.
 package testenv
 
 import (

@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"minikv/internal/testenv"
 )
 
 // commandExceptions lists, by command, the exceptions to the conventions of the CLI, and the
@@ -71,11 +73,10 @@ func TestCommandsShareFlagsAndExitCodes(t *testing.T) {
 		t.Cleanup(s.Close)
 		return s.URL
 	}
-	nobody := httptest.NewServer(nil)
-	nobody.Close()
+	nobody := "http://" + testenv.RefusingAddress(t)
 	// A command that fails to detect a usage error must not connect to a real store.
-	t.Setenv("MINIKV_ENDPOINT", nobody.URL)
-	servers := map[int]string{ExitUnavailable: nobody.URL, ExitDenied: answer(403, "AccessDenied"), ExitNotFound: answer(404, "NotFound")}
+	t.Setenv("MINIKV_ENDPOINT", nobody)
+	servers := map[int]string{ExitUnavailable: nobody, ExitDenied: answer(403, "AccessDenied"), ExitNotFound: answer(404, "NotFound")}
 	samples := sampleArgs(t)
 	for path, c := range leafCommands(newRoot(&env{})) {
 		t.Run(path, func(t *testing.T) {

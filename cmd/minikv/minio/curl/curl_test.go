@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"minikv/internal/testenv"
 )
 
 func TestIsLocal(t *testing.T) {
@@ -48,8 +50,7 @@ func TestExitCodes(t *testing.T) {
 		_, _ = w.Write([]byte("text"))
 	}))
 	defer s.Close()
-	closed := httptest.NewServer(nil)
-	closed.Close()
+	closed := "http://" + testenv.RefusingAddress(t)
 	file := filepath.Join(t.TempDir(), "out")
 	for _, c := range []struct {
 		args []string
@@ -61,7 +62,7 @@ func TestExitCodes(t *testing.T) {
 		{[]string{"-sfI", s.URL + "/missing"}, exitHTTP},
 		{[]string{"-f", "--retry", "5", "--retry-delay", "0.001", "-o", os.DevNull, s.URL + "/soon"}, 0},
 		{[]string{"-s", "-m", "0.05", s.URL + "/slow"}, exitTimeout},
-		{[]string{"-f", closed.URL}, exitConnect},
+		{[]string{"-f", closed}, exitConnect},
 		{[]string{"-d", "x", s.URL}, exitUsage},
 		{[]string{"-X", "POST", s.URL}, exitUsage},
 		{nil, exitUsage},
