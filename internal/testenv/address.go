@@ -3,8 +3,6 @@ package testenv
 import (
 	"net"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // RefusingAddress returns a loopback address, as HOST:PORT, that refuses connections until the test
@@ -12,12 +10,16 @@ import (
 // port to the next server that starts. This port stays in use as the client side of a connection.
 func RefusingAddress(t testing.TB) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() { _ = listener.Close() })
 	// A port that is bound explicitly is not shared with other outgoing connections.
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}
 	conn, err := dialer.Dial("tcp", listener.Addr().String())
-	require.NoError(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn.LocalAddr().String()
 }
