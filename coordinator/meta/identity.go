@@ -148,6 +148,8 @@ func (c *identityChange) put(row *metapb.IdentityRow) error {
 			c.t.remove(identityNameKey(old))
 		}
 		c.noteRulesChanged(row, old)
+	} else if row.Kind == object.KindGroup && row.Ldap != nil {
+		c.noteRulesChanged(row, nil) // an LDAP group can have members before it has a row
 	}
 	if row.Name != "" {
 		at := identityNameKey(row)

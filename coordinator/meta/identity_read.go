@@ -2,6 +2,7 @@ package meta
 
 import (
 	"math"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -26,8 +27,14 @@ func (v *view) caller(q *metapb.CallerQuery) (*metapb.CallerAnswer, error) {
 	if a.Account, err = v.identity(a.Caller.Account); err != nil {
 		return a, err
 	}
+	// The state of a directory user is expressed in fields that gateways of every release enforce.
+	a.Caller.Disabled = a.Caller.Disabled || a.Caller.Ldap.GetMissing()
+	groups, err := v.groupsOf(a.Caller)
+	if err != nil {
+		return a, err
+	}
 	attached := a.Caller.Attached
-	for _, id := range a.Caller.Groups {
+	for _, id := range groups {
 		group, err := v.identity(id)
 		if err != nil {
 			return a, err
@@ -54,6 +61,21 @@ func (v *view) caller(q *metapb.CallerQuery) (*metapb.CallerAnswer, error) {
 		}
 	}
 	return a, nil
+}
+
+// groupsOf returns the IDs of a user's groups, including its LDAP groups that have a row.
+func (v *view) groupsOf(user *metapb.IdentityRow) ([]string, error) {
+	ids := slices.Clone(user.Groups)
+	for _, group := range user.Ldap.GetGroups() {
+		id, found, err := v.s.Get(nil, identityNamed(user.Account, object.KindGroup, group.Name))
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			ids = append(ids, string(id))
+		}
+	}
+	return ids, nil
 }
 
 // identity returns the row of the identity with the given ID, or nil if there is none.

@@ -24,7 +24,8 @@ import (
 //	14 erasure-coded pools, compression
 //	15 recovery from lost disks; histories count shared bytes once
 //	16 histories include the configuration of buckets; purges of single keys; timelines
-const Level = object.LevelSettings
+//	17 passwords; users and groups of an LDAP directory
+const Level = object.LevelSignIn
 
 // LevelOf returns the format level that a command needs, which is the highest needs_level in
 // proto/meta.proto among the fields that are set.

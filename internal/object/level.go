@@ -30,3 +30,6 @@ const LevelTimelines = 16
 
 // LevelBucketNonce is the format level at which a new bucket gets a random nonce.
 const LevelBucketNonce = 16
+
+// LevelSignIn is the format level of passwords, and of the users and groups of an LDAP directory.
+const LevelSignIn = 17

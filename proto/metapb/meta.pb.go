@@ -3075,7 +3075,9 @@ type IdentityRow struct {
 	// Set by minikv import to the import's source and a digest of the row as it was imported. In the
 	// row of an account, it lists the identities that imports have created, so that deleted ones are
 	// not created again.
-	Imported      string `protobuf:"bytes,23,opt,name=imported,proto3" json:"imported,omitempty"`
+	Imported      string        `protobuf:"bytes,23,opt,name=imported,proto3" json:"imported,omitempty"`
+	Login         *LoginProfile `protobuf:"bytes,24,opt,name=login,proto3" json:"login,omitempty"` // set for a user who has a password
+	Ldap          *LdapEntry    `protobuf:"bytes,25,opt,name=ldap,proto3" json:"ldap,omitempty"`   // set for a user or group of an LDAP directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3271,6 +3273,189 @@ func (x *IdentityRow) GetImported() string {
 	return ""
 }
 
+func (x *IdentityRow) GetLogin() *LoginProfile {
+	if x != nil {
+		return x.Login
+	}
+	return nil
+}
+
+func (x *IdentityRow) GetLdap() *LdapEntry {
+	if x != nil {
+		return x.Ldap
+	}
+	return nil
+}
+
+// LoginProfile is the password with which a user signs in to the web console.
+type LoginProfile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Hash          string                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"` // Argon2id, in the PHC string format
+	CreatedMs     int64                  `protobuf:"varint,2,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	ResetRequired bool                   `protobuf:"varint,3,opt,name=reset_required,json=resetRequired,proto3" json:"reset_required,omitempty"` // the next sign-in must set a new password
+	// True if the self-service policy was attached together with the password. It is then also
+	// detached with it.
+	SelfService bool `protobuf:"varint,4,opt,name=self_service,json=selfService,proto3" json:"self_service,omitempty"`
+	// The access keys that the user had at that time. The self-service policy does not apply to them.
+	EarlierKeys   []string `protobuf:"bytes,5,rep,name=earlier_keys,json=earlierKeys,proto3" json:"earlier_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoginProfile) Reset() {
+	*x = LoginProfile{}
+	mi := &file_meta_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoginProfile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoginProfile) ProtoMessage() {}
+
+func (x *LoginProfile) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoginProfile.ProtoReflect.Descriptor instead.
+func (*LoginProfile) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *LoginProfile) GetHash() string {
+	if x != nil {
+		return x.Hash
+	}
+	return ""
+}
+
+func (x *LoginProfile) GetCreatedMs() int64 {
+	if x != nil {
+		return x.CreatedMs
+	}
+	return 0
+}
+
+func (x *LoginProfile) GetResetRequired() bool {
+	if x != nil {
+		return x.ResetRequired
+	}
+	return false
+}
+
+func (x *LoginProfile) GetSelfService() bool {
+	if x != nil {
+		return x.SelfService
+	}
+	return false
+}
+
+func (x *LoginProfile) GetEarlierKeys() []string {
+	if x != nil {
+		return x.EarlierKeys
+	}
+	return nil
+}
+
+// LdapEntry links a user or group to its entry in an LDAP directory. The name of such a row is
+// derived from the normalized DN, so the index of names also finds rows by DN.
+type LdapEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Dn    string                 `protobuf:"bytes,1,opt,name=dn,proto3" json:"dn,omitempty"` // as the directory spells it
+	// The other fields are set only for users.
+	Login string `protobuf:"bytes,2,opt,name=login,proto3" json:"login,omitempty"` // as the directory spells it
+	Uuid  string `protobuf:"bytes,3,opt,name=uuid,proto3" json:"uuid,omitempty"`   // entryUUID or objectGUID; empty if the entry has neither
+	// The user's groups in the directory, as pairs of a row's name and a DN. A group needs no row
+	// until it gets a policy.
+	Groups        []*Pair `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	Missing       bool    `protobuf:"varint,5,opt,name=missing,proto3" json:"missing,omitempty"`                              // the directory no longer has the user, who is locked out
+	SessionNonce  string  `protobuf:"bytes,6,opt,name=session_nonce,json=sessionNonce,proto3" json:"session_nonce,omitempty"` // the user's sessions end when this value changes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LdapEntry) Reset() {
+	*x = LdapEntry{}
+	mi := &file_meta_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LdapEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LdapEntry) ProtoMessage() {}
+
+func (x *LdapEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LdapEntry.ProtoReflect.Descriptor instead.
+func (*LdapEntry) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *LdapEntry) GetDn() string {
+	if x != nil {
+		return x.Dn
+	}
+	return ""
+}
+
+func (x *LdapEntry) GetLogin() string {
+	if x != nil {
+		return x.Login
+	}
+	return ""
+}
+
+func (x *LdapEntry) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
+}
+
+func (x *LdapEntry) GetGroups() []*Pair {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *LdapEntry) GetMissing() bool {
+	if x != nil {
+		return x.Missing
+	}
+	return false
+}
+
+func (x *LdapEntry) GetSessionNonce() string {
+	if x != nil {
+		return x.SessionNonce
+	}
+	return ""
+}
+
 type PolicyVersion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -3282,7 +3467,7 @@ type PolicyVersion struct {
 
 func (x *PolicyVersion) Reset() {
 	*x = PolicyVersion{}
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3479,7 @@ func (x *PolicyVersion) String() string {
 func (*PolicyVersion) ProtoMessage() {}
 
 func (x *PolicyVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3492,7 @@ func (x *PolicyVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersion.ProtoReflect.Descriptor instead.
 func (*PolicyVersion) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{30}
+	return file_meta_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PolicyVersion) GetNumber() uint32 {
@@ -3353,7 +3538,7 @@ type AccessKeyRow struct {
 
 func (x *AccessKeyRow) Reset() {
 	*x = AccessKeyRow{}
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3365,7 +3550,7 @@ func (x *AccessKeyRow) String() string {
 func (*AccessKeyRow) ProtoMessage() {}
 
 func (x *AccessKeyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3378,7 +3563,7 @@ func (x *AccessKeyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKeyRow.ProtoReflect.Descriptor instead.
 func (*AccessKeyRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{31}
+	return file_meta_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AccessKeyRow) GetAccessKey() string {
@@ -3481,7 +3666,7 @@ type ChangedRow struct {
 
 func (x *ChangedRow) Reset() {
 	*x = ChangedRow{}
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3493,7 +3678,7 @@ func (x *ChangedRow) String() string {
 func (*ChangedRow) ProtoMessage() {}
 
 func (x *ChangedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3506,7 +3691,7 @@ func (x *ChangedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedRow.ProtoReflect.Descriptor instead.
 func (*ChangedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{32}
+	return file_meta_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChangedRow) GetRules() uint64 {
@@ -3549,7 +3734,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3561,7 +3746,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3574,7 +3759,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{33}
+	return file_meta_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UsageRow) GetObjects() uint64 {
@@ -3668,7 +3853,7 @@ type RingRow struct {
 
 func (x *RingRow) Reset() {
 	*x = RingRow{}
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3680,7 +3865,7 @@ func (x *RingRow) String() string {
 func (*RingRow) ProtoMessage() {}
 
 func (x *RingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3693,7 +3878,7 @@ func (x *RingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingRow.ProtoReflect.Descriptor instead.
 func (*RingRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{34}
+	return file_meta_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RingRow) GetNumber() uint32 {
@@ -3736,7 +3921,7 @@ type RingSlot struct {
 
 func (x *RingSlot) Reset() {
 	*x = RingSlot{}
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3748,7 +3933,7 @@ func (x *RingSlot) String() string {
 func (*RingSlot) ProtoMessage() {}
 
 func (x *RingSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3761,7 +3946,7 @@ func (x *RingSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingSlot.ProtoReflect.Descriptor instead.
 func (*RingSlot) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{35}
+	return file_meta_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RingSlot) GetKind() uint32 {
@@ -3804,7 +3989,7 @@ type DataKeyRow struct {
 
 func (x *DataKeyRow) Reset() {
 	*x = DataKeyRow{}
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3816,7 +4001,7 @@ func (x *DataKeyRow) String() string {
 func (*DataKeyRow) ProtoMessage() {}
 
 func (x *DataKeyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3829,7 +4014,7 @@ func (x *DataKeyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyRow.ProtoReflect.Descriptor instead.
 func (*DataKeyRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{36}
+	return file_meta_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DataKeyRow) GetId() []byte {
@@ -3881,7 +4066,7 @@ type RunRow struct {
 
 func (x *RunRow) Reset() {
 	*x = RunRow{}
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +4078,7 @@ func (x *RunRow) String() string {
 func (*RunRow) ProtoMessage() {}
 
 func (x *RunRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +4091,7 @@ func (x *RunRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunRow.ProtoReflect.Descriptor instead.
 func (*RunRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{37}
+	return file_meta_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RunRow) GetEpoch() uint64 {
@@ -3958,7 +4143,7 @@ type QueueRow struct {
 
 func (x *QueueRow) Reset() {
 	*x = QueueRow{}
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3970,7 +4155,7 @@ func (x *QueueRow) String() string {
 func (*QueueRow) ProtoMessage() {}
 
 func (x *QueueRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3983,7 +4168,7 @@ func (x *QueueRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueRow.ProtoReflect.Descriptor instead.
 func (*QueueRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{38}
+	return file_meta_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *QueueRow) GetQueuedMs() int64 {
@@ -4049,7 +4234,7 @@ type ShardRow struct {
 
 func (x *ShardRow) Reset() {
 	*x = ShardRow{}
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4061,7 +4246,7 @@ func (x *ShardRow) String() string {
 func (*ShardRow) ProtoMessage() {}
 
 func (x *ShardRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4074,7 +4259,7 @@ func (x *ShardRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardRow.ProtoReflect.Descriptor instead.
 func (*ShardRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{39}
+	return file_meta_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ShardRow) GetShard() uint32 {
@@ -4133,7 +4318,7 @@ type MissingRow struct {
 
 func (x *MissingRow) Reset() {
 	*x = MissingRow{}
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4330,7 @@ func (x *MissingRow) String() string {
 func (*MissingRow) ProtoMessage() {}
 
 func (x *MissingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4343,7 @@ func (x *MissingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRow.ProtoReflect.Descriptor instead.
 func (*MissingRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{40}
+	return file_meta_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MissingRow) GetBlob() []byte {
@@ -4209,7 +4394,7 @@ type PoolRow struct {
 
 func (x *PoolRow) Reset() {
 	*x = PoolRow{}
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4221,7 +4406,7 @@ func (x *PoolRow) String() string {
 func (*PoolRow) ProtoMessage() {}
 
 func (x *PoolRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4234,7 +4419,7 @@ func (x *PoolRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolRow.ProtoReflect.Descriptor instead.
 func (*PoolRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{41}
+	return file_meta_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PoolRow) GetPool() uint32 {
@@ -4294,7 +4479,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_meta_proto_msgTypes[42]
+	mi := &file_meta_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4306,7 +4491,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[42]
+	mi := &file_meta_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4319,7 +4504,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{42}
+	return file_meta_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *VolumeRow) GetNumber() uint32 {
@@ -4421,7 +4606,7 @@ type RebalanceRow struct {
 
 func (x *RebalanceRow) Reset() {
 	*x = RebalanceRow{}
-	mi := &file_meta_proto_msgTypes[43]
+	mi := &file_meta_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4433,7 +4618,7 @@ func (x *RebalanceRow) String() string {
 func (*RebalanceRow) ProtoMessage() {}
 
 func (x *RebalanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[43]
+	mi := &file_meta_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4446,7 +4631,7 @@ func (x *RebalanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRow.ProtoReflect.Descriptor instead.
 func (*RebalanceRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{43}
+	return file_meta_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RebalanceRow) GetRunning() bool {
@@ -4487,7 +4672,7 @@ type MissingCountRow struct {
 
 func (x *MissingCountRow) Reset() {
 	*x = MissingCountRow{}
-	mi := &file_meta_proto_msgTypes[44]
+	mi := &file_meta_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +4684,7 @@ func (x *MissingCountRow) String() string {
 func (*MissingCountRow) ProtoMessage() {}
 
 func (x *MissingCountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[44]
+	mi := &file_meta_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +4697,7 @@ func (x *MissingCountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountRow.ProtoReflect.Descriptor instead.
 func (*MissingCountRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{44}
+	return file_meta_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MissingCountRow) GetCount() uint64 {
@@ -4567,7 +4752,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_meta_proto_msgTypes[45]
+	mi := &file_meta_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4579,7 +4764,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[45]
+	mi := &file_meta_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4592,7 +4777,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{45}
+	return file_meta_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ClusterRow) GetId() []byte {
@@ -4762,7 +4947,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_meta_proto_msgTypes[46]
+	mi := &file_meta_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4774,7 +4959,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[46]
+	mi := &file_meta_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4787,7 +4972,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{46}
+	return file_meta_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SessionRow) GetRenewedEpoch() uint64 {
@@ -4823,7 +5008,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_meta_proto_msgTypes[47]
+	mi := &file_meta_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4835,7 +5020,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[47]
+	mi := &file_meta_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4848,7 +5033,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{47}
+	return file_meta_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Entry) GetLevel() uint32 {
@@ -4963,7 +5148,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_meta_proto_msgTypes[48]
+	mi := &file_meta_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4975,7 +5160,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[48]
+	mi := &file_meta_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4988,7 +5173,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{48}
+	return file_meta_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Command) GetLevel() uint32 {
@@ -6129,7 +6314,7 @@ type CallerRef struct {
 
 func (x *CallerRef) Reset() {
 	*x = CallerRef{}
-	mi := &file_meta_proto_msgTypes[49]
+	mi := &file_meta_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6141,7 +6326,7 @@ func (x *CallerRef) String() string {
 func (*CallerRef) ProtoMessage() {}
 
 func (x *CallerRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[49]
+	mi := &file_meta_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6154,7 +6339,7 @@ func (x *CallerRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerRef.ProtoReflect.Descriptor instead.
 func (*CallerRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{49}
+	return file_meta_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CallerRef) GetId() string {
@@ -6195,7 +6380,7 @@ type ChangeIdentity struct {
 
 func (x *ChangeIdentity) Reset() {
 	*x = ChangeIdentity{}
-	mi := &file_meta_proto_msgTypes[50]
+	mi := &file_meta_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6207,7 +6392,7 @@ func (x *ChangeIdentity) String() string {
 func (*ChangeIdentity) ProtoMessage() {}
 
 func (x *ChangeIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[50]
+	mi := &file_meta_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6220,7 +6405,7 @@ func (x *ChangeIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIdentity.ProtoReflect.Descriptor instead.
 func (*ChangeIdentity) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{50}
+	return file_meta_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ChangeIdentity) GetAccount() string {
@@ -6277,7 +6462,7 @@ type Reseal struct {
 
 func (x *Reseal) Reset() {
 	*x = Reseal{}
-	mi := &file_meta_proto_msgTypes[51]
+	mi := &file_meta_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6289,7 +6474,7 @@ func (x *Reseal) String() string {
 func (*Reseal) ProtoMessage() {}
 
 func (x *Reseal) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[51]
+	mi := &file_meta_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6302,7 +6487,7 @@ func (x *Reseal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reseal.ProtoReflect.Descriptor instead.
 func (*Reseal) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{51}
+	return file_meta_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Reseal) GetKeys() []*Resealed {
@@ -6334,7 +6519,7 @@ type ResealedDataKey struct {
 
 func (x *ResealedDataKey) Reset() {
 	*x = ResealedDataKey{}
-	mi := &file_meta_proto_msgTypes[52]
+	mi := &file_meta_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6346,7 +6531,7 @@ func (x *ResealedDataKey) String() string {
 func (*ResealedDataKey) ProtoMessage() {}
 
 func (x *ResealedDataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[52]
+	mi := &file_meta_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6359,7 +6544,7 @@ func (x *ResealedDataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResealedDataKey.ProtoReflect.Descriptor instead.
 func (*ResealedDataKey) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{52}
+	return file_meta_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ResealedDataKey) GetId() []byte {
@@ -6407,7 +6592,7 @@ type PutDataKey struct {
 
 func (x *PutDataKey) Reset() {
 	*x = PutDataKey{}
-	mi := &file_meta_proto_msgTypes[53]
+	mi := &file_meta_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6419,7 +6604,7 @@ func (x *PutDataKey) String() string {
 func (*PutDataKey) ProtoMessage() {}
 
 func (x *PutDataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[53]
+	mi := &file_meta_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6617,7 @@ func (x *PutDataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDataKey.ProtoReflect.Descriptor instead.
 func (*PutDataKey) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{53}
+	return file_meta_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PutDataKey) GetId() []byte {
@@ -6484,7 +6669,7 @@ type Resealed struct {
 
 func (x *Resealed) Reset() {
 	*x = Resealed{}
-	mi := &file_meta_proto_msgTypes[54]
+	mi := &file_meta_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6496,7 +6681,7 @@ func (x *Resealed) String() string {
 func (*Resealed) ProtoMessage() {}
 
 func (x *Resealed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[54]
+	mi := &file_meta_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6509,7 +6694,7 @@ func (x *Resealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resealed.ProtoReflect.Descriptor instead.
 func (*Resealed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{54}
+	return file_meta_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Resealed) GetAccessKey() string {
@@ -6550,7 +6735,7 @@ type SetRing struct {
 
 func (x *SetRing) Reset() {
 	*x = SetRing{}
-	mi := &file_meta_proto_msgTypes[55]
+	mi := &file_meta_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6562,7 +6747,7 @@ func (x *SetRing) String() string {
 func (*SetRing) ProtoMessage() {}
 
 func (x *SetRing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[55]
+	mi := &file_meta_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6575,7 +6760,7 @@ func (x *SetRing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRing.ProtoReflect.Descriptor instead.
 func (*SetRing) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{55}
+	return file_meta_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetRing) GetNumber() uint32 {
@@ -6619,7 +6804,7 @@ type CountUsage struct {
 
 func (x *CountUsage) Reset() {
 	*x = CountUsage{}
-	mi := &file_meta_proto_msgTypes[56]
+	mi := &file_meta_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6631,7 +6816,7 @@ func (x *CountUsage) String() string {
 func (*CountUsage) ProtoMessage() {}
 
 func (x *CountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[56]
+	mi := &file_meta_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6644,7 +6829,7 @@ func (x *CountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUsage.ProtoReflect.Descriptor instead.
 func (*CountUsage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{56}
+	return file_meta_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CountUsage) GetBucket() string {
@@ -6681,7 +6866,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_meta_proto_msgTypes[57]
+	mi := &file_meta_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6693,7 +6878,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[57]
+	mi := &file_meta_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6706,7 +6891,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{57}
+	return file_meta_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SetQuota) GetBucket() *BucketRef {
@@ -6748,7 +6933,7 @@ type SetVersioning struct {
 
 func (x *SetVersioning) Reset() {
 	*x = SetVersioning{}
-	mi := &file_meta_proto_msgTypes[58]
+	mi := &file_meta_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6760,7 +6945,7 @@ func (x *SetVersioning) String() string {
 func (*SetVersioning) ProtoMessage() {}
 
 func (x *SetVersioning) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[58]
+	mi := &file_meta_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6773,7 +6958,7 @@ func (x *SetVersioning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
 func (*SetVersioning) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{58}
+	return file_meta_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetVersioning) GetBucket() *BucketRef {
@@ -6803,7 +6988,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_meta_proto_msgTypes[59]
+	mi := &file_meta_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6815,7 +7000,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[59]
+	mi := &file_meta_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6828,7 +7013,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{59}
+	return file_meta_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Expire) GetBucket() *BucketRef {
@@ -6873,7 +7058,7 @@ type ExpireItem struct {
 
 func (x *ExpireItem) Reset() {
 	*x = ExpireItem{}
-	mi := &file_meta_proto_msgTypes[60]
+	mi := &file_meta_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6885,7 +7070,7 @@ func (x *ExpireItem) String() string {
 func (*ExpireItem) ProtoMessage() {}
 
 func (x *ExpireItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[60]
+	mi := &file_meta_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6898,7 +7083,7 @@ func (x *ExpireItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireItem.ProtoReflect.Descriptor instead.
 func (*ExpireItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{60}
+	return file_meta_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExpireItem) GetWhat() uint32 {
@@ -6954,7 +7139,7 @@ type ExpireDue struct {
 
 func (x *ExpireDue) Reset() {
 	*x = ExpireDue{}
-	mi := &file_meta_proto_msgTypes[61]
+	mi := &file_meta_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6966,7 +7151,7 @@ func (x *ExpireDue) String() string {
 func (*ExpireDue) ProtoMessage() {}
 
 func (x *ExpireDue) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[61]
+	mi := &file_meta_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6979,7 +7164,7 @@ func (x *ExpireDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireDue.ProtoReflect.Descriptor instead.
 func (*ExpireDue) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{61}
+	return file_meta_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ExpireDue) GetBeforeMs() int64 {
@@ -7008,7 +7193,7 @@ type SetBucketLock struct {
 
 func (x *SetBucketLock) Reset() {
 	*x = SetBucketLock{}
-	mi := &file_meta_proto_msgTypes[62]
+	mi := &file_meta_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7020,7 +7205,7 @@ func (x *SetBucketLock) String() string {
 func (*SetBucketLock) ProtoMessage() {}
 
 func (x *SetBucketLock) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[62]
+	mi := &file_meta_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7033,7 +7218,7 @@ func (x *SetBucketLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBucketLock.ProtoReflect.Descriptor instead.
 func (*SetBucketLock) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{62}
+	return file_meta_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SetBucketLock) GetBucket() *BucketRef {
@@ -7067,7 +7252,7 @@ type SetLock struct {
 
 func (x *SetLock) Reset() {
 	*x = SetLock{}
-	mi := &file_meta_proto_msgTypes[63]
+	mi := &file_meta_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7079,7 +7264,7 @@ func (x *SetLock) String() string {
 func (*SetLock) ProtoMessage() {}
 
 func (x *SetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[63]
+	mi := &file_meta_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7092,7 +7277,7 @@ func (x *SetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLock.ProtoReflect.Descriptor instead.
 func (*SetLock) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{63}
+	return file_meta_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SetLock) GetBucket() *BucketRef {
@@ -7140,7 +7325,7 @@ type DropUnnamed struct {
 
 func (x *DropUnnamed) Reset() {
 	*x = DropUnnamed{}
-	mi := &file_meta_proto_msgTypes[64]
+	mi := &file_meta_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7152,7 +7337,7 @@ func (x *DropUnnamed) String() string {
 func (*DropUnnamed) ProtoMessage() {}
 
 func (x *DropUnnamed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[64]
+	mi := &file_meta_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7165,7 +7350,7 @@ func (x *DropUnnamed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropUnnamed.ProtoReflect.Descriptor instead.
 func (*DropUnnamed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{64}
+	return file_meta_proto_rawDescGZIP(), []int{66}
 }
 
 // BucketRef identifies a bucket in the state in which the gateway authorized a request.
@@ -7184,7 +7369,7 @@ type BucketRef struct {
 
 func (x *BucketRef) Reset() {
 	*x = BucketRef{}
-	mi := &file_meta_proto_msgTypes[65]
+	mi := &file_meta_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7196,7 +7381,7 @@ func (x *BucketRef) String() string {
 func (*BucketRef) ProtoMessage() {}
 
 func (x *BucketRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[65]
+	mi := &file_meta_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7209,7 +7394,7 @@ func (x *BucketRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketRef.ProtoReflect.Descriptor instead.
 func (*BucketRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{65}
+	return file_meta_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BucketRef) GetName() string {
@@ -7258,7 +7443,7 @@ type Written struct {
 
 func (x *Written) Reset() {
 	*x = Written{}
-	mi := &file_meta_proto_msgTypes[66]
+	mi := &file_meta_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7270,7 +7455,7 @@ func (x *Written) String() string {
 func (*Written) ProtoMessage() {}
 
 func (x *Written) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[66]
+	mi := &file_meta_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7283,7 +7468,7 @@ func (x *Written) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Written.ProtoReflect.Descriptor instead.
 func (*Written) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{66}
+	return file_meta_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Written) GetRun() *Run {
@@ -7334,7 +7519,7 @@ type ShardWrite struct {
 
 func (x *ShardWrite) Reset() {
 	*x = ShardWrite{}
-	mi := &file_meta_proto_msgTypes[67]
+	mi := &file_meta_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7346,7 +7531,7 @@ func (x *ShardWrite) String() string {
 func (*ShardWrite) ProtoMessage() {}
 
 func (x *ShardWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[67]
+	mi := &file_meta_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7359,7 +7544,7 @@ func (x *ShardWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardWrite.ProtoReflect.Descriptor instead.
 func (*ShardWrite) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{67}
+	return file_meta_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ShardWrite) GetShard() uint32 {
@@ -7395,7 +7580,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[68]
+	mi := &file_meta_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7407,7 +7592,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[68]
+	mi := &file_meta_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7420,7 +7605,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{68}
+	return file_meta_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Confirmation) GetVolumes() []uint32 {
@@ -7455,7 +7640,7 @@ type Conditions struct {
 
 func (x *Conditions) Reset() {
 	*x = Conditions{}
-	mi := &file_meta_proto_msgTypes[69]
+	mi := &file_meta_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7467,7 +7652,7 @@ func (x *Conditions) String() string {
 func (*Conditions) ProtoMessage() {}
 
 func (x *Conditions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[69]
+	mi := &file_meta_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7480,7 +7665,7 @@ func (x *Conditions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conditions.ProtoReflect.Descriptor instead.
 func (*Conditions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{69}
+	return file_meta_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Conditions) GetIfNoneMatchAny() bool {
@@ -7548,7 +7733,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_meta_proto_msgTypes[70]
+	mi := &file_meta_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7560,7 +7745,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[70]
+	mi := &file_meta_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7573,7 +7758,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{70}
+	return file_meta_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *OpenSession) GetId() []byte {
@@ -7591,7 +7776,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_meta_proto_msgTypes[71]
+	mi := &file_meta_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7603,7 +7788,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[71]
+	mi := &file_meta_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7616,7 +7801,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{71}
+	return file_meta_proto_rawDescGZIP(), []int{73}
 }
 
 type CreateCluster struct {
@@ -7634,7 +7819,7 @@ type CreateCluster struct {
 
 func (x *CreateCluster) Reset() {
 	*x = CreateCluster{}
-	mi := &file_meta_proto_msgTypes[72]
+	mi := &file_meta_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7646,7 +7831,7 @@ func (x *CreateCluster) String() string {
 func (*CreateCluster) ProtoMessage() {}
 
 func (x *CreateCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[72]
+	mi := &file_meta_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7659,7 +7844,7 @@ func (x *CreateCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateCluster.ProtoReflect.Descriptor instead.
 func (*CreateCluster) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{72}
+	return file_meta_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CreateCluster) GetId() []byte {
@@ -7728,7 +7913,7 @@ type TickEpoch struct {
 
 func (x *TickEpoch) Reset() {
 	*x = TickEpoch{}
-	mi := &file_meta_proto_msgTypes[73]
+	mi := &file_meta_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7740,7 +7925,7 @@ func (x *TickEpoch) String() string {
 func (*TickEpoch) ProtoMessage() {}
 
 func (x *TickEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[73]
+	mi := &file_meta_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7753,7 +7938,7 @@ func (x *TickEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TickEpoch.ProtoReflect.Descriptor instead.
 func (*TickEpoch) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{73}
+	return file_meta_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *TickEpoch) GetFrom() uint64 {
@@ -7795,7 +7980,7 @@ type AcceptClock struct {
 
 func (x *AcceptClock) Reset() {
 	*x = AcceptClock{}
-	mi := &file_meta_proto_msgTypes[74]
+	mi := &file_meta_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7807,7 +7992,7 @@ func (x *AcceptClock) String() string {
 func (*AcceptClock) ProtoMessage() {}
 
 func (x *AcceptClock) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[74]
+	mi := &file_meta_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7820,7 +8005,7 @@ func (x *AcceptClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptClock.ProtoReflect.Descriptor instead.
 func (*AcceptClock) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{74}
+	return file_meta_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AcceptClock) GetTimeMs() int64 {
@@ -7846,7 +8031,7 @@ type CreateBucket struct {
 
 func (x *CreateBucket) Reset() {
 	*x = CreateBucket{}
-	mi := &file_meta_proto_msgTypes[75]
+	mi := &file_meta_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7858,7 +8043,7 @@ func (x *CreateBucket) String() string {
 func (*CreateBucket) ProtoMessage() {}
 
 func (x *CreateBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[75]
+	mi := &file_meta_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7871,7 +8056,7 @@ func (x *CreateBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBucket.ProtoReflect.Descriptor instead.
 func (*CreateBucket) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{75}
+	return file_meta_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CreateBucket) GetName() string {
@@ -7942,7 +8127,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_meta_proto_msgTypes[76]
+	mi := &file_meta_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7954,7 +8139,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[76]
+	mi := &file_meta_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7967,7 +8152,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{76}
+	return file_meta_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Document) GetName() string {
@@ -8012,7 +8197,7 @@ type SetBucketConfig struct {
 
 func (x *SetBucketConfig) Reset() {
 	*x = SetBucketConfig{}
-	mi := &file_meta_proto_msgTypes[77]
+	mi := &file_meta_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8024,7 +8209,7 @@ func (x *SetBucketConfig) String() string {
 func (*SetBucketConfig) ProtoMessage() {}
 
 func (x *SetBucketConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[77]
+	mi := &file_meta_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8037,7 +8222,7 @@ func (x *SetBucketConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBucketConfig.ProtoReflect.Descriptor instead.
 func (*SetBucketConfig) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{77}
+	return file_meta_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SetBucketConfig) GetBucket() *BucketRef {
@@ -8112,7 +8297,7 @@ type DeleteBucket struct {
 
 func (x *DeleteBucket) Reset() {
 	*x = DeleteBucket{}
-	mi := &file_meta_proto_msgTypes[78]
+	mi := &file_meta_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8124,7 +8309,7 @@ func (x *DeleteBucket) String() string {
 func (*DeleteBucket) ProtoMessage() {}
 
 func (x *DeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[78]
+	mi := &file_meta_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8137,7 +8322,7 @@ func (x *DeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBucket.ProtoReflect.Descriptor instead.
 func (*DeleteBucket) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{78}
+	return file_meta_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DeleteBucket) GetBucket() *BucketRef {
@@ -8167,7 +8352,7 @@ type NewObject struct {
 
 func (x *NewObject) Reset() {
 	*x = NewObject{}
-	mi := &file_meta_proto_msgTypes[79]
+	mi := &file_meta_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8179,7 +8364,7 @@ func (x *NewObject) String() string {
 func (*NewObject) ProtoMessage() {}
 
 func (x *NewObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[79]
+	mi := &file_meta_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8192,7 +8377,7 @@ func (x *NewObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewObject.ProtoReflect.Descriptor instead.
 func (*NewObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{79}
+	return file_meta_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NewObject) GetSize() uint64 {
@@ -8279,7 +8464,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_meta_proto_msgTypes[80]
+	mi := &file_meta_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8291,7 +8476,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[80]
+	mi := &file_meta_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8304,7 +8489,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{80}
+	return file_meta_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PutObject) GetBucket() *BucketRef {
@@ -8361,7 +8546,7 @@ type Brought struct {
 
 func (x *Brought) Reset() {
 	*x = Brought{}
-	mi := &file_meta_proto_msgTypes[81]
+	mi := &file_meta_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8373,7 +8558,7 @@ func (x *Brought) String() string {
 func (*Brought) ProtoMessage() {}
 
 func (x *Brought) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[81]
+	mi := &file_meta_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8386,7 +8571,7 @@ func (x *Brought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Brought.ProtoReflect.Descriptor instead.
 func (*Brought) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{81}
+	return file_meta_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Brought) GetOrigin() uint64 {
@@ -8413,7 +8598,7 @@ type DeleteObjects struct {
 
 func (x *DeleteObjects) Reset() {
 	*x = DeleteObjects{}
-	mi := &file_meta_proto_msgTypes[82]
+	mi := &file_meta_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8425,7 +8610,7 @@ func (x *DeleteObjects) String() string {
 func (*DeleteObjects) ProtoMessage() {}
 
 func (x *DeleteObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[82]
+	mi := &file_meta_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8438,7 +8623,7 @@ func (x *DeleteObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjects.ProtoReflect.Descriptor instead.
 func (*DeleteObjects) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{82}
+	return file_meta_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DeleteObjects) GetBucket() *BucketRef {
@@ -8470,7 +8655,7 @@ type DeleteKey struct {
 
 func (x *DeleteKey) Reset() {
 	*x = DeleteKey{}
-	mi := &file_meta_proto_msgTypes[83]
+	mi := &file_meta_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8482,7 +8667,7 @@ func (x *DeleteKey) String() string {
 func (*DeleteKey) ProtoMessage() {}
 
 func (x *DeleteKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[83]
+	mi := &file_meta_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8495,7 +8680,7 @@ func (x *DeleteKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKey.ProtoReflect.Descriptor instead.
 func (*DeleteKey) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{83}
+	return file_meta_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DeleteKey) GetKey() string {
@@ -8552,7 +8737,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_meta_proto_msgTypes[84]
+	mi := &file_meta_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8564,7 +8749,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[84]
+	mi := &file_meta_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8577,7 +8762,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{84}
+	return file_meta_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Source) GetBucket() *BucketRef {
@@ -8649,7 +8834,7 @@ type CopyObject struct {
 
 func (x *CopyObject) Reset() {
 	*x = CopyObject{}
-	mi := &file_meta_proto_msgTypes[85]
+	mi := &file_meta_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8661,7 +8846,7 @@ func (x *CopyObject) String() string {
 func (*CopyObject) ProtoMessage() {}
 
 func (x *CopyObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[85]
+	mi := &file_meta_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8674,7 +8859,7 @@ func (x *CopyObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyObject.ProtoReflect.Descriptor instead.
 func (*CopyObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{85}
+	return file_meta_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *CopyObject) GetSource() *Source {
@@ -8795,7 +8980,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_meta_proto_msgTypes[86]
+	mi := &file_meta_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8807,7 +8992,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[86]
+	mi := &file_meta_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8820,7 +9005,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{86}
+	return file_meta_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Move) GetSource() string {
@@ -8862,7 +9047,7 @@ type RenameObject struct {
 
 func (x *RenameObject) Reset() {
 	*x = RenameObject{}
-	mi := &file_meta_proto_msgTypes[87]
+	mi := &file_meta_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8874,7 +9059,7 @@ func (x *RenameObject) String() string {
 func (*RenameObject) ProtoMessage() {}
 
 func (x *RenameObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[87]
+	mi := &file_meta_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8887,7 +9072,7 @@ func (x *RenameObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameObject.ProtoReflect.Descriptor instead.
 func (*RenameObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{87}
+	return file_meta_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RenameObject) GetBucket() *BucketRef {
@@ -8946,7 +9131,7 @@ type PutTags struct {
 
 func (x *PutTags) Reset() {
 	*x = PutTags{}
-	mi := &file_meta_proto_msgTypes[88]
+	mi := &file_meta_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8958,7 +9143,7 @@ func (x *PutTags) String() string {
 func (*PutTags) ProtoMessage() {}
 
 func (x *PutTags) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[88]
+	mi := &file_meta_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8971,7 +9156,7 @@ func (x *PutTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTags.ProtoReflect.Descriptor instead.
 func (*PutTags) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{88}
+	return file_meta_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PutTags) GetBucket() *BucketRef {
@@ -9026,7 +9211,7 @@ type PutAcl struct {
 
 func (x *PutAcl) Reset() {
 	*x = PutAcl{}
-	mi := &file_meta_proto_msgTypes[89]
+	mi := &file_meta_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9038,7 +9223,7 @@ func (x *PutAcl) String() string {
 func (*PutAcl) ProtoMessage() {}
 
 func (x *PutAcl) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[89]
+	mi := &file_meta_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9051,7 +9236,7 @@ func (x *PutAcl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAcl.ProtoReflect.Descriptor instead.
 func (*PutAcl) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{89}
+	return file_meta_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PutAcl) GetBucket() *BucketRef {
@@ -9116,7 +9301,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_meta_proto_msgTypes[90]
+	mi := &file_meta_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9128,7 +9313,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[90]
+	mi := &file_meta_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9141,7 +9326,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{90}
+	return file_meta_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CreateUpload) GetBucket() *BucketRef {
@@ -9239,7 +9424,7 @@ type UploadRef struct {
 
 func (x *UploadRef) Reset() {
 	*x = UploadRef{}
-	mi := &file_meta_proto_msgTypes[91]
+	mi := &file_meta_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9251,7 +9436,7 @@ func (x *UploadRef) String() string {
 func (*UploadRef) ProtoMessage() {}
 
 func (x *UploadRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[91]
+	mi := &file_meta_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9264,7 +9449,7 @@ func (x *UploadRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRef.ProtoReflect.Descriptor instead.
 func (*UploadRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{91}
+	return file_meta_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *UploadRef) GetBucket() *BucketRef {
@@ -9302,7 +9487,7 @@ type PutPart struct {
 
 func (x *PutPart) Reset() {
 	*x = PutPart{}
-	mi := &file_meta_proto_msgTypes[92]
+	mi := &file_meta_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9314,7 +9499,7 @@ func (x *PutPart) String() string {
 func (*PutPart) ProtoMessage() {}
 
 func (x *PutPart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[92]
+	mi := &file_meta_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9327,7 +9512,7 @@ func (x *PutPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPart.ProtoReflect.Descriptor instead.
 func (*PutPart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{92}
+	return file_meta_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PutPart) GetUpload() *UploadRef {
@@ -9390,7 +9575,7 @@ type CopyPart struct {
 
 func (x *CopyPart) Reset() {
 	*x = CopyPart{}
-	mi := &file_meta_proto_msgTypes[93]
+	mi := &file_meta_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9402,7 +9587,7 @@ func (x *CopyPart) String() string {
 func (*CopyPart) ProtoMessage() {}
 
 func (x *CopyPart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[93]
+	mi := &file_meta_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9415,7 +9600,7 @@ func (x *CopyPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPart.ProtoReflect.Descriptor instead.
 func (*CopyPart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{93}
+	return file_meta_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CopyPart) GetUpload() *UploadRef {
@@ -9485,7 +9670,7 @@ type CompletePart struct {
 
 func (x *CompletePart) Reset() {
 	*x = CompletePart{}
-	mi := &file_meta_proto_msgTypes[94]
+	mi := &file_meta_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9497,7 +9682,7 @@ func (x *CompletePart) String() string {
 func (*CompletePart) ProtoMessage() {}
 
 func (x *CompletePart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[94]
+	mi := &file_meta_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9510,7 +9695,7 @@ func (x *CompletePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompletePart.ProtoReflect.Descriptor instead.
 func (*CompletePart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{94}
+	return file_meta_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CompletePart) GetNumber() uint32 {
@@ -9549,7 +9734,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_meta_proto_msgTypes[95]
+	mi := &file_meta_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9561,7 +9746,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[95]
+	mi := &file_meta_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9574,7 +9759,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{95}
+	return file_meta_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CompleteUpload) GetUpload() *UploadRef {
@@ -9635,7 +9820,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_meta_proto_msgTypes[96]
+	mi := &file_meta_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9647,7 +9832,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[96]
+	mi := &file_meta_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9660,7 +9845,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{96}
+	return file_meta_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *AbortUpload) GetUpload() *UploadRef {
@@ -9681,7 +9866,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_meta_proto_msgTypes[97]
+	mi := &file_meta_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9693,7 +9878,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[97]
+	mi := &file_meta_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9706,7 +9891,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{97}
+	return file_meta_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Batch) GetBucket() *BucketRef {
@@ -9742,7 +9927,7 @@ type BatchOp struct {
 
 func (x *BatchOp) Reset() {
 	*x = BatchOp{}
-	mi := &file_meta_proto_msgTypes[98]
+	mi := &file_meta_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9754,7 +9939,7 @@ func (x *BatchOp) String() string {
 func (*BatchOp) ProtoMessage() {}
 
 func (x *BatchOp) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[98]
+	mi := &file_meta_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9767,7 +9952,7 @@ func (x *BatchOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOp.ProtoReflect.Descriptor instead.
 func (*BatchOp) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{98}
+	return file_meta_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *BatchOp) GetKey() string {
@@ -9872,7 +10057,7 @@ type BatchPut struct {
 
 func (x *BatchPut) Reset() {
 	*x = BatchPut{}
-	mi := &file_meta_proto_msgTypes[99]
+	mi := &file_meta_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9884,7 +10069,7 @@ func (x *BatchPut) String() string {
 func (*BatchPut) ProtoMessage() {}
 
 func (x *BatchPut) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[99]
+	mi := &file_meta_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9897,7 +10082,7 @@ func (x *BatchPut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchPut.ProtoReflect.Descriptor instead.
 func (*BatchPut) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{99}
+	return file_meta_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *BatchPut) GetObject() *NewObject {
@@ -9926,7 +10111,7 @@ type ReleaseParts struct {
 
 func (x *ReleaseParts) Reset() {
 	*x = ReleaseParts{}
-	mi := &file_meta_proto_msgTypes[100]
+	mi := &file_meta_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9938,7 +10123,7 @@ func (x *ReleaseParts) String() string {
 func (*ReleaseParts) ProtoMessage() {}
 
 func (x *ReleaseParts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[100]
+	mi := &file_meta_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9951,7 +10136,7 @@ func (x *ReleaseParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseParts.ProtoReflect.Descriptor instead.
 func (*ReleaseParts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{100}
+	return file_meta_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ReleaseParts) GetQueueKey() []byte {
@@ -9979,7 +10164,7 @@ type CollectRuns struct {
 
 func (x *CollectRuns) Reset() {
 	*x = CollectRuns{}
-	mi := &file_meta_proto_msgTypes[101]
+	mi := &file_meta_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9991,7 +10176,7 @@ func (x *CollectRuns) String() string {
 func (*CollectRuns) ProtoMessage() {}
 
 func (x *CollectRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[101]
+	mi := &file_meta_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10004,7 +10189,7 @@ func (x *CollectRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectRuns.ProtoReflect.Descriptor instead.
 func (*CollectRuns) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{101}
+	return file_meta_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *CollectRuns) GetQueueKeys() [][]byte {
@@ -10024,7 +10209,7 @@ type ClearMissing struct {
 
 func (x *ClearMissing) Reset() {
 	*x = ClearMissing{}
-	mi := &file_meta_proto_msgTypes[102]
+	mi := &file_meta_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10036,7 +10221,7 @@ func (x *ClearMissing) String() string {
 func (*ClearMissing) ProtoMessage() {}
 
 func (x *ClearMissing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[102]
+	mi := &file_meta_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10049,7 +10234,7 @@ func (x *ClearMissing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearMissing.ProtoReflect.Descriptor instead.
 func (*ClearMissing) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{102}
+	return file_meta_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ClearMissing) GetRows() []*MissingRow {
@@ -10071,7 +10256,7 @@ type ReportMissing struct {
 
 func (x *ReportMissing) Reset() {
 	*x = ReportMissing{}
-	mi := &file_meta_proto_msgTypes[103]
+	mi := &file_meta_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10083,7 +10268,7 @@ func (x *ReportMissing) String() string {
 func (*ReportMissing) ProtoMessage() {}
 
 func (x *ReportMissing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[103]
+	mi := &file_meta_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10096,7 +10281,7 @@ func (x *ReportMissing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMissing.ProtoReflect.Descriptor instead.
 func (*ReportMissing) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{103}
+	return file_meta_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ReportMissing) GetRows() []*MissingRow {
@@ -10123,7 +10308,7 @@ type PruneCompleted struct {
 
 func (x *PruneCompleted) Reset() {
 	*x = PruneCompleted{}
-	mi := &file_meta_proto_msgTypes[104]
+	mi := &file_meta_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10135,7 +10320,7 @@ func (x *PruneCompleted) String() string {
 func (*PruneCompleted) ProtoMessage() {}
 
 func (x *PruneCompleted) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[104]
+	mi := &file_meta_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10148,7 +10333,7 @@ func (x *PruneCompleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneCompleted.ProtoReflect.Descriptor instead.
 func (*PruneCompleted) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{104}
+	return file_meta_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PruneCompleted) GetBeforeMs() int64 {
@@ -10202,7 +10387,7 @@ type RegisterVolume struct {
 
 func (x *RegisterVolume) Reset() {
 	*x = RegisterVolume{}
-	mi := &file_meta_proto_msgTypes[105]
+	mi := &file_meta_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10214,7 +10399,7 @@ func (x *RegisterVolume) String() string {
 func (*RegisterVolume) ProtoMessage() {}
 
 func (x *RegisterVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[105]
+	mi := &file_meta_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10227,7 +10412,7 @@ func (x *RegisterVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterVolume.ProtoReflect.Descriptor instead.
 func (*RegisterVolume) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{105}
+	return file_meta_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RegisterVolume) GetId() []byte {
@@ -10297,7 +10482,7 @@ type SetVolumeState struct {
 
 func (x *SetVolumeState) Reset() {
 	*x = SetVolumeState{}
-	mi := &file_meta_proto_msgTypes[106]
+	mi := &file_meta_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10309,7 +10494,7 @@ func (x *SetVolumeState) String() string {
 func (*SetVolumeState) ProtoMessage() {}
 
 func (x *SetVolumeState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[106]
+	mi := &file_meta_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10322,7 +10507,7 @@ func (x *SetVolumeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeState.ProtoReflect.Descriptor instead.
 func (*SetVolumeState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{106}
+	return file_meta_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SetVolumeState) GetNumber() uint32 {
@@ -10375,7 +10560,7 @@ type JoinShard struct {
 
 func (x *JoinShard) Reset() {
 	*x = JoinShard{}
-	mi := &file_meta_proto_msgTypes[107]
+	mi := &file_meta_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10387,7 +10572,7 @@ func (x *JoinShard) String() string {
 func (*JoinShard) ProtoMessage() {}
 
 func (x *JoinShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[107]
+	mi := &file_meta_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10400,7 +10585,7 @@ func (x *JoinShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinShard.ProtoReflect.Descriptor instead.
 func (*JoinShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{107}
+	return file_meta_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *JoinShard) GetShard() uint32 {
@@ -10443,7 +10628,7 @@ type FlipShard struct {
 
 func (x *FlipShard) Reset() {
 	*x = FlipShard{}
-	mi := &file_meta_proto_msgTypes[108]
+	mi := &file_meta_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10455,7 +10640,7 @@ func (x *FlipShard) String() string {
 func (*FlipShard) ProtoMessage() {}
 
 func (x *FlipShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[108]
+	mi := &file_meta_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10468,7 +10653,7 @@ func (x *FlipShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlipShard.ProtoReflect.Descriptor instead.
 func (*FlipShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{108}
+	return file_meta_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *FlipShard) GetShard() uint32 {
@@ -10496,7 +10681,7 @@ type CancelJoin struct {
 
 func (x *CancelJoin) Reset() {
 	*x = CancelJoin{}
-	mi := &file_meta_proto_msgTypes[109]
+	mi := &file_meta_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10508,7 +10693,7 @@ func (x *CancelJoin) String() string {
 func (*CancelJoin) ProtoMessage() {}
 
 func (x *CancelJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[109]
+	mi := &file_meta_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10521,7 +10706,7 @@ func (x *CancelJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJoin.ProtoReflect.Descriptor instead.
 func (*CancelJoin) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{109}
+	return file_meta_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CancelJoin) GetShard() uint32 {
@@ -10553,7 +10738,7 @@ type ReleaseShard struct {
 
 func (x *ReleaseShard) Reset() {
 	*x = ReleaseShard{}
-	mi := &file_meta_proto_msgTypes[110]
+	mi := &file_meta_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10565,7 +10750,7 @@ func (x *ReleaseShard) String() string {
 func (*ReleaseShard) ProtoMessage() {}
 
 func (x *ReleaseShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[110]
+	mi := &file_meta_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10578,7 +10763,7 @@ func (x *ReleaseShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseShard.ProtoReflect.Descriptor instead.
 func (*ReleaseShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{110}
+	return file_meta_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ReleaseShard) GetShard() uint32 {
@@ -10620,7 +10805,7 @@ type SetLoadSteps struct {
 
 func (x *SetLoadSteps) Reset() {
 	*x = SetLoadSteps{}
-	mi := &file_meta_proto_msgTypes[111]
+	mi := &file_meta_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10632,7 +10817,7 @@ func (x *SetLoadSteps) String() string {
 func (*SetLoadSteps) ProtoMessage() {}
 
 func (x *SetLoadSteps) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[111]
+	mi := &file_meta_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10645,7 +10830,7 @@ func (x *SetLoadSteps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoadSteps.ProtoReflect.Descriptor instead.
 func (*SetLoadSteps) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{111}
+	return file_meta_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SetLoadSteps) GetNumber() uint32 {
@@ -10674,7 +10859,7 @@ type SetRebalance struct {
 
 func (x *SetRebalance) Reset() {
 	*x = SetRebalance{}
-	mi := &file_meta_proto_msgTypes[112]
+	mi := &file_meta_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10686,7 +10871,7 @@ func (x *SetRebalance) String() string {
 func (*SetRebalance) ProtoMessage() {}
 
 func (x *SetRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[112]
+	mi := &file_meta_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10699,7 +10884,7 @@ func (x *SetRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRebalance.ProtoReflect.Descriptor instead.
 func (*SetRebalance) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{112}
+	return file_meta_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SetRebalance) GetRunning() bool {
@@ -10738,7 +10923,7 @@ type SetReplication struct {
 
 func (x *SetReplication) Reset() {
 	*x = SetReplication{}
-	mi := &file_meta_proto_msgTypes[113]
+	mi := &file_meta_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10750,7 +10935,7 @@ func (x *SetReplication) String() string {
 func (*SetReplication) ProtoMessage() {}
 
 func (x *SetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[113]
+	mi := &file_meta_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10763,7 +10948,7 @@ func (x *SetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplication.ProtoReflect.Descriptor instead.
 func (*SetReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{113}
+	return file_meta_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SetReplication) GetPool() uint32 {
@@ -10798,7 +10983,7 @@ type SetVolumeWeight struct {
 
 func (x *SetVolumeWeight) Reset() {
 	*x = SetVolumeWeight{}
-	mi := &file_meta_proto_msgTypes[114]
+	mi := &file_meta_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10810,7 +10995,7 @@ func (x *SetVolumeWeight) String() string {
 func (*SetVolumeWeight) ProtoMessage() {}
 
 func (x *SetVolumeWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[114]
+	mi := &file_meta_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10823,7 +11008,7 @@ func (x *SetVolumeWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeWeight.ProtoReflect.Descriptor instead.
 func (*SetVolumeWeight) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{114}
+	return file_meta_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SetVolumeWeight) GetNumber() uint32 {
@@ -10850,7 +11035,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_meta_proto_msgTypes[115]
+	mi := &file_meta_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10862,7 +11047,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[115]
+	mi := &file_meta_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10875,7 +11060,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{115}
+	return file_meta_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -10901,7 +11086,7 @@ type ClaimWorker struct {
 
 func (x *ClaimWorker) Reset() {
 	*x = ClaimWorker{}
-	mi := &file_meta_proto_msgTypes[116]
+	mi := &file_meta_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10913,7 +11098,7 @@ func (x *ClaimWorker) String() string {
 func (*ClaimWorker) ProtoMessage() {}
 
 func (x *ClaimWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[116]
+	mi := &file_meta_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10926,7 +11111,7 @@ func (x *ClaimWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimWorker.ProtoReflect.Descriptor instead.
 func (*ClaimWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{116}
+	return file_meta_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ClaimWorker) GetBucketId() []byte {
@@ -10976,7 +11161,7 @@ type AdvanceWorker struct {
 
 func (x *AdvanceWorker) Reset() {
 	*x = AdvanceWorker{}
-	mi := &file_meta_proto_msgTypes[117]
+	mi := &file_meta_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10988,7 +11173,7 @@ func (x *AdvanceWorker) String() string {
 func (*AdvanceWorker) ProtoMessage() {}
 
 func (x *AdvanceWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[117]
+	mi := &file_meta_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11001,7 +11186,7 @@ func (x *AdvanceWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceWorker.ProtoReflect.Descriptor instead.
 func (*AdvanceWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{117}
+	return file_meta_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *AdvanceWorker) GetBucketId() []byte {
@@ -11072,7 +11257,7 @@ type MoveStaged struct {
 
 func (x *MoveStaged) Reset() {
 	*x = MoveStaged{}
-	mi := &file_meta_proto_msgTypes[118]
+	mi := &file_meta_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11084,7 +11269,7 @@ func (x *MoveStaged) String() string {
 func (*MoveStaged) ProtoMessage() {}
 
 func (x *MoveStaged) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[118]
+	mi := &file_meta_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11097,7 +11282,7 @@ func (x *MoveStaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveStaged.ProtoReflect.Descriptor instead.
 func (*MoveStaged) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{118}
+	return file_meta_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *MoveStaged) GetAdvance() *AdvanceWorker {
@@ -11124,7 +11309,7 @@ type MoveItem struct {
 
 func (x *MoveItem) Reset() {
 	*x = MoveItem{}
-	mi := &file_meta_proto_msgTypes[119]
+	mi := &file_meta_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11136,7 +11321,7 @@ func (x *MoveItem) String() string {
 func (*MoveItem) ProtoMessage() {}
 
 func (x *MoveItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[119]
+	mi := &file_meta_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11149,7 +11334,7 @@ func (x *MoveItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveItem.ProtoReflect.Descriptor instead.
 func (*MoveItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{119}
+	return file_meta_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *MoveItem) GetVersion() []byte {
@@ -11207,7 +11392,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_meta_proto_msgTypes[120]
+	mi := &file_meta_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11219,7 +11404,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[120]
+	mi := &file_meta_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11232,7 +11417,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{120}
+	return file_meta_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -11584,7 +11769,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_meta_proto_msgTypes[121]
+	mi := &file_meta_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11596,7 +11781,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[121]
+	mi := &file_meta_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11609,7 +11794,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{121}
+	return file_meta_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *MoveResult) GetSkipped() []uint32 {
@@ -11638,7 +11823,7 @@ type PutResult struct {
 
 func (x *PutResult) Reset() {
 	*x = PutResult{}
-	mi := &file_meta_proto_msgTypes[122]
+	mi := &file_meta_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11650,7 +11835,7 @@ func (x *PutResult) String() string {
 func (*PutResult) ProtoMessage() {}
 
 func (x *PutResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[122]
+	mi := &file_meta_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11663,7 +11848,7 @@ func (x *PutResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutResult.ProtoReflect.Descriptor instead.
 func (*PutResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{122}
+	return file_meta_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *PutResult) GetVersion() []byte {
@@ -11757,7 +11942,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_meta_proto_msgTypes[123]
+	mi := &file_meta_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11769,7 +11954,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[123]
+	mi := &file_meta_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11782,7 +11967,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{123}
+	return file_meta_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DeleteResult) GetKind() uint32 {
@@ -11837,7 +12022,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_meta_proto_msgTypes[124]
+	mi := &file_meta_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11849,7 +12034,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[124]
+	mi := &file_meta_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11862,7 +12047,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{124}
+	return file_meta_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -11890,7 +12075,7 @@ type BatchOpResult struct {
 
 func (x *BatchOpResult) Reset() {
 	*x = BatchOpResult{}
-	mi := &file_meta_proto_msgTypes[125]
+	mi := &file_meta_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11902,7 +12087,7 @@ func (x *BatchOpResult) String() string {
 func (*BatchOpResult) ProtoMessage() {}
 
 func (x *BatchOpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[125]
+	mi := &file_meta_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11915,7 +12100,7 @@ func (x *BatchOpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOpResult.ProtoReflect.Descriptor instead.
 func (*BatchOpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{125}
+	return file_meta_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *BatchOpResult) GetFound() bool {
@@ -11948,7 +12133,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_meta_proto_msgTypes[126]
+	mi := &file_meta_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11960,7 +12145,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[126]
+	mi := &file_meta_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11973,7 +12158,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{126}
+	return file_meta_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *BatchResult) GetResults() []*BatchOpResult {
@@ -11993,7 +12178,7 @@ type ReleaseResult struct {
 
 func (x *ReleaseResult) Reset() {
 	*x = ReleaseResult{}
-	mi := &file_meta_proto_msgTypes[127]
+	mi := &file_meta_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12005,7 +12190,7 @@ func (x *ReleaseResult) String() string {
 func (*ReleaseResult) ProtoMessage() {}
 
 func (x *ReleaseResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[127]
+	mi := &file_meta_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12018,7 +12203,7 @@ func (x *ReleaseResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResult.ProtoReflect.Descriptor instead.
 func (*ReleaseResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{127}
+	return file_meta_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ReleaseResult) GetReleased() uint32 {
@@ -12085,7 +12270,7 @@ type Query struct {
 
 func (x *Query) Reset() {
 	*x = Query{}
-	mi := &file_meta_proto_msgTypes[128]
+	mi := &file_meta_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12097,7 +12282,7 @@ func (x *Query) String() string {
 func (*Query) ProtoMessage() {}
 
 func (x *Query) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[128]
+	mi := &file_meta_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12110,7 +12295,7 @@ func (x *Query) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Query.ProtoReflect.Descriptor instead.
 func (*Query) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{128}
+	return file_meta_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Query) GetQ() isQuery_Q {
@@ -12699,7 +12884,7 @@ type Asker struct {
 
 func (x *Asker) Reset() {
 	*x = Asker{}
-	mi := &file_meta_proto_msgTypes[129]
+	mi := &file_meta_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12711,7 +12896,7 @@ func (x *Asker) String() string {
 func (*Asker) ProtoMessage() {}
 
 func (x *Asker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[129]
+	mi := &file_meta_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12724,7 +12909,7 @@ func (x *Asker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Asker.ProtoReflect.Descriptor instead.
 func (*Asker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{129}
+	return file_meta_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Asker) GetLevel() uint32 {
@@ -12793,7 +12978,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_meta_proto_msgTypes[130]
+	mi := &file_meta_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12805,7 +12990,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[130]
+	mi := &file_meta_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12818,7 +13003,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{130}
+	return file_meta_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Answer) GetIndex() uint64 {
@@ -13395,7 +13580,7 @@ type GetBucketQuery struct {
 
 func (x *GetBucketQuery) Reset() {
 	*x = GetBucketQuery{}
-	mi := &file_meta_proto_msgTypes[131]
+	mi := &file_meta_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13407,7 +13592,7 @@ func (x *GetBucketQuery) String() string {
 func (*GetBucketQuery) ProtoMessage() {}
 
 func (x *GetBucketQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[131]
+	mi := &file_meta_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13420,7 +13605,7 @@ func (x *GetBucketQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketQuery.ProtoReflect.Descriptor instead.
 func (*GetBucketQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{131}
+	return file_meta_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *GetBucketQuery) GetName() string {
@@ -13444,7 +13629,7 @@ type GetConfigQuery struct {
 
 func (x *GetConfigQuery) Reset() {
 	*x = GetConfigQuery{}
-	mi := &file_meta_proto_msgTypes[132]
+	mi := &file_meta_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13456,7 +13641,7 @@ func (x *GetConfigQuery) String() string {
 func (*GetConfigQuery) ProtoMessage() {}
 
 func (x *GetConfigQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[132]
+	mi := &file_meta_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13469,7 +13654,7 @@ func (x *GetConfigQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigQuery.ProtoReflect.Descriptor instead.
 func (*GetConfigQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{132}
+	return file_meta_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *GetConfigQuery) GetBucket() string {
@@ -13507,7 +13692,7 @@ type GetConfigAnswer struct {
 
 func (x *GetConfigAnswer) Reset() {
 	*x = GetConfigAnswer{}
-	mi := &file_meta_proto_msgTypes[133]
+	mi := &file_meta_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13519,7 +13704,7 @@ func (x *GetConfigAnswer) String() string {
 func (*GetConfigAnswer) ProtoMessage() {}
 
 func (x *GetConfigAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[133]
+	mi := &file_meta_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13532,7 +13717,7 @@ func (x *GetConfigAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigAnswer.ProtoReflect.Descriptor instead.
 func (*GetConfigAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{133}
+	return file_meta_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *GetConfigAnswer) GetBucket() *BucketRow {
@@ -13567,7 +13752,7 @@ type CallerQuery struct {
 
 func (x *CallerQuery) Reset() {
 	*x = CallerQuery{}
-	mi := &file_meta_proto_msgTypes[134]
+	mi := &file_meta_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13579,7 +13764,7 @@ func (x *CallerQuery) String() string {
 func (*CallerQuery) ProtoMessage() {}
 
 func (x *CallerQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[134]
+	mi := &file_meta_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13592,7 +13777,7 @@ func (x *CallerQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerQuery.ProtoReflect.Descriptor instead.
 func (*CallerQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{134}
+	return file_meta_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *CallerQuery) GetAccessKey() string {
@@ -13627,7 +13812,7 @@ type CallerAnswer struct {
 
 func (x *CallerAnswer) Reset() {
 	*x = CallerAnswer{}
-	mi := &file_meta_proto_msgTypes[135]
+	mi := &file_meta_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13639,7 +13824,7 @@ func (x *CallerAnswer) String() string {
 func (*CallerAnswer) ProtoMessage() {}
 
 func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[135]
+	mi := &file_meta_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13652,7 +13837,7 @@ func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerAnswer.ProtoReflect.Descriptor instead.
 func (*CallerAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{135}
+	return file_meta_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *CallerAnswer) GetKey() *AccessKeyRow {
@@ -13710,7 +13895,7 @@ type IdentitiesQuery struct {
 
 func (x *IdentitiesQuery) Reset() {
 	*x = IdentitiesQuery{}
-	mi := &file_meta_proto_msgTypes[136]
+	mi := &file_meta_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13722,7 +13907,7 @@ func (x *IdentitiesQuery) String() string {
 func (*IdentitiesQuery) ProtoMessage() {}
 
 func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[136]
+	mi := &file_meta_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13735,7 +13920,7 @@ func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesQuery.ProtoReflect.Descriptor instead.
 func (*IdentitiesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{136}
+	return file_meta_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *IdentitiesQuery) GetAccount() string {
@@ -13809,7 +13994,7 @@ type IdentitiesAnswer struct {
 
 func (x *IdentitiesAnswer) Reset() {
 	*x = IdentitiesAnswer{}
-	mi := &file_meta_proto_msgTypes[137]
+	mi := &file_meta_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13821,7 +14006,7 @@ func (x *IdentitiesAnswer) String() string {
 func (*IdentitiesAnswer) ProtoMessage() {}
 
 func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[137]
+	mi := &file_meta_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13834,7 +14019,7 @@ func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesAnswer.ProtoReflect.Descriptor instead.
 func (*IdentitiesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{137}
+	return file_meta_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *IdentitiesAnswer) GetAny() uint64 {
@@ -13885,7 +14070,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_meta_proto_msgTypes[138]
+	mi := &file_meta_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13897,7 +14082,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[138]
+	mi := &file_meta_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13910,7 +14095,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{138}
+	return file_meta_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *UsageQuery) GetAccount() string {
@@ -13952,7 +14137,7 @@ type UsageAnswer struct {
 
 func (x *UsageAnswer) Reset() {
 	*x = UsageAnswer{}
-	mi := &file_meta_proto_msgTypes[139]
+	mi := &file_meta_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13964,7 +14149,7 @@ func (x *UsageAnswer) String() string {
 func (*UsageAnswer) ProtoMessage() {}
 
 func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[139]
+	mi := &file_meta_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13977,7 +14162,7 @@ func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageAnswer.ProtoReflect.Descriptor instead.
 func (*UsageAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{139}
+	return file_meta_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *UsageAnswer) GetBuckets() []*BucketUsage {
@@ -14011,7 +14196,7 @@ type BucketUsage struct {
 
 func (x *BucketUsage) Reset() {
 	*x = BucketUsage{}
-	mi := &file_meta_proto_msgTypes[140]
+	mi := &file_meta_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14023,7 +14208,7 @@ func (x *BucketUsage) String() string {
 func (*BucketUsage) ProtoMessage() {}
 
 func (x *BucketUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[140]
+	mi := &file_meta_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14036,7 +14221,7 @@ func (x *BucketUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUsage.ProtoReflect.Descriptor instead.
 func (*BucketUsage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{140}
+	return file_meta_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *BucketUsage) GetBucket() *BucketRow {
@@ -14064,7 +14249,7 @@ type RingQuery struct {
 
 func (x *RingQuery) Reset() {
 	*x = RingQuery{}
-	mi := &file_meta_proto_msgTypes[141]
+	mi := &file_meta_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14076,7 +14261,7 @@ func (x *RingQuery) String() string {
 func (*RingQuery) ProtoMessage() {}
 
 func (x *RingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[141]
+	mi := &file_meta_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14089,7 +14274,7 @@ func (x *RingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingQuery.ProtoReflect.Descriptor instead.
 func (*RingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{141}
+	return file_meta_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *RingQuery) GetAfter() string {
@@ -14117,7 +14302,7 @@ type RingAnswer struct {
 
 func (x *RingAnswer) Reset() {
 	*x = RingAnswer{}
-	mi := &file_meta_proto_msgTypes[142]
+	mi := &file_meta_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14129,7 +14314,7 @@ func (x *RingAnswer) String() string {
 func (*RingAnswer) ProtoMessage() {}
 
 func (x *RingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[142]
+	mi := &file_meta_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14142,7 +14327,7 @@ func (x *RingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingAnswer.ProtoReflect.Descriptor instead.
 func (*RingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{142}
+	return file_meta_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RingAnswer) GetKeys() []*RingRow {
@@ -14181,7 +14366,7 @@ type DataKeysQuery struct {
 
 func (x *DataKeysQuery) Reset() {
 	*x = DataKeysQuery{}
-	mi := &file_meta_proto_msgTypes[143]
+	mi := &file_meta_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14193,7 +14378,7 @@ func (x *DataKeysQuery) String() string {
 func (*DataKeysQuery) ProtoMessage() {}
 
 func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[143]
+	mi := &file_meta_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14206,7 +14391,7 @@ func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysQuery.ProtoReflect.Descriptor instead.
 func (*DataKeysQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{143}
+	return file_meta_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *DataKeysQuery) GetIds() [][]byte {
@@ -14254,7 +14439,7 @@ type DataKeysAnswer struct {
 
 func (x *DataKeysAnswer) Reset() {
 	*x = DataKeysAnswer{}
-	mi := &file_meta_proto_msgTypes[144]
+	mi := &file_meta_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14266,7 +14451,7 @@ func (x *DataKeysAnswer) String() string {
 func (*DataKeysAnswer) ProtoMessage() {}
 
 func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[144]
+	mi := &file_meta_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14279,7 +14464,7 @@ func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysAnswer.ProtoReflect.Descriptor instead.
 func (*DataKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{144}
+	return file_meta_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DataKeysAnswer) GetKeys() []*DataKeyRow {
@@ -14308,7 +14493,7 @@ type ListBucketsQuery struct {
 
 func (x *ListBucketsQuery) Reset() {
 	*x = ListBucketsQuery{}
-	mi := &file_meta_proto_msgTypes[145]
+	mi := &file_meta_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14320,7 +14505,7 @@ func (x *ListBucketsQuery) String() string {
 func (*ListBucketsQuery) ProtoMessage() {}
 
 func (x *ListBucketsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[145]
+	mi := &file_meta_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14333,7 +14518,7 @@ func (x *ListBucketsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsQuery.ProtoReflect.Descriptor instead.
 func (*ListBucketsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{145}
+	return file_meta_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ListBucketsQuery) GetOwner() string {
@@ -14374,7 +14559,7 @@ type ListBucketsAnswer struct {
 
 func (x *ListBucketsAnswer) Reset() {
 	*x = ListBucketsAnswer{}
-	mi := &file_meta_proto_msgTypes[146]
+	mi := &file_meta_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14386,7 +14571,7 @@ func (x *ListBucketsAnswer) String() string {
 func (*ListBucketsAnswer) ProtoMessage() {}
 
 func (x *ListBucketsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[146]
+	mi := &file_meta_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14399,7 +14584,7 @@ func (x *ListBucketsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsAnswer.ProtoReflect.Descriptor instead.
 func (*ListBucketsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{146}
+	return file_meta_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListBucketsAnswer) GetBuckets() []*BucketRow {
@@ -14436,7 +14621,7 @@ type GetObjectQuery struct {
 
 func (x *GetObjectQuery) Reset() {
 	*x = GetObjectQuery{}
-	mi := &file_meta_proto_msgTypes[147]
+	mi := &file_meta_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14448,7 +14633,7 @@ func (x *GetObjectQuery) String() string {
 func (*GetObjectQuery) ProtoMessage() {}
 
 func (x *GetObjectQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[147]
+	mi := &file_meta_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14461,7 +14646,7 @@ func (x *GetObjectQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectQuery.ProtoReflect.Descriptor instead.
 func (*GetObjectQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{147}
+	return file_meta_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *GetObjectQuery) GetBucket() string {
@@ -14545,7 +14730,7 @@ type GetObjectAnswer struct {
 
 func (x *GetObjectAnswer) Reset() {
 	*x = GetObjectAnswer{}
-	mi := &file_meta_proto_msgTypes[148]
+	mi := &file_meta_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14557,7 +14742,7 @@ func (x *GetObjectAnswer) String() string {
 func (*GetObjectAnswer) ProtoMessage() {}
 
 func (x *GetObjectAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[148]
+	mi := &file_meta_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14570,7 +14755,7 @@ func (x *GetObjectAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectAnswer.ProtoReflect.Descriptor instead.
 func (*GetObjectAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{148}
+	return file_meta_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *GetObjectAnswer) GetBucket() *BucketRow {
@@ -14625,7 +14810,7 @@ type InlineQuery struct {
 
 func (x *InlineQuery) Reset() {
 	*x = InlineQuery{}
-	mi := &file_meta_proto_msgTypes[149]
+	mi := &file_meta_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14637,7 +14822,7 @@ func (x *InlineQuery) String() string {
 func (*InlineQuery) ProtoMessage() {}
 
 func (x *InlineQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[149]
+	mi := &file_meta_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14650,7 +14835,7 @@ func (x *InlineQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineQuery.ProtoReflect.Descriptor instead.
 func (*InlineQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{149}
+	return file_meta_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *InlineQuery) GetVersion() []byte {
@@ -14670,7 +14855,7 @@ type InlinesQuery struct {
 
 func (x *InlinesQuery) Reset() {
 	*x = InlinesQuery{}
-	mi := &file_meta_proto_msgTypes[150]
+	mi := &file_meta_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14682,7 +14867,7 @@ func (x *InlinesQuery) String() string {
 func (*InlinesQuery) ProtoMessage() {}
 
 func (x *InlinesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[150]
+	mi := &file_meta_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14695,7 +14880,7 @@ func (x *InlinesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinesQuery.ProtoReflect.Descriptor instead.
 func (*InlinesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{150}
+	return file_meta_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *InlinesQuery) GetVersions() [][]byte {
@@ -14716,7 +14901,7 @@ type InlinesAnswer struct {
 
 func (x *InlinesAnswer) Reset() {
 	*x = InlinesAnswer{}
-	mi := &file_meta_proto_msgTypes[151]
+	mi := &file_meta_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14728,7 +14913,7 @@ func (x *InlinesAnswer) String() string {
 func (*InlinesAnswer) ProtoMessage() {}
 
 func (x *InlinesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[151]
+	mi := &file_meta_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14741,7 +14926,7 @@ func (x *InlinesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinesAnswer.ProtoReflect.Descriptor instead.
 func (*InlinesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{151}
+	return file_meta_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *InlinesAnswer) GetFound() []*InlineBytes {
@@ -14763,7 +14948,7 @@ type InlineBytes struct {
 
 func (x *InlineBytes) Reset() {
 	*x = InlineBytes{}
-	mi := &file_meta_proto_msgTypes[152]
+	mi := &file_meta_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14775,7 +14960,7 @@ func (x *InlineBytes) String() string {
 func (*InlineBytes) ProtoMessage() {}
 
 func (x *InlineBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[152]
+	mi := &file_meta_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14788,7 +14973,7 @@ func (x *InlineBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineBytes.ProtoReflect.Descriptor instead.
 func (*InlineBytes) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{152}
+	return file_meta_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *InlineBytes) GetRow() *InlineRow {
@@ -14817,7 +15002,7 @@ type GetObjectsAnswer struct {
 
 func (x *GetObjectsAnswer) Reset() {
 	*x = GetObjectsAnswer{}
-	mi := &file_meta_proto_msgTypes[153]
+	mi := &file_meta_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14829,7 +15014,7 @@ func (x *GetObjectsAnswer) String() string {
 func (*GetObjectsAnswer) ProtoMessage() {}
 
 func (x *GetObjectsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[153]
+	mi := &file_meta_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14842,7 +15027,7 @@ func (x *GetObjectsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectsAnswer.ProtoReflect.Descriptor instead.
 func (*GetObjectsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{153}
+	return file_meta_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *GetObjectsAnswer) GetBucket() *BucketRow {
@@ -14876,7 +15061,7 @@ type FoundObject struct {
 
 func (x *FoundObject) Reset() {
 	*x = FoundObject{}
-	mi := &file_meta_proto_msgTypes[154]
+	mi := &file_meta_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14888,7 +15073,7 @@ func (x *FoundObject) String() string {
 func (*FoundObject) ProtoMessage() {}
 
 func (x *FoundObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[154]
+	mi := &file_meta_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14901,7 +15086,7 @@ func (x *FoundObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundObject.ProtoReflect.Descriptor instead.
 func (*FoundObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{154}
+	return file_meta_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *FoundObject) GetRow() *ObjectRow {
@@ -14927,7 +15112,7 @@ type WorkersQuery struct {
 
 func (x *WorkersQuery) Reset() {
 	*x = WorkersQuery{}
-	mi := &file_meta_proto_msgTypes[155]
+	mi := &file_meta_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14939,7 +15124,7 @@ func (x *WorkersQuery) String() string {
 func (*WorkersQuery) ProtoMessage() {}
 
 func (x *WorkersQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[155]
+	mi := &file_meta_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14952,7 +15137,7 @@ func (x *WorkersQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersQuery.ProtoReflect.Descriptor instead.
 func (*WorkersQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{155}
+	return file_meta_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *WorkersQuery) GetBucketId() []byte {
@@ -14973,7 +15158,7 @@ type WorkersAnswer struct {
 
 func (x *WorkersAnswer) Reset() {
 	*x = WorkersAnswer{}
-	mi := &file_meta_proto_msgTypes[156]
+	mi := &file_meta_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14985,7 +15170,7 @@ func (x *WorkersAnswer) String() string {
 func (*WorkersAnswer) ProtoMessage() {}
 
 func (x *WorkersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[156]
+	mi := &file_meta_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14998,7 +15183,7 @@ func (x *WorkersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersAnswer.ProtoReflect.Descriptor instead.
 func (*WorkersAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{156}
+	return file_meta_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *WorkersAnswer) GetWorkers() []*WorkerRow {
@@ -15033,7 +15218,7 @@ type StagedQuery struct {
 
 func (x *StagedQuery) Reset() {
 	*x = StagedQuery{}
-	mi := &file_meta_proto_msgTypes[157]
+	mi := &file_meta_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15045,7 +15230,7 @@ func (x *StagedQuery) String() string {
 func (*StagedQuery) ProtoMessage() {}
 
 func (x *StagedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[157]
+	mi := &file_meta_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15058,7 +15243,7 @@ func (x *StagedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedQuery.ProtoReflect.Descriptor instead.
 func (*StagedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{157}
+	return file_meta_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *StagedQuery) GetAfter() []byte {
@@ -15085,7 +15270,7 @@ type StagedAnswer struct {
 
 func (x *StagedAnswer) Reset() {
 	*x = StagedAnswer{}
-	mi := &file_meta_proto_msgTypes[158]
+	mi := &file_meta_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15097,7 +15282,7 @@ func (x *StagedAnswer) String() string {
 func (*StagedAnswer) ProtoMessage() {}
 
 func (x *StagedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[158]
+	mi := &file_meta_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15110,7 +15295,7 @@ func (x *StagedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedAnswer.ProtoReflect.Descriptor instead.
 func (*StagedAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{158}
+	return file_meta_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *StagedAnswer) GetObjects() []*StagedObject {
@@ -15137,7 +15322,7 @@ type StagedObject struct {
 
 func (x *StagedObject) Reset() {
 	*x = StagedObject{}
-	mi := &file_meta_proto_msgTypes[159]
+	mi := &file_meta_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15149,7 +15334,7 @@ func (x *StagedObject) String() string {
 func (*StagedObject) ProtoMessage() {}
 
 func (x *StagedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[159]
+	mi := &file_meta_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15162,7 +15347,7 @@ func (x *StagedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedObject.ProtoReflect.Descriptor instead.
 func (*StagedObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{159}
+	return file_meta_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *StagedObject) GetVersion() []byte {
@@ -15201,7 +15386,7 @@ type ListObjectsQuery struct {
 
 func (x *ListObjectsQuery) Reset() {
 	*x = ListObjectsQuery{}
-	mi := &file_meta_proto_msgTypes[160]
+	mi := &file_meta_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15213,7 +15398,7 @@ func (x *ListObjectsQuery) String() string {
 func (*ListObjectsQuery) ProtoMessage() {}
 
 func (x *ListObjectsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[160]
+	mi := &file_meta_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15226,7 +15411,7 @@ func (x *ListObjectsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsQuery.ProtoReflect.Descriptor instead.
 func (*ListObjectsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{160}
+	return file_meta_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListObjectsQuery) GetBucket() string {
@@ -15314,7 +15499,7 @@ type ListObjectsAnswer struct {
 
 func (x *ListObjectsAnswer) Reset() {
 	*x = ListObjectsAnswer{}
-	mi := &file_meta_proto_msgTypes[161]
+	mi := &file_meta_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15326,7 +15511,7 @@ func (x *ListObjectsAnswer) String() string {
 func (*ListObjectsAnswer) ProtoMessage() {}
 
 func (x *ListObjectsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[161]
+	mi := &file_meta_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15339,7 +15524,7 @@ func (x *ListObjectsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsAnswer.ProtoReflect.Descriptor instead.
 func (*ListObjectsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{161}
+	return file_meta_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ListObjectsAnswer) GetBucket() *BucketRow {
@@ -15390,7 +15575,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_meta_proto_msgTypes[162]
+	mi := &file_meta_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15402,7 +15587,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[162]
+	mi := &file_meta_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15415,7 +15600,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{162}
+	return file_meta_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Gone) GetKeys() []string {
@@ -15444,7 +15629,7 @@ type ListEntry struct {
 
 func (x *ListEntry) Reset() {
 	*x = ListEntry{}
-	mi := &file_meta_proto_msgTypes[163]
+	mi := &file_meta_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15456,7 +15641,7 @@ func (x *ListEntry) String() string {
 func (*ListEntry) ProtoMessage() {}
 
 func (x *ListEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[163]
+	mi := &file_meta_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15469,7 +15654,7 @@ func (x *ListEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEntry.ProtoReflect.Descriptor instead.
 func (*ListEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{163}
+	return file_meta_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ListEntry) GetKey() string {
@@ -15512,7 +15697,7 @@ type ListVersionsQuery struct {
 
 func (x *ListVersionsQuery) Reset() {
 	*x = ListVersionsQuery{}
-	mi := &file_meta_proto_msgTypes[164]
+	mi := &file_meta_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15524,7 +15709,7 @@ func (x *ListVersionsQuery) String() string {
 func (*ListVersionsQuery) ProtoMessage() {}
 
 func (x *ListVersionsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[164]
+	mi := &file_meta_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15537,7 +15722,7 @@ func (x *ListVersionsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsQuery.ProtoReflect.Descriptor instead.
 func (*ListVersionsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{164}
+	return file_meta_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ListVersionsQuery) GetBucket() string {
@@ -15601,7 +15786,7 @@ type ListVersionsAnswer struct {
 
 func (x *ListVersionsAnswer) Reset() {
 	*x = ListVersionsAnswer{}
-	mi := &file_meta_proto_msgTypes[165]
+	mi := &file_meta_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15613,7 +15798,7 @@ func (x *ListVersionsAnswer) String() string {
 func (*ListVersionsAnswer) ProtoMessage() {}
 
 func (x *ListVersionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[165]
+	mi := &file_meta_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15626,7 +15811,7 @@ func (x *ListVersionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsAnswer.ProtoReflect.Descriptor instead.
 func (*ListVersionsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{165}
+	return file_meta_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ListVersionsAnswer) GetBucket() *BucketRow {
@@ -15669,7 +15854,7 @@ type VersionEntry struct {
 
 func (x *VersionEntry) Reset() {
 	*x = VersionEntry{}
-	mi := &file_meta_proto_msgTypes[166]
+	mi := &file_meta_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15681,7 +15866,7 @@ func (x *VersionEntry) String() string {
 func (*VersionEntry) ProtoMessage() {}
 
 func (x *VersionEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[166]
+	mi := &file_meta_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15694,7 +15879,7 @@ func (x *VersionEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionEntry.ProtoReflect.Descriptor instead.
 func (*VersionEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{166}
+	return file_meta_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *VersionEntry) GetKey() string {
@@ -15729,7 +15914,7 @@ type GetUploadQuery struct {
 
 func (x *GetUploadQuery) Reset() {
 	*x = GetUploadQuery{}
-	mi := &file_meta_proto_msgTypes[167]
+	mi := &file_meta_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15741,7 +15926,7 @@ func (x *GetUploadQuery) String() string {
 func (*GetUploadQuery) ProtoMessage() {}
 
 func (x *GetUploadQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[167]
+	mi := &file_meta_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15754,7 +15939,7 @@ func (x *GetUploadQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadQuery.ProtoReflect.Descriptor instead.
 func (*GetUploadQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{167}
+	return file_meta_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *GetUploadQuery) GetBucket() string {
@@ -15789,7 +15974,7 @@ type GetUploadAnswer struct {
 
 func (x *GetUploadAnswer) Reset() {
 	*x = GetUploadAnswer{}
-	mi := &file_meta_proto_msgTypes[168]
+	mi := &file_meta_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15801,7 +15986,7 @@ func (x *GetUploadAnswer) String() string {
 func (*GetUploadAnswer) ProtoMessage() {}
 
 func (x *GetUploadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[168]
+	mi := &file_meta_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15814,7 +15999,7 @@ func (x *GetUploadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadAnswer.ProtoReflect.Descriptor instead.
 func (*GetUploadAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{168}
+	return file_meta_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *GetUploadAnswer) GetBucket() *BucketRow {
@@ -15851,7 +16036,7 @@ type ListPartsQuery struct {
 
 func (x *ListPartsQuery) Reset() {
 	*x = ListPartsQuery{}
-	mi := &file_meta_proto_msgTypes[169]
+	mi := &file_meta_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15863,7 +16048,7 @@ func (x *ListPartsQuery) String() string {
 func (*ListPartsQuery) ProtoMessage() {}
 
 func (x *ListPartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[169]
+	mi := &file_meta_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15876,7 +16061,7 @@ func (x *ListPartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsQuery.ProtoReflect.Descriptor instead.
 func (*ListPartsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{169}
+	return file_meta_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ListPartsQuery) GetBucket() string {
@@ -15926,7 +16111,7 @@ type ListPartsAnswer struct {
 
 func (x *ListPartsAnswer) Reset() {
 	*x = ListPartsAnswer{}
-	mi := &file_meta_proto_msgTypes[170]
+	mi := &file_meta_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15938,7 +16123,7 @@ func (x *ListPartsAnswer) String() string {
 func (*ListPartsAnswer) ProtoMessage() {}
 
 func (x *ListPartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[170]
+	mi := &file_meta_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15951,7 +16136,7 @@ func (x *ListPartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsAnswer.ProtoReflect.Descriptor instead.
 func (*ListPartsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{170}
+	return file_meta_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ListPartsAnswer) GetBucket() *BucketRow {
@@ -15996,7 +16181,7 @@ type ListUploadsQuery struct {
 
 func (x *ListUploadsQuery) Reset() {
 	*x = ListUploadsQuery{}
-	mi := &file_meta_proto_msgTypes[171]
+	mi := &file_meta_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16008,7 +16193,7 @@ func (x *ListUploadsQuery) String() string {
 func (*ListUploadsQuery) ProtoMessage() {}
 
 func (x *ListUploadsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[171]
+	mi := &file_meta_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16021,7 +16206,7 @@ func (x *ListUploadsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploadsQuery.ProtoReflect.Descriptor instead.
 func (*ListUploadsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{171}
+	return file_meta_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListUploadsQuery) GetBucket() string {
@@ -16077,7 +16262,7 @@ type ListUploadsAnswer struct {
 
 func (x *ListUploadsAnswer) Reset() {
 	*x = ListUploadsAnswer{}
-	mi := &file_meta_proto_msgTypes[172]
+	mi := &file_meta_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16089,7 +16274,7 @@ func (x *ListUploadsAnswer) String() string {
 func (*ListUploadsAnswer) ProtoMessage() {}
 
 func (x *ListUploadsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[172]
+	mi := &file_meta_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16102,7 +16287,7 @@ func (x *ListUploadsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploadsAnswer.ProtoReflect.Descriptor instead.
 func (*ListUploadsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{172}
+	return file_meta_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ListUploadsAnswer) GetBucket() *BucketRow {
@@ -16136,7 +16321,7 @@ type UploadEntry struct {
 
 func (x *UploadEntry) Reset() {
 	*x = UploadEntry{}
-	mi := &file_meta_proto_msgTypes[173]
+	mi := &file_meta_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16148,7 +16333,7 @@ func (x *UploadEntry) String() string {
 func (*UploadEntry) ProtoMessage() {}
 
 func (x *UploadEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[173]
+	mi := &file_meta_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16161,7 +16346,7 @@ func (x *UploadEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadEntry.ProtoReflect.Descriptor instead.
 func (*UploadEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{173}
+	return file_meta_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *UploadEntry) GetCommonPrefix() string {
@@ -16190,7 +16375,7 @@ type BodyPartsQuery struct {
 
 func (x *BodyPartsQuery) Reset() {
 	*x = BodyPartsQuery{}
-	mi := &file_meta_proto_msgTypes[174]
+	mi := &file_meta_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16202,7 +16387,7 @@ func (x *BodyPartsQuery) String() string {
 func (*BodyPartsQuery) ProtoMessage() {}
 
 func (x *BodyPartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[174]
+	mi := &file_meta_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16215,7 +16400,7 @@ func (x *BodyPartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyPartsQuery.ProtoReflect.Descriptor instead.
 func (*BodyPartsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{174}
+	return file_meta_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *BodyPartsQuery) GetBodyId() []byte {
@@ -16257,7 +16442,7 @@ type BodyPartsAnswer struct {
 
 func (x *BodyPartsAnswer) Reset() {
 	*x = BodyPartsAnswer{}
-	mi := &file_meta_proto_msgTypes[175]
+	mi := &file_meta_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16269,7 +16454,7 @@ func (x *BodyPartsAnswer) String() string {
 func (*BodyPartsAnswer) ProtoMessage() {}
 
 func (x *BodyPartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[175]
+	mi := &file_meta_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16282,7 +16467,7 @@ func (x *BodyPartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyPartsAnswer.ProtoReflect.Descriptor instead.
 func (*BodyPartsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{175}
+	return file_meta_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BodyPartsAnswer) GetBody() *BodyRow {
@@ -16315,7 +16500,7 @@ type RunStatesQuery struct {
 
 func (x *RunStatesQuery) Reset() {
 	*x = RunStatesQuery{}
-	mi := &file_meta_proto_msgTypes[176]
+	mi := &file_meta_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16327,7 +16512,7 @@ func (x *RunStatesQuery) String() string {
 func (*RunStatesQuery) ProtoMessage() {}
 
 func (x *RunStatesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[176]
+	mi := &file_meta_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16340,7 +16525,7 @@ func (x *RunStatesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatesQuery.ProtoReflect.Descriptor instead.
 func (*RunStatesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{176}
+	return file_meta_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RunStatesQuery) GetBases() [][]byte {
@@ -16362,7 +16547,7 @@ type RunState struct {
 
 func (x *RunState) Reset() {
 	*x = RunState{}
-	mi := &file_meta_proto_msgTypes[177]
+	mi := &file_meta_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16374,7 +16559,7 @@ func (x *RunState) String() string {
 func (*RunState) ProtoMessage() {}
 
 func (x *RunState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[177]
+	mi := &file_meta_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16387,7 +16572,7 @@ func (x *RunState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunState.ProtoReflect.Descriptor instead.
 func (*RunState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{177}
+	return file_meta_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RunState) GetState() uint32 {
@@ -16429,7 +16614,7 @@ type RunStatesAnswer struct {
 
 func (x *RunStatesAnswer) Reset() {
 	*x = RunStatesAnswer{}
-	mi := &file_meta_proto_msgTypes[178]
+	mi := &file_meta_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16441,7 +16626,7 @@ func (x *RunStatesAnswer) String() string {
 func (*RunStatesAnswer) ProtoMessage() {}
 
 func (x *RunStatesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[178]
+	mi := &file_meta_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16454,7 +16639,7 @@ func (x *RunStatesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatesAnswer.ProtoReflect.Descriptor instead.
 func (*RunStatesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{178}
+	return file_meta_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RunStatesAnswer) GetStates() []*RunState {
@@ -16486,7 +16671,7 @@ type LayoutQuery struct {
 
 func (x *LayoutQuery) Reset() {
 	*x = LayoutQuery{}
-	mi := &file_meta_proto_msgTypes[179]
+	mi := &file_meta_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16498,7 +16683,7 @@ func (x *LayoutQuery) String() string {
 func (*LayoutQuery) ProtoMessage() {}
 
 func (x *LayoutQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[179]
+	mi := &file_meta_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16511,7 +16696,7 @@ func (x *LayoutQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutQuery.ProtoReflect.Descriptor instead.
 func (*LayoutQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{179}
+	return file_meta_proto_rawDescGZIP(), []int{181}
 }
 
 // Layout is the cluster's row with all pools, shards and volumes. Gateways need it to place and
@@ -16530,7 +16715,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_meta_proto_msgTypes[180]
+	mi := &file_meta_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16542,7 +16727,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[180]
+	mi := &file_meta_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16555,7 +16740,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{180}
+	return file_meta_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Layout) GetCluster() *ClusterRow {
@@ -16611,7 +16796,7 @@ type QueueQuery struct {
 
 func (x *QueueQuery) Reset() {
 	*x = QueueQuery{}
-	mi := &file_meta_proto_msgTypes[181]
+	mi := &file_meta_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16623,7 +16808,7 @@ func (x *QueueQuery) String() string {
 func (*QueueQuery) ProtoMessage() {}
 
 func (x *QueueQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[181]
+	mi := &file_meta_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16636,7 +16821,7 @@ func (x *QueueQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueQuery.ProtoReflect.Descriptor instead.
 func (*QueueQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{181}
+	return file_meta_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *QueueQuery) GetAfter() []byte {
@@ -16663,7 +16848,7 @@ type QueueEntry struct {
 
 func (x *QueueEntry) Reset() {
 	*x = QueueEntry{}
-	mi := &file_meta_proto_msgTypes[182]
+	mi := &file_meta_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16675,7 +16860,7 @@ func (x *QueueEntry) String() string {
 func (*QueueEntry) ProtoMessage() {}
 
 func (x *QueueEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[182]
+	mi := &file_meta_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16688,7 +16873,7 @@ func (x *QueueEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueEntry.ProtoReflect.Descriptor instead.
 func (*QueueEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{182}
+	return file_meta_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *QueueEntry) GetKey() []byte {
@@ -16714,7 +16899,7 @@ type QueueAnswer struct {
 
 func (x *QueueAnswer) Reset() {
 	*x = QueueAnswer{}
-	mi := &file_meta_proto_msgTypes[183]
+	mi := &file_meta_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16726,7 +16911,7 @@ func (x *QueueAnswer) String() string {
 func (*QueueAnswer) ProtoMessage() {}
 
 func (x *QueueAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[183]
+	mi := &file_meta_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16739,7 +16924,7 @@ func (x *QueueAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueAnswer.ProtoReflect.Descriptor instead.
 func (*QueueAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{183}
+	return file_meta_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *QueueAnswer) GetEntries() []*QueueEntry {
@@ -16760,7 +16945,7 @@ type StatsQuery struct {
 
 func (x *StatsQuery) Reset() {
 	*x = StatsQuery{}
-	mi := &file_meta_proto_msgTypes[184]
+	mi := &file_meta_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16772,7 +16957,7 @@ func (x *StatsQuery) String() string {
 func (*StatsQuery) ProtoMessage() {}
 
 func (x *StatsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[184]
+	mi := &file_meta_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16785,7 +16970,7 @@ func (x *StatsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsQuery.ProtoReflect.Descriptor instead.
 func (*StatsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{184}
+	return file_meta_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *StatsQuery) GetDamage() bool {
@@ -16828,7 +17013,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_meta_proto_msgTypes[185]
+	mi := &file_meta_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16840,7 +17025,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[185]
+	mi := &file_meta_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16853,7 +17038,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{185}
+	return file_meta_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *Damage) GetUnreadable() uint64 {
@@ -16910,7 +17095,7 @@ type PoolDamage struct {
 
 func (x *PoolDamage) Reset() {
 	*x = PoolDamage{}
-	mi := &file_meta_proto_msgTypes[186]
+	mi := &file_meta_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16922,7 +17107,7 @@ func (x *PoolDamage) String() string {
 func (*PoolDamage) ProtoMessage() {}
 
 func (x *PoolDamage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[186]
+	mi := &file_meta_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16935,7 +17120,7 @@ func (x *PoolDamage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolDamage.ProtoReflect.Descriptor instead.
 func (*PoolDamage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{186}
+	return file_meta_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *PoolDamage) GetPool() uint32 {
@@ -17001,7 +17186,7 @@ type StatsAnswer struct {
 
 func (x *StatsAnswer) Reset() {
 	*x = StatsAnswer{}
-	mi := &file_meta_proto_msgTypes[187]
+	mi := &file_meta_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17013,7 +17198,7 @@ func (x *StatsAnswer) String() string {
 func (*StatsAnswer) ProtoMessage() {}
 
 func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[187]
+	mi := &file_meta_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17026,7 +17211,7 @@ func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsAnswer.ProtoReflect.Descriptor instead.
 func (*StatsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{187}
+	return file_meta_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *StatsAnswer) GetBuckets() uint64 {
@@ -17244,7 +17429,7 @@ type MissingQuery struct {
 
 func (x *MissingQuery) Reset() {
 	*x = MissingQuery{}
-	mi := &file_meta_proto_msgTypes[188]
+	mi := &file_meta_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17256,7 +17441,7 @@ func (x *MissingQuery) String() string {
 func (*MissingQuery) ProtoMessage() {}
 
 func (x *MissingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[188]
+	mi := &file_meta_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17269,7 +17454,7 @@ func (x *MissingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingQuery.ProtoReflect.Descriptor instead.
 func (*MissingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{188}
+	return file_meta_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *MissingQuery) GetAfter() *MissingRow {
@@ -17304,7 +17489,7 @@ type MissingAnswer struct {
 
 func (x *MissingAnswer) Reset() {
 	*x = MissingAnswer{}
-	mi := &file_meta_proto_msgTypes[189]
+	mi := &file_meta_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17316,7 +17501,7 @@ func (x *MissingAnswer) String() string {
 func (*MissingAnswer) ProtoMessage() {}
 
 func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[189]
+	mi := &file_meta_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17329,7 +17514,7 @@ func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingAnswer.ProtoReflect.Descriptor instead.
 func (*MissingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{189}
+	return file_meta_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *MissingAnswer) GetRows() []*MissingRow {
@@ -17366,7 +17551,7 @@ type RunsQuery struct {
 
 func (x *RunsQuery) Reset() {
 	*x = RunsQuery{}
-	mi := &file_meta_proto_msgTypes[190]
+	mi := &file_meta_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17378,7 +17563,7 @@ func (x *RunsQuery) String() string {
 func (*RunsQuery) ProtoMessage() {}
 
 func (x *RunsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[190]
+	mi := &file_meta_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17391,7 +17576,7 @@ func (x *RunsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsQuery.ProtoReflect.Descriptor instead.
 func (*RunsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{190}
+	return file_meta_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RunsQuery) GetAfter() []byte {
@@ -17432,7 +17617,7 @@ type RunsAnswer struct {
 
 func (x *RunsAnswer) Reset() {
 	*x = RunsAnswer{}
-	mi := &file_meta_proto_msgTypes[191]
+	mi := &file_meta_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17444,7 +17629,7 @@ func (x *RunsAnswer) String() string {
 func (*RunsAnswer) ProtoMessage() {}
 
 func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[191]
+	mi := &file_meta_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17457,7 +17642,7 @@ func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsAnswer.ProtoReflect.Descriptor instead.
 func (*RunsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{191}
+	return file_meta_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RunsAnswer) GetRuns() []*Run {
@@ -17483,7 +17668,7 @@ type MissingCountsQuery struct {
 
 func (x *MissingCountsQuery) Reset() {
 	*x = MissingCountsQuery{}
-	mi := &file_meta_proto_msgTypes[192]
+	mi := &file_meta_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17495,7 +17680,7 @@ func (x *MissingCountsQuery) String() string {
 func (*MissingCountsQuery) ProtoMessage() {}
 
 func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[192]
+	mi := &file_meta_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17508,7 +17693,7 @@ func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsQuery.ProtoReflect.Descriptor instead.
 func (*MissingCountsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{192}
+	return file_meta_proto_rawDescGZIP(), []int{194}
 }
 
 type MissingCount struct {
@@ -17523,7 +17708,7 @@ type MissingCount struct {
 
 func (x *MissingCount) Reset() {
 	*x = MissingCount{}
-	mi := &file_meta_proto_msgTypes[193]
+	mi := &file_meta_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17535,7 +17720,7 @@ func (x *MissingCount) String() string {
 func (*MissingCount) ProtoMessage() {}
 
 func (x *MissingCount) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[193]
+	mi := &file_meta_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17548,7 +17733,7 @@ func (x *MissingCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCount.ProtoReflect.Descriptor instead.
 func (*MissingCount) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{193}
+	return file_meta_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *MissingCount) GetPool() uint32 {
@@ -17588,7 +17773,7 @@ type MissingCountsAnswer struct {
 
 func (x *MissingCountsAnswer) Reset() {
 	*x = MissingCountsAnswer{}
-	mi := &file_meta_proto_msgTypes[194]
+	mi := &file_meta_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17600,7 +17785,7 @@ func (x *MissingCountsAnswer) String() string {
 func (*MissingCountsAnswer) ProtoMessage() {}
 
 func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[194]
+	mi := &file_meta_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17613,7 +17798,7 @@ func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsAnswer.ProtoReflect.Descriptor instead.
 func (*MissingCountsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{194}
+	return file_meta_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *MissingCountsAnswer) GetCounts() []*MissingCount {
@@ -17638,7 +17823,7 @@ type AuditQuery struct {
 
 func (x *AuditQuery) Reset() {
 	*x = AuditQuery{}
-	mi := &file_meta_proto_msgTypes[195]
+	mi := &file_meta_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17650,7 +17835,7 @@ func (x *AuditQuery) String() string {
 func (*AuditQuery) ProtoMessage() {}
 
 func (x *AuditQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[195]
+	mi := &file_meta_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17663,7 +17848,7 @@ func (x *AuditQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditQuery.ProtoReflect.Descriptor instead.
 func (*AuditQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{195}
+	return file_meta_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *AuditQuery) GetAfter() []byte {
@@ -17709,7 +17894,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_meta_proto_msgTypes[196]
+	mi := &file_meta_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17721,7 +17906,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[196]
+	mi := &file_meta_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17734,7 +17919,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{196}
+	return file_meta_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *AuditAnswer) GetObjects() uint64 {
@@ -17790,7 +17975,7 @@ type Dangling struct {
 
 func (x *Dangling) Reset() {
 	*x = Dangling{}
-	mi := &file_meta_proto_msgTypes[197]
+	mi := &file_meta_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17802,7 +17987,7 @@ func (x *Dangling) String() string {
 func (*Dangling) ProtoMessage() {}
 
 func (x *Dangling) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[197]
+	mi := &file_meta_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17815,7 +18000,7 @@ func (x *Dangling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dangling.ProtoReflect.Descriptor instead.
 func (*Dangling) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{197}
+	return file_meta_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *Dangling) GetRow() string {
@@ -17845,7 +18030,7 @@ type WholeSum struct {
 
 func (x *WholeSum) Reset() {
 	*x = WholeSum{}
-	mi := &file_meta_proto_msgTypes[198]
+	mi := &file_meta_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17857,7 +18042,7 @@ func (x *WholeSum) String() string {
 func (*WholeSum) ProtoMessage() {}
 
 func (x *WholeSum) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[198]
+	mi := &file_meta_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17870,7 +18055,7 @@ func (x *WholeSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WholeSum.ProtoReflect.Descriptor instead.
 func (*WholeSum) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{198}
+	return file_meta_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *WholeSum) GetRow() string {
@@ -17906,7 +18091,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_meta_proto_msgTypes[199]
+	mi := &file_meta_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17918,7 +18103,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[199]
+	mi := &file_meta_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17931,7 +18116,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{199}
+	return file_meta_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *Moment) GetStamp() []byte {
@@ -17969,7 +18154,7 @@ type PastRow struct {
 
 func (x *PastRow) Reset() {
 	*x = PastRow{}
-	mi := &file_meta_proto_msgTypes[200]
+	mi := &file_meta_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17981,7 +18166,7 @@ func (x *PastRow) String() string {
 func (*PastRow) ProtoMessage() {}
 
 func (x *PastRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[200]
+	mi := &file_meta_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17994,7 +18179,7 @@ func (x *PastRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastRow.ProtoReflect.Descriptor instead.
 func (*PastRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{200}
+	return file_meta_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *PastRow) GetWas() *ObjectRow {
@@ -18062,7 +18247,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18074,7 +18259,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18087,7 +18272,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{201}
+	return file_meta_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *Setting) GetName() string {
@@ -18182,7 +18367,7 @@ type PastSettingRow struct {
 
 func (x *PastSettingRow) Reset() {
 	*x = PastSettingRow{}
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18194,7 +18379,7 @@ func (x *PastSettingRow) String() string {
 func (*PastSettingRow) ProtoMessage() {}
 
 func (x *PastSettingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18207,7 +18392,7 @@ func (x *PastSettingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSettingRow.ProtoReflect.Descriptor instead.
 func (*PastSettingRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{202}
+	return file_meta_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *PastSettingRow) GetWas() *Setting {
@@ -18256,7 +18441,7 @@ type SharedRow struct {
 
 func (x *SharedRow) Reset() {
 	*x = SharedRow{}
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18268,7 +18453,7 @@ func (x *SharedRow) String() string {
 func (*SharedRow) ProtoMessage() {}
 
 func (x *SharedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18281,7 +18466,7 @@ func (x *SharedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRow.ProtoReflect.Descriptor instead.
 func (*SharedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{203}
+	return file_meta_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *SharedRow) GetReferences() uint64 {
@@ -18313,7 +18498,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18325,7 +18510,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18338,7 +18523,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{204}
+	return file_meta_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *Hold) GetKind() uint32 {
@@ -18385,7 +18570,7 @@ type HistoryRow struct {
 
 func (x *HistoryRow) Reset() {
 	*x = HistoryRow{}
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18397,7 +18582,7 @@ func (x *HistoryRow) String() string {
 func (*HistoryRow) ProtoMessage() {}
 
 func (x *HistoryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18410,7 +18595,7 @@ func (x *HistoryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRow.ProtoReflect.Descriptor instead.
 func (*HistoryRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{205}
+	return file_meta_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *HistoryRow) GetName() string {
@@ -18479,7 +18664,7 @@ type SnapshotRow struct {
 
 func (x *SnapshotRow) Reset() {
 	*x = SnapshotRow{}
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18491,7 +18676,7 @@ func (x *SnapshotRow) String() string {
 func (*SnapshotRow) ProtoMessage() {}
 
 func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18504,7 +18689,7 @@ func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRow.ProtoReflect.Descriptor instead.
 func (*SnapshotRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{206}
+	return file_meta_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *SnapshotRow) GetName() string {
@@ -18543,7 +18728,7 @@ type RestoreSpec struct {
 
 func (x *RestoreSpec) Reset() {
 	*x = RestoreSpec{}
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18555,7 +18740,7 @@ func (x *RestoreSpec) String() string {
 func (*RestoreSpec) ProtoMessage() {}
 
 func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18568,7 +18753,7 @@ func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSpec.ProtoReflect.Descriptor instead.
 func (*RestoreSpec) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{207}
+	return file_meta_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RestoreSpec) GetPrefix() string {
@@ -18651,7 +18836,7 @@ type RestoreCounts struct {
 
 func (x *RestoreCounts) Reset() {
 	*x = RestoreCounts{}
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18663,7 +18848,7 @@ func (x *RestoreCounts) String() string {
 func (*RestoreCounts) ProtoMessage() {}
 
 func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18676,7 +18861,7 @@ func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCounts.ProtoReflect.Descriptor instead.
 func (*RestoreCounts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{208}
+	return file_meta_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *RestoreCounts) GetExamined() uint64 {
@@ -18757,7 +18942,7 @@ type RestoreRow struct {
 
 func (x *RestoreRow) Reset() {
 	*x = RestoreRow{}
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18769,7 +18954,7 @@ func (x *RestoreRow) String() string {
 func (*RestoreRow) ProtoMessage() {}
 
 func (x *RestoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18782,7 +18967,7 @@ func (x *RestoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRow.ProtoReflect.Descriptor instead.
 func (*RestoreRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{209}
+	return file_meta_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *RestoreRow) GetId() []byte {
@@ -18880,7 +19065,7 @@ type SetSoftDelete struct {
 
 func (x *SetSoftDelete) Reset() {
 	*x = SetSoftDelete{}
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18892,7 +19077,7 @@ func (x *SetSoftDelete) String() string {
 func (*SetSoftDelete) ProtoMessage() {}
 
 func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18905,7 +19090,7 @@ func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSoftDelete.ProtoReflect.Descriptor instead.
 func (*SetSoftDelete) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{210}
+	return file_meta_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *SetSoftDelete) GetBucket() string {
@@ -18940,7 +19125,7 @@ type TrimHistory struct {
 
 func (x *TrimHistory) Reset() {
 	*x = TrimHistory{}
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18952,7 +19137,7 @@ func (x *TrimHistory) String() string {
 func (*TrimHistory) ProtoMessage() {}
 
 func (x *TrimHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18965,7 +19150,7 @@ func (x *TrimHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimHistory.ProtoReflect.Descriptor instead.
 func (*TrimHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{211}
+	return file_meta_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *TrimHistory) GetBucketId() []byte {
@@ -19021,7 +19206,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19033,7 +19218,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19046,7 +19231,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{212}
+	return file_meta_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *TrimResult) GetRows() uint64 {
@@ -19121,7 +19306,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19133,7 +19318,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19146,7 +19331,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{213}
+	return file_meta_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *PurgeHistory) GetBucketId() []byte {
@@ -19197,7 +19382,7 @@ type SetSnapshot struct {
 
 func (x *SetSnapshot) Reset() {
 	*x = SetSnapshot{}
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19209,7 +19394,7 @@ func (x *SetSnapshot) String() string {
 func (*SetSnapshot) ProtoMessage() {}
 
 func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19222,7 +19407,7 @@ func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSnapshot.ProtoReflect.Descriptor instead.
 func (*SetSnapshot) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{214}
+	return file_meta_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *SetSnapshot) GetBucket() string {
@@ -19272,7 +19457,7 @@ type StartRestore struct {
 
 func (x *StartRestore) Reset() {
 	*x = StartRestore{}
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19284,7 +19469,7 @@ func (x *StartRestore) String() string {
 func (*StartRestore) ProtoMessage() {}
 
 func (x *StartRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19297,7 +19482,7 @@ func (x *StartRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRestore.ProtoReflect.Descriptor instead.
 func (*StartRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{215}
+	return file_meta_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *StartRestore) GetBucket() string {
@@ -19346,7 +19531,7 @@ type PastSettingRef struct {
 
 func (x *PastSettingRef) Reset() {
 	*x = PastSettingRef{}
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19358,7 +19543,7 @@ func (x *PastSettingRef) String() string {
 func (*PastSettingRef) ProtoMessage() {}
 
 func (x *PastSettingRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19371,7 +19556,7 @@ func (x *PastSettingRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSettingRef.ProtoReflect.Descriptor instead.
 func (*PastSettingRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{216}
+	return file_meta_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *PastSettingRef) GetName() string {
@@ -19410,7 +19595,7 @@ type PutBack struct {
 
 func (x *PutBack) Reset() {
 	*x = PutBack{}
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19422,7 +19607,7 @@ func (x *PutBack) String() string {
 func (*PutBack) ProtoMessage() {}
 
 func (x *PutBack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19435,7 +19620,7 @@ func (x *PutBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBack.ProtoReflect.Descriptor instead.
 func (*PutBack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{217}
+	return file_meta_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *PutBack) GetJob() []byte {
@@ -19522,7 +19707,7 @@ type PutBackItem struct {
 
 func (x *PutBackItem) Reset() {
 	*x = PutBackItem{}
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19534,7 +19719,7 @@ func (x *PutBackItem) String() string {
 func (*PutBackItem) ProtoMessage() {}
 
 func (x *PutBackItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19547,7 +19732,7 @@ func (x *PutBackItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackItem.ProtoReflect.Descriptor instead.
 func (*PutBackItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{218}
+	return file_meta_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *PutBackItem) GetKey() string {
@@ -19590,7 +19775,7 @@ type InterruptRestore struct {
 
 func (x *InterruptRestore) Reset() {
 	*x = InterruptRestore{}
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19602,7 +19787,7 @@ func (x *InterruptRestore) String() string {
 func (*InterruptRestore) ProtoMessage() {}
 
 func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19615,7 +19800,7 @@ func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterruptRestore.ProtoReflect.Descriptor instead.
 func (*InterruptRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{219}
+	return file_meta_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *InterruptRestore) GetJob() []byte {
@@ -19657,7 +19842,7 @@ type HistoryQuery struct {
 
 func (x *HistoryQuery) Reset() {
 	*x = HistoryQuery{}
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19669,7 +19854,7 @@ func (x *HistoryQuery) String() string {
 func (*HistoryQuery) ProtoMessage() {}
 
 func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19682,7 +19867,7 @@ func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryQuery.ProtoReflect.Descriptor instead.
 func (*HistoryQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{220}
+	return file_meta_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *HistoryQuery) GetBucket() string {
@@ -19732,7 +19917,7 @@ type OlderQuery struct {
 
 func (x *OlderQuery) Reset() {
 	*x = OlderQuery{}
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19744,7 +19929,7 @@ func (x *OlderQuery) String() string {
 func (*OlderQuery) ProtoMessage() {}
 
 func (x *OlderQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19757,7 +19942,7 @@ func (x *OlderQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OlderQuery.ProtoReflect.Descriptor instead.
 func (*OlderQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{221}
+	return file_meta_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *OlderQuery) GetBucketId() []byte {
@@ -19792,7 +19977,7 @@ type OlderAnswer struct {
 
 func (x *OlderAnswer) Reset() {
 	*x = OlderAnswer{}
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19804,7 +19989,7 @@ func (x *OlderAnswer) String() string {
 func (*OlderAnswer) ProtoMessage() {}
 
 func (x *OlderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19817,7 +20002,7 @@ func (x *OlderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OlderAnswer.ProtoReflect.Descriptor instead.
 func (*OlderAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{222}
+	return file_meta_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *OlderAnswer) GetObjects() uint64 {
@@ -19853,7 +20038,7 @@ type HistoryAnswer struct {
 
 func (x *HistoryAnswer) Reset() {
 	*x = HistoryAnswer{}
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19865,7 +20050,7 @@ func (x *HistoryAnswer) String() string {
 func (*HistoryAnswer) ProtoMessage() {}
 
 func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19878,7 +20063,7 @@ func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryAnswer.ProtoReflect.Descriptor instead.
 func (*HistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{223}
+	return file_meta_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *HistoryAnswer) GetKeepS() uint32 {
@@ -19926,7 +20111,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19938,7 +20123,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19951,7 +20136,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{224}
+	return file_meta_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *BucketHistory) GetBucket() *BucketRow {
@@ -20028,7 +20213,7 @@ type MomentQuery struct {
 
 func (x *MomentQuery) Reset() {
 	*x = MomentQuery{}
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20040,7 +20225,7 @@ func (x *MomentQuery) String() string {
 func (*MomentQuery) ProtoMessage() {}
 
 func (x *MomentQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20053,7 +20238,7 @@ func (x *MomentQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentQuery.ProtoReflect.Descriptor instead.
 func (*MomentQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{225}
+	return file_meta_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *MomentQuery) GetBucket() string {
@@ -20087,7 +20272,7 @@ type MomentAnswer struct {
 
 func (x *MomentAnswer) Reset() {
 	*x = MomentAnswer{}
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20099,7 +20284,7 @@ func (x *MomentAnswer) String() string {
 func (*MomentAnswer) ProtoMessage() {}
 
 func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20112,7 +20297,7 @@ func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentAnswer.ProtoReflect.Descriptor instead.
 func (*MomentAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{226}
+	return file_meta_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *MomentAnswer) GetBucket() *BucketRow {
@@ -20195,7 +20380,7 @@ type RestorePlanQuery struct {
 
 func (x *RestorePlanQuery) Reset() {
 	*x = RestorePlanQuery{}
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20207,7 +20392,7 @@ func (x *RestorePlanQuery) String() string {
 func (*RestorePlanQuery) ProtoMessage() {}
 
 func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20220,7 +20405,7 @@ func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanQuery.ProtoReflect.Descriptor instead.
 func (*RestorePlanQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{227}
+	return file_meta_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *RestorePlanQuery) GetJob() []byte {
@@ -20284,7 +20469,7 @@ type RestorePlanAnswer struct {
 
 func (x *RestorePlanAnswer) Reset() {
 	*x = RestorePlanAnswer{}
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20296,7 +20481,7 @@ func (x *RestorePlanAnswer) String() string {
 func (*RestorePlanAnswer) ProtoMessage() {}
 
 func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20309,7 +20494,7 @@ func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanAnswer.ProtoReflect.Descriptor instead.
 func (*RestorePlanAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{228}
+	return file_meta_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *RestorePlanAnswer) GetStep() *PutBack {
@@ -20382,7 +20567,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20394,7 +20579,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20407,7 +20592,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{229}
+	return file_meta_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *SettingChange) GetWas() *Setting {
@@ -20476,7 +20661,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20488,7 +20673,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20501,7 +20686,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{230}
+	return file_meta_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Change) GetKey() string {
@@ -20555,7 +20740,7 @@ type RestoresQuery struct {
 
 func (x *RestoresQuery) Reset() {
 	*x = RestoresQuery{}
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20567,7 +20752,7 @@ func (x *RestoresQuery) String() string {
 func (*RestoresQuery) ProtoMessage() {}
 
 func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20580,7 +20765,7 @@ func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresQuery.ProtoReflect.Descriptor instead.
 func (*RestoresQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{231}
+	return file_meta_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *RestoresQuery) GetIds() [][]byte {
@@ -20605,7 +20790,7 @@ type DeletedQuery struct {
 
 func (x *DeletedQuery) Reset() {
 	*x = DeletedQuery{}
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20617,7 +20802,7 @@ func (x *DeletedQuery) String() string {
 func (*DeletedQuery) ProtoMessage() {}
 
 func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20630,7 +20815,7 @@ func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedQuery.ProtoReflect.Descriptor instead.
 func (*DeletedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{232}
+	return file_meta_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *DeletedQuery) GetBucket() string {
@@ -20684,7 +20869,7 @@ type RestoresAnswer struct {
 
 func (x *RestoresAnswer) Reset() {
 	*x = RestoresAnswer{}
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20696,7 +20881,7 @@ func (x *RestoresAnswer) String() string {
 func (*RestoresAnswer) ProtoMessage() {}
 
 func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20709,7 +20894,7 @@ func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresAnswer.ProtoReflect.Descriptor instead.
 func (*RestoresAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{233}
+	return file_meta_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *RestoresAnswer) GetJobs() []*RestoreRow {
@@ -20733,7 +20918,7 @@ type DiffQuery struct {
 
 func (x *DiffQuery) Reset() {
 	*x = DiffQuery{}
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20745,7 +20930,7 @@ func (x *DiffQuery) String() string {
 func (*DiffQuery) ProtoMessage() {}
 
 func (x *DiffQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20758,7 +20943,7 @@ func (x *DiffQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffQuery.ProtoReflect.Descriptor instead.
 func (*DiffQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{234}
+	return file_meta_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *DiffQuery) GetBucket() string {
@@ -20809,7 +20994,7 @@ type DiffAnswer struct {
 
 func (x *DiffAnswer) Reset() {
 	*x = DiffAnswer{}
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20821,7 +21006,7 @@ func (x *DiffAnswer) String() string {
 func (*DiffAnswer) ProtoMessage() {}
 
 func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20834,7 +21019,7 @@ func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffAnswer.ProtoReflect.Descriptor instead.
 func (*DiffAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{235}
+	return file_meta_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *DiffAnswer) GetChanges() []*Change {
@@ -20880,7 +21065,7 @@ type FeedRow struct {
 
 func (x *FeedRow) Reset() {
 	*x = FeedRow{}
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20892,7 +21077,7 @@ func (x *FeedRow) String() string {
 func (*FeedRow) ProtoMessage() {}
 
 func (x *FeedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20905,7 +21090,7 @@ func (x *FeedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
 func (*FeedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{236}
+	return file_meta_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *FeedRow) GetBucket() string {
@@ -21012,7 +21197,7 @@ type ChangeRow struct {
 
 func (x *ChangeRow) Reset() {
 	*x = ChangeRow{}
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21024,7 +21209,7 @@ func (x *ChangeRow) String() string {
 func (*ChangeRow) ProtoMessage() {}
 
 func (x *ChangeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21037,7 +21222,7 @@ func (x *ChangeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
 func (*ChangeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{237}
+	return file_meta_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ChangeRow) GetNumber() uint64 {
@@ -21214,7 +21399,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21226,7 +21411,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21239,7 +21424,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{238}
+	return file_meta_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *Client) GetAddress() string {
@@ -21282,7 +21467,7 @@ type WorkerSet struct {
 
 func (x *WorkerSet) Reset() {
 	*x = WorkerSet{}
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21294,7 +21479,7 @@ func (x *WorkerSet) String() string {
 func (*WorkerSet) ProtoMessage() {}
 
 func (x *WorkerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21307,7 +21492,7 @@ func (x *WorkerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSet.ProtoReflect.Descriptor instead.
 func (*WorkerSet) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{239}
+	return file_meta_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *WorkerSet) GetKind() string {
@@ -21335,7 +21520,7 @@ type OpenFeed struct {
 
 func (x *OpenFeed) Reset() {
 	*x = OpenFeed{}
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21347,7 +21532,7 @@ func (x *OpenFeed) String() string {
 func (*OpenFeed) ProtoMessage() {}
 
 func (x *OpenFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21360,7 +21545,7 @@ func (x *OpenFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
 func (*OpenFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{240}
+	return file_meta_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *OpenFeed) GetBucket() *BucketRef {
@@ -21388,7 +21573,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21400,7 +21585,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21413,7 +21598,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{241}
+	return file_meta_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *TrimFeed) GetBucketId() []byte {
@@ -21474,7 +21659,7 @@ type UpdateWorker struct {
 
 func (x *UpdateWorker) Reset() {
 	*x = UpdateWorker{}
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21486,7 +21671,7 @@ func (x *UpdateWorker) String() string {
 func (*UpdateWorker) ProtoMessage() {}
 
 func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21499,7 +21684,7 @@ func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
 func (*UpdateWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{242}
+	return file_meta_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *UpdateWorker) GetBucketId() []byte {
@@ -21562,7 +21747,7 @@ type ChangesQuery struct {
 
 func (x *ChangesQuery) Reset() {
 	*x = ChangesQuery{}
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21574,7 +21759,7 @@ func (x *ChangesQuery) String() string {
 func (*ChangesQuery) ProtoMessage() {}
 
 func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21587,7 +21772,7 @@ func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
 func (*ChangesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{243}
+	return file_meta_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *ChangesQuery) GetBucketId() []byte {
@@ -21640,7 +21825,7 @@ type ChangesAnswer struct {
 
 func (x *ChangesAnswer) Reset() {
 	*x = ChangesAnswer{}
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21652,7 +21837,7 @@ func (x *ChangesAnswer) String() string {
 func (*ChangesAnswer) ProtoMessage() {}
 
 func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21665,7 +21850,7 @@ func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
 func (*ChangesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{244}
+	return file_meta_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ChangesAnswer) GetFeed() *FeedRow {
@@ -21721,7 +21906,7 @@ type FeedsQuery struct {
 
 func (x *FeedsQuery) Reset() {
 	*x = FeedsQuery{}
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21733,7 +21918,7 @@ func (x *FeedsQuery) String() string {
 func (*FeedsQuery) ProtoMessage() {}
 
 func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21746,7 +21931,7 @@ func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
 func (*FeedsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{245}
+	return file_meta_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *FeedsQuery) GetChangedAfter() uint64 {
@@ -21772,7 +21957,7 @@ type FeedsAnswer struct {
 
 func (x *FeedsAnswer) Reset() {
 	*x = FeedsAnswer{}
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21784,7 +21969,7 @@ func (x *FeedsAnswer) String() string {
 func (*FeedsAnswer) ProtoMessage() {}
 
 func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21797,7 +21982,7 @@ func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
 func (*FeedsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{246}
+	return file_meta_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *FeedsAnswer) GetFeeds() []*FeedState {
@@ -21821,7 +22006,7 @@ type FeedState struct {
 
 func (x *FeedState) Reset() {
 	*x = FeedState{}
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21833,7 +22018,7 @@ func (x *FeedState) String() string {
 func (*FeedState) ProtoMessage() {}
 
 func (x *FeedState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21846,7 +22031,7 @@ func (x *FeedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
 func (*FeedState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{247}
+	return file_meta_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *FeedState) GetBucketId() []byte {
@@ -21927,7 +22112,7 @@ type ReplicationState struct {
 
 func (x *ReplicationState) Reset() {
 	*x = ReplicationState{}
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21939,7 +22124,7 @@ func (x *ReplicationState) String() string {
 func (*ReplicationState) ProtoMessage() {}
 
 func (x *ReplicationState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21952,7 +22137,7 @@ func (x *ReplicationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
 func (*ReplicationState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{248}
+	return file_meta_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *ReplicationState) GetRules() []*RuleStart {
@@ -22071,7 +22256,7 @@ type RuleStart struct {
 
 func (x *RuleStart) Reset() {
 	*x = RuleStart{}
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22083,7 +22268,7 @@ func (x *RuleStart) String() string {
 func (*RuleStart) ProtoMessage() {}
 
 func (x *RuleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22096,7 +22281,7 @@ func (x *RuleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
 func (*RuleStart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{249}
+	return file_meta_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *RuleStart) GetSelector() uint64 {
@@ -22132,7 +22317,7 @@ type ReplicationWalk struct {
 
 func (x *ReplicationWalk) Reset() {
 	*x = ReplicationWalk{}
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22144,7 +22329,7 @@ func (x *ReplicationWalk) String() string {
 func (*ReplicationWalk) ProtoMessage() {}
 
 func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22157,7 +22342,7 @@ func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
 func (*ReplicationWalk) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{250}
+	return file_meta_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *ReplicationWalk) GetId() uint64 {
@@ -22234,7 +22419,7 @@ type ParkedRow struct {
 
 func (x *ParkedRow) Reset() {
 	*x = ParkedRow{}
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22246,7 +22431,7 @@ func (x *ParkedRow) String() string {
 func (*ParkedRow) ProtoMessage() {}
 
 func (x *ParkedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22259,7 +22444,7 @@ func (x *ParkedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
 func (*ParkedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{251}
+	return file_meta_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *ParkedRow) GetKey() string {
@@ -22329,7 +22514,7 @@ type ReplicationRules struct {
 
 func (x *ReplicationRules) Reset() {
 	*x = ReplicationRules{}
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22341,7 +22526,7 @@ func (x *ReplicationRules) String() string {
 func (*ReplicationRules) ProtoMessage() {}
 
 func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22354,7 +22539,7 @@ func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationRules.ProtoReflect.Descriptor instead.
 func (*ReplicationRules) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{252}
+	return file_meta_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *ReplicationRules) GetRules() []*RuleSelector {
@@ -22375,7 +22560,7 @@ type RuleSelector struct {
 
 func (x *RuleSelector) Reset() {
 	*x = RuleSelector{}
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22387,7 +22572,7 @@ func (x *RuleSelector) String() string {
 func (*RuleSelector) ProtoMessage() {}
 
 func (x *RuleSelector) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22400,7 +22585,7 @@ func (x *RuleSelector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSelector.ProtoReflect.Descriptor instead.
 func (*RuleSelector) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{253}
+	return file_meta_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *RuleSelector) GetRemote() string {
@@ -22446,7 +22631,7 @@ type ReplicationProgress struct {
 
 func (x *ReplicationProgress) Reset() {
 	*x = ReplicationProgress{}
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22458,7 +22643,7 @@ func (x *ReplicationProgress) String() string {
 func (*ReplicationProgress) ProtoMessage() {}
 
 func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22471,7 +22656,7 @@ func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
 func (*ReplicationProgress) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{254}
+	return file_meta_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *ReplicationProgress) GetSentObjects() uint64 {
@@ -22582,7 +22767,7 @@ type ParkChange struct {
 
 func (x *ParkChange) Reset() {
 	*x = ParkChange{}
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22594,7 +22779,7 @@ func (x *ParkChange) String() string {
 func (*ParkChange) ProtoMessage() {}
 
 func (x *ParkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22607,7 +22792,7 @@ func (x *ParkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
 func (*ParkChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{255}
+	return file_meta_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ParkChange) GetBucketId() []byte {
@@ -22678,7 +22863,7 @@ type UpdateReplication struct {
 
 func (x *UpdateReplication) Reset() {
 	*x = UpdateReplication{}
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22690,7 +22875,7 @@ func (x *UpdateReplication) String() string {
 func (*UpdateReplication) ProtoMessage() {}
 
 func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22703,7 +22888,7 @@ func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
 func (*UpdateReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{256}
+	return file_meta_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *UpdateReplication) GetBucketId() []byte {
@@ -22780,7 +22965,7 @@ type ReplicationQuery struct {
 
 func (x *ReplicationQuery) Reset() {
 	*x = ReplicationQuery{}
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22792,7 +22977,7 @@ func (x *ReplicationQuery) String() string {
 func (*ReplicationQuery) ProtoMessage() {}
 
 func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22805,7 +22990,7 @@ func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
 func (*ReplicationQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{257}
+	return file_meta_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *ReplicationQuery) GetBucketId() []byte {
@@ -22864,7 +23049,7 @@ type ReplicationAnswer struct {
 
 func (x *ReplicationAnswer) Reset() {
 	*x = ReplicationAnswer{}
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22876,7 +23061,7 @@ func (x *ReplicationAnswer) String() string {
 func (*ReplicationAnswer) ProtoMessage() {}
 
 func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22889,7 +23074,7 @@ func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
 func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{258}
+	return file_meta_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
@@ -22953,7 +23138,7 @@ type PairState struct {
 
 func (x *PairState) Reset() {
 	*x = PairState{}
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22965,7 +23150,7 @@ func (x *PairState) String() string {
 func (*PairState) ProtoMessage() {}
 
 func (x *PairState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22978,7 +23163,7 @@ func (x *PairState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PairState.ProtoReflect.Descriptor instead.
 func (*PairState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{259}
+	return file_meta_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *PairState) GetId() []byte {
@@ -23057,7 +23242,7 @@ type StandbyPair struct {
 
 func (x *StandbyPair) Reset() {
 	*x = StandbyPair{}
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23069,7 +23254,7 @@ func (x *StandbyPair) String() string {
 func (*StandbyPair) ProtoMessage() {}
 
 func (x *StandbyPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23082,7 +23267,7 @@ func (x *StandbyPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyPair.ProtoReflect.Descriptor instead.
 func (*StandbyPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{260}
+	return file_meta_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *StandbyPair) GetState() *PairState {
@@ -23154,7 +23339,7 @@ type LaneRow struct {
 
 func (x *LaneRow) Reset() {
 	*x = LaneRow{}
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23166,7 +23351,7 @@ func (x *LaneRow) String() string {
 func (*LaneRow) ProtoMessage() {}
 
 func (x *LaneRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23179,7 +23364,7 @@ func (x *LaneRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneRow.ProtoReflect.Descriptor instead.
 func (*LaneRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{261}
+	return file_meta_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *LaneRow) GetTerm() uint32 {
@@ -23225,7 +23410,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23237,7 +23422,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23250,7 +23435,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{262}
+	return file_meta_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *Replica) GetPair() []byte {
@@ -23345,7 +23530,7 @@ type ReplicaVersion struct {
 
 func (x *ReplicaVersion) Reset() {
 	*x = ReplicaVersion{}
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23357,7 +23542,7 @@ func (x *ReplicaVersion) String() string {
 func (*ReplicaVersion) ProtoMessage() {}
 
 func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23370,7 +23555,7 @@ func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVersion.ProtoReflect.Descriptor instead.
 func (*ReplicaVersion) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{263}
+	return file_meta_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *ReplicaVersion) GetVersion() []byte {
@@ -23481,7 +23666,7 @@ type AmendReplica struct {
 
 func (x *AmendReplica) Reset() {
 	*x = AmendReplica{}
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23493,7 +23678,7 @@ func (x *AmendReplica) String() string {
 func (*AmendReplica) ProtoMessage() {}
 
 func (x *AmendReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23506,7 +23691,7 @@ func (x *AmendReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AmendReplica.ProtoReflect.Descriptor instead.
 func (*AmendReplica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{264}
+	return file_meta_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *AmendReplica) GetBucket() *BucketRef {
@@ -23556,7 +23741,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23568,7 +23753,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23581,7 +23766,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{265}
+	return file_meta_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *LogPosition) GetTimeline() uint64 {
@@ -23611,7 +23796,7 @@ type TimelineRow struct {
 
 func (x *TimelineRow) Reset() {
 	*x = TimelineRow{}
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23623,7 +23808,7 @@ func (x *TimelineRow) String() string {
 func (*TimelineRow) ProtoMessage() {}
 
 func (x *TimelineRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23636,7 +23821,7 @@ func (x *TimelineRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimelineRow.ProtoReflect.Descriptor instead.
 func (*TimelineRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{266}
+	return file_meta_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *TimelineRow) GetId() uint64 {
@@ -23675,7 +23860,7 @@ type PeerPosition struct {
 
 func (x *PeerPosition) Reset() {
 	*x = PeerPosition{}
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23687,7 +23872,7 @@ func (x *PeerPosition) String() string {
 func (*PeerPosition) ProtoMessage() {}
 
 func (x *PeerPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23700,7 +23885,7 @@ func (x *PeerPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPosition.ProtoReflect.Descriptor instead.
 func (*PeerPosition) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{267}
+	return file_meta_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *PeerPosition) GetNow() *LogPosition {
@@ -23743,7 +23928,7 @@ type SetPair struct {
 
 func (x *SetPair) Reset() {
 	*x = SetPair{}
-	mi := &file_meta_proto_msgTypes[268]
+	mi := &file_meta_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23755,7 +23940,7 @@ func (x *SetPair) String() string {
 func (*SetPair) ProtoMessage() {}
 
 func (x *SetPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[268]
+	mi := &file_meta_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23768,7 +23953,7 @@ func (x *SetPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
 func (*SetPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{268}
+	return file_meta_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *SetPair) GetBucket() *BucketRef {
@@ -23833,7 +24018,7 @@ type SaveVersions struct {
 
 func (x *SaveVersions) Reset() {
 	*x = SaveVersions{}
-	mi := &file_meta_proto_msgTypes[269]
+	mi := &file_meta_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23845,7 +24030,7 @@ func (x *SaveVersions) String() string {
 func (*SaveVersions) ProtoMessage() {}
 
 func (x *SaveVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[269]
+	mi := &file_meta_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23858,7 +24043,7 @@ func (x *SaveVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
 func (*SaveVersions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{269}
+	return file_meta_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *SaveVersions) GetFrom() *BucketRef {
@@ -23892,7 +24077,7 @@ type VersionRef struct {
 
 func (x *VersionRef) Reset() {
 	*x = VersionRef{}
-	mi := &file_meta_proto_msgTypes[270]
+	mi := &file_meta_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23904,7 +24089,7 @@ func (x *VersionRef) String() string {
 func (*VersionRef) ProtoMessage() {}
 
 func (x *VersionRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[270]
+	mi := &file_meta_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23917,7 +24102,7 @@ func (x *VersionRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
 func (*VersionRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{270}
+	return file_meta_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *VersionRef) GetKey() string {
@@ -23946,7 +24131,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[271]
+	mi := &file_meta_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23958,7 +24143,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[271]
+	mi := &file_meta_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23971,7 +24156,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{271}
+	return file_meta_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -24006,7 +24191,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[272]
+	mi := &file_meta_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24018,7 +24203,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[272]
+	mi := &file_meta_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24031,7 +24216,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{272}
+	return file_meta_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -24053,7 +24238,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[273]
+	mi := &file_meta_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24065,7 +24250,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[273]
+	mi := &file_meta_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24078,7 +24263,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{273}
+	return file_meta_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -24114,7 +24299,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[274]
+	mi := &file_meta_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24126,7 +24311,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[274]
+	mi := &file_meta_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24139,7 +24324,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{274}
+	return file_meta_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -24168,7 +24353,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[275]
+	mi := &file_meta_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24180,7 +24365,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[275]
+	mi := &file_meta_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24193,7 +24378,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{275}
+	return file_meta_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -24232,7 +24417,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[276]
+	mi := &file_meta_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24244,7 +24429,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[276]
+	mi := &file_meta_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24257,7 +24442,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{276}
+	return file_meta_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -24582,7 +24767,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
 	"\arequest\x18\x03 \x01(\fR\arequest\x12!\n" +
 	"\fcompleted_ms\x18\x04 \x01(\x03R\vcompletedMs\x121\n" +
-	"\x06result\x18\x05 \x01(\v2\x19.minikv.meta.v1.PutResultR\x06result\"\xf1\x06\n" +
+	"\x06result\x18\x05 \x01(\v2\x19.minikv.meta.v1.PutResultR\x06result\"\xe0\a\n" +
 	"\vIdentityRow\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\x02id\x12\x1c\n" +
 	"\x04kind\x18\x02 \x01(\rB\b\x88\xb5\x18\t\x90\xb5\x18\x06R\x04kind\x12\x1e\n" +
@@ -24611,7 +24796,23 @@ const file_meta_proto_rawDesc = "" +
 	"\x05bound\x18\x15 \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\bR\x05bound\x12\x1e\n" +
 	"\amembers\x18\x16 \x03(\tB\x04\x88\xb5\x18\bR\amembers\x12 \n" +
 	"\bimported\x18\x17 \x01(\tB\x04\x88\xb5\x18\n" +
-	"R\bimported\"t\n" +
+	"R\bimported\x128\n" +
+	"\x05login\x18\x18 \x01(\v2\x1c.minikv.meta.v1.LoginProfileB\x04\x88\xb5\x18\x11R\x05login\x123\n" +
+	"\x04ldap\x18\x19 \x01(\v2\x19.minikv.meta.v1.LdapEntryB\x04\x88\xb5\x18\x11R\x04ldap\"\xcc\x01\n" +
+	"\fLoginProfile\x12\x18\n" +
+	"\x04hash\x18\x01 \x01(\tB\x04\x88\xb5\x18\x11R\x04hash\x12#\n" +
+	"\n" +
+	"created_ms\x18\x02 \x01(\x03B\x04\x88\xb5\x18\x11R\tcreatedMs\x12+\n" +
+	"\x0ereset_required\x18\x03 \x01(\bB\x04\x88\xb5\x18\x11R\rresetRequired\x12'\n" +
+	"\fself_service\x18\x04 \x01(\bB\x04\x88\xb5\x18\x11R\vselfService\x12'\n" +
+	"\fearlier_keys\x18\x05 \x03(\tB\x04\x88\xb5\x18\x11R\vearlierKeys\"\xd6\x01\n" +
+	"\tLdapEntry\x12\x14\n" +
+	"\x02dn\x18\x01 \x01(\tB\x04\x88\xb5\x18\x11R\x02dn\x12\x1a\n" +
+	"\x05login\x18\x02 \x01(\tB\x04\x88\xb5\x18\x11R\x05login\x12\x18\n" +
+	"\x04uuid\x18\x03 \x01(\tB\x04\x88\xb5\x18\x11R\x04uuid\x122\n" +
+	"\x06groups\x18\x04 \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\x11R\x06groups\x12\x1e\n" +
+	"\amissing\x18\x05 \x01(\bB\x04\x88\xb5\x18\x11R\amissing\x12)\n" +
+	"\rsession_nonce\x18\x06 \x01(\tB\x04\x88\xb5\x18\x11R\fsessionNonce\"t\n" +
 	"\rPolicyVersion\x12\x1c\n" +
 	"\x06number\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x06number\x12 \n" +
 	"\bdocument\x18\x02 \x01(\tB\x04\x88\xb5\x18\bR\bdocument\x12#\n" +
@@ -26439,7 +26640,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 278)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 280)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -26475,269 +26676,271 @@ var file_meta_proto_goTypes = []any{
 	(*PartRow)(nil),                   // 31: minikv.meta.v1.PartRow
 	(*CompletedRow)(nil),              // 32: minikv.meta.v1.CompletedRow
 	(*IdentityRow)(nil),               // 33: minikv.meta.v1.IdentityRow
-	(*PolicyVersion)(nil),             // 34: minikv.meta.v1.PolicyVersion
-	(*AccessKeyRow)(nil),              // 35: minikv.meta.v1.AccessKeyRow
-	(*ChangedRow)(nil),                // 36: minikv.meta.v1.ChangedRow
-	(*UsageRow)(nil),                  // 37: minikv.meta.v1.UsageRow
-	(*RingRow)(nil),                   // 38: minikv.meta.v1.RingRow
-	(*RingSlot)(nil),                  // 39: minikv.meta.v1.RingSlot
-	(*DataKeyRow)(nil),                // 40: minikv.meta.v1.DataKeyRow
-	(*RunRow)(nil),                    // 41: minikv.meta.v1.RunRow
-	(*QueueRow)(nil),                  // 42: minikv.meta.v1.QueueRow
-	(*ShardRow)(nil),                  // 43: minikv.meta.v1.ShardRow
-	(*MissingRow)(nil),                // 44: minikv.meta.v1.MissingRow
-	(*PoolRow)(nil),                   // 45: minikv.meta.v1.PoolRow
-	(*VolumeRow)(nil),                 // 46: minikv.meta.v1.VolumeRow
-	(*RebalanceRow)(nil),              // 47: minikv.meta.v1.RebalanceRow
-	(*MissingCountRow)(nil),           // 48: minikv.meta.v1.MissingCountRow
-	(*ClusterRow)(nil),                // 49: minikv.meta.v1.ClusterRow
-	(*SessionRow)(nil),                // 50: minikv.meta.v1.SessionRow
-	(*Entry)(nil),                     // 51: minikv.meta.v1.Entry
-	(*Command)(nil),                   // 52: minikv.meta.v1.Command
-	(*CallerRef)(nil),                 // 53: minikv.meta.v1.CallerRef
-	(*ChangeIdentity)(nil),            // 54: minikv.meta.v1.ChangeIdentity
-	(*Reseal)(nil),                    // 55: minikv.meta.v1.Reseal
-	(*ResealedDataKey)(nil),           // 56: minikv.meta.v1.ResealedDataKey
-	(*PutDataKey)(nil),                // 57: minikv.meta.v1.PutDataKey
-	(*Resealed)(nil),                  // 58: minikv.meta.v1.Resealed
-	(*SetRing)(nil),                   // 59: minikv.meta.v1.SetRing
-	(*CountUsage)(nil),                // 60: minikv.meta.v1.CountUsage
-	(*SetQuota)(nil),                  // 61: minikv.meta.v1.SetQuota
-	(*SetVersioning)(nil),             // 62: minikv.meta.v1.SetVersioning
-	(*Expire)(nil),                    // 63: minikv.meta.v1.Expire
-	(*ExpireItem)(nil),                // 64: minikv.meta.v1.ExpireItem
-	(*ExpireDue)(nil),                 // 65: minikv.meta.v1.ExpireDue
-	(*SetBucketLock)(nil),             // 66: minikv.meta.v1.SetBucketLock
-	(*SetLock)(nil),                   // 67: minikv.meta.v1.SetLock
-	(*DropUnnamed)(nil),               // 68: minikv.meta.v1.DropUnnamed
-	(*BucketRef)(nil),                 // 69: minikv.meta.v1.BucketRef
-	(*Written)(nil),                   // 70: minikv.meta.v1.Written
-	(*ShardWrite)(nil),                // 71: minikv.meta.v1.ShardWrite
-	(*Confirmation)(nil),              // 72: minikv.meta.v1.Confirmation
-	(*Conditions)(nil),                // 73: minikv.meta.v1.Conditions
-	(*OpenSession)(nil),               // 74: minikv.meta.v1.OpenSession
-	(*RenewSession)(nil),              // 75: minikv.meta.v1.RenewSession
-	(*CreateCluster)(nil),             // 76: minikv.meta.v1.CreateCluster
-	(*TickEpoch)(nil),                 // 77: minikv.meta.v1.TickEpoch
-	(*AcceptClock)(nil),               // 78: minikv.meta.v1.AcceptClock
-	(*CreateBucket)(nil),              // 79: minikv.meta.v1.CreateBucket
-	(*Document)(nil),                  // 80: minikv.meta.v1.Document
-	(*SetBucketConfig)(nil),           // 81: minikv.meta.v1.SetBucketConfig
-	(*DeleteBucket)(nil),              // 82: minikv.meta.v1.DeleteBucket
-	(*NewObject)(nil),                 // 83: minikv.meta.v1.NewObject
-	(*PutObject)(nil),                 // 84: minikv.meta.v1.PutObject
-	(*Brought)(nil),                   // 85: minikv.meta.v1.Brought
-	(*DeleteObjects)(nil),             // 86: minikv.meta.v1.DeleteObjects
-	(*DeleteKey)(nil),                 // 87: minikv.meta.v1.DeleteKey
-	(*Source)(nil),                    // 88: minikv.meta.v1.Source
-	(*CopyObject)(nil),                // 89: minikv.meta.v1.CopyObject
-	(*Move)(nil),                      // 90: minikv.meta.v1.Move
-	(*RenameObject)(nil),              // 91: minikv.meta.v1.RenameObject
-	(*PutTags)(nil),                   // 92: minikv.meta.v1.PutTags
-	(*PutAcl)(nil),                    // 93: minikv.meta.v1.PutAcl
-	(*CreateUpload)(nil),              // 94: minikv.meta.v1.CreateUpload
-	(*UploadRef)(nil),                 // 95: minikv.meta.v1.UploadRef
-	(*PutPart)(nil),                   // 96: minikv.meta.v1.PutPart
-	(*CopyPart)(nil),                  // 97: minikv.meta.v1.CopyPart
-	(*CompletePart)(nil),              // 98: minikv.meta.v1.CompletePart
-	(*CompleteUpload)(nil),            // 99: minikv.meta.v1.CompleteUpload
-	(*AbortUpload)(nil),               // 100: minikv.meta.v1.AbortUpload
-	(*Batch)(nil),                     // 101: minikv.meta.v1.Batch
-	(*BatchOp)(nil),                   // 102: minikv.meta.v1.BatchOp
-	(*BatchPut)(nil),                  // 103: minikv.meta.v1.BatchPut
-	(*ReleaseParts)(nil),              // 104: minikv.meta.v1.ReleaseParts
-	(*CollectRuns)(nil),               // 105: minikv.meta.v1.CollectRuns
-	(*ClearMissing)(nil),              // 106: minikv.meta.v1.ClearMissing
-	(*ReportMissing)(nil),             // 107: minikv.meta.v1.ReportMissing
-	(*PruneCompleted)(nil),            // 108: minikv.meta.v1.PruneCompleted
-	(*RegisterVolume)(nil),            // 109: minikv.meta.v1.RegisterVolume
-	(*SetVolumeState)(nil),            // 110: minikv.meta.v1.SetVolumeState
-	(*JoinShard)(nil),                 // 111: minikv.meta.v1.JoinShard
-	(*FlipShard)(nil),                 // 112: minikv.meta.v1.FlipShard
-	(*CancelJoin)(nil),                // 113: minikv.meta.v1.CancelJoin
-	(*ReleaseShard)(nil),              // 114: minikv.meta.v1.ReleaseShard
-	(*SetLoadSteps)(nil),              // 115: minikv.meta.v1.SetLoadSteps
-	(*SetRebalance)(nil),              // 116: minikv.meta.v1.SetRebalance
-	(*SetReplication)(nil),            // 117: minikv.meta.v1.SetReplication
-	(*SetVolumeWeight)(nil),           // 118: minikv.meta.v1.SetVolumeWeight
-	(*RaiseLevel)(nil),                // 119: minikv.meta.v1.RaiseLevel
-	(*ClaimWorker)(nil),               // 120: minikv.meta.v1.ClaimWorker
-	(*AdvanceWorker)(nil),             // 121: minikv.meta.v1.AdvanceWorker
-	(*MoveStaged)(nil),                // 122: minikv.meta.v1.MoveStaged
-	(*MoveItem)(nil),                  // 123: minikv.meta.v1.MoveItem
-	(*Result)(nil),                    // 124: minikv.meta.v1.Result
-	(*MoveResult)(nil),                // 125: minikv.meta.v1.MoveResult
-	(*PutResult)(nil),                 // 126: minikv.meta.v1.PutResult
-	(*DeleteResult)(nil),              // 127: minikv.meta.v1.DeleteResult
-	(*DeleteResults)(nil),             // 128: minikv.meta.v1.DeleteResults
-	(*BatchOpResult)(nil),             // 129: minikv.meta.v1.BatchOpResult
-	(*BatchResult)(nil),               // 130: minikv.meta.v1.BatchResult
-	(*ReleaseResult)(nil),             // 131: minikv.meta.v1.ReleaseResult
-	(*Query)(nil),                     // 132: minikv.meta.v1.Query
-	(*Asker)(nil),                     // 133: minikv.meta.v1.Asker
-	(*Answer)(nil),                    // 134: minikv.meta.v1.Answer
-	(*GetBucketQuery)(nil),            // 135: minikv.meta.v1.GetBucketQuery
-	(*GetConfigQuery)(nil),            // 136: minikv.meta.v1.GetConfigQuery
-	(*GetConfigAnswer)(nil),           // 137: minikv.meta.v1.GetConfigAnswer
-	(*CallerQuery)(nil),               // 138: minikv.meta.v1.CallerQuery
-	(*CallerAnswer)(nil),              // 139: minikv.meta.v1.CallerAnswer
-	(*IdentitiesQuery)(nil),           // 140: minikv.meta.v1.IdentitiesQuery
-	(*IdentitiesAnswer)(nil),          // 141: minikv.meta.v1.IdentitiesAnswer
-	(*UsageQuery)(nil),                // 142: minikv.meta.v1.UsageQuery
-	(*UsageAnswer)(nil),               // 143: minikv.meta.v1.UsageAnswer
-	(*BucketUsage)(nil),               // 144: minikv.meta.v1.BucketUsage
-	(*RingQuery)(nil),                 // 145: minikv.meta.v1.RingQuery
-	(*RingAnswer)(nil),                // 146: minikv.meta.v1.RingAnswer
-	(*DataKeysQuery)(nil),             // 147: minikv.meta.v1.DataKeysQuery
-	(*DataKeysAnswer)(nil),            // 148: minikv.meta.v1.DataKeysAnswer
-	(*ListBucketsQuery)(nil),          // 149: minikv.meta.v1.ListBucketsQuery
-	(*ListBucketsAnswer)(nil),         // 150: minikv.meta.v1.ListBucketsAnswer
-	(*GetObjectQuery)(nil),            // 151: minikv.meta.v1.GetObjectQuery
-	(*GetObjectAnswer)(nil),           // 152: minikv.meta.v1.GetObjectAnswer
-	(*InlineQuery)(nil),               // 153: minikv.meta.v1.InlineQuery
-	(*InlinesQuery)(nil),              // 154: minikv.meta.v1.InlinesQuery
-	(*InlinesAnswer)(nil),             // 155: minikv.meta.v1.InlinesAnswer
-	(*InlineBytes)(nil),               // 156: minikv.meta.v1.InlineBytes
-	(*GetObjectsAnswer)(nil),          // 157: minikv.meta.v1.GetObjectsAnswer
-	(*FoundObject)(nil),               // 158: minikv.meta.v1.FoundObject
-	(*WorkersQuery)(nil),              // 159: minikv.meta.v1.WorkersQuery
-	(*WorkersAnswer)(nil),             // 160: minikv.meta.v1.WorkersAnswer
-	(*StagedQuery)(nil),               // 161: minikv.meta.v1.StagedQuery
-	(*StagedAnswer)(nil),              // 162: minikv.meta.v1.StagedAnswer
-	(*StagedObject)(nil),              // 163: minikv.meta.v1.StagedObject
-	(*ListObjectsQuery)(nil),          // 164: minikv.meta.v1.ListObjectsQuery
-	(*ListObjectsAnswer)(nil),         // 165: minikv.meta.v1.ListObjectsAnswer
-	(*Gone)(nil),                      // 166: minikv.meta.v1.Gone
-	(*ListEntry)(nil),                 // 167: minikv.meta.v1.ListEntry
-	(*ListVersionsQuery)(nil),         // 168: minikv.meta.v1.ListVersionsQuery
-	(*ListVersionsAnswer)(nil),        // 169: minikv.meta.v1.ListVersionsAnswer
-	(*VersionEntry)(nil),              // 170: minikv.meta.v1.VersionEntry
-	(*GetUploadQuery)(nil),            // 171: minikv.meta.v1.GetUploadQuery
-	(*GetUploadAnswer)(nil),           // 172: minikv.meta.v1.GetUploadAnswer
-	(*ListPartsQuery)(nil),            // 173: minikv.meta.v1.ListPartsQuery
-	(*ListPartsAnswer)(nil),           // 174: minikv.meta.v1.ListPartsAnswer
-	(*ListUploadsQuery)(nil),          // 175: minikv.meta.v1.ListUploadsQuery
-	(*ListUploadsAnswer)(nil),         // 176: minikv.meta.v1.ListUploadsAnswer
-	(*UploadEntry)(nil),               // 177: minikv.meta.v1.UploadEntry
-	(*BodyPartsQuery)(nil),            // 178: minikv.meta.v1.BodyPartsQuery
-	(*BodyPartsAnswer)(nil),           // 179: minikv.meta.v1.BodyPartsAnswer
-	(*RunStatesQuery)(nil),            // 180: minikv.meta.v1.RunStatesQuery
-	(*RunState)(nil),                  // 181: minikv.meta.v1.RunState
-	(*RunStatesAnswer)(nil),           // 182: minikv.meta.v1.RunStatesAnswer
-	(*LayoutQuery)(nil),               // 183: minikv.meta.v1.LayoutQuery
-	(*Layout)(nil),                    // 184: minikv.meta.v1.Layout
-	(*QueueQuery)(nil),                // 185: minikv.meta.v1.QueueQuery
-	(*QueueEntry)(nil),                // 186: minikv.meta.v1.QueueEntry
-	(*QueueAnswer)(nil),               // 187: minikv.meta.v1.QueueAnswer
-	(*StatsQuery)(nil),                // 188: minikv.meta.v1.StatsQuery
-	(*Damage)(nil),                    // 189: minikv.meta.v1.Damage
-	(*PoolDamage)(nil),                // 190: minikv.meta.v1.PoolDamage
-	(*StatsAnswer)(nil),               // 191: minikv.meta.v1.StatsAnswer
-	(*MissingQuery)(nil),              // 192: minikv.meta.v1.MissingQuery
-	(*MissingAnswer)(nil),             // 193: minikv.meta.v1.MissingAnswer
-	(*RunsQuery)(nil),                 // 194: minikv.meta.v1.RunsQuery
-	(*RunsAnswer)(nil),                // 195: minikv.meta.v1.RunsAnswer
-	(*MissingCountsQuery)(nil),        // 196: minikv.meta.v1.MissingCountsQuery
-	(*MissingCount)(nil),              // 197: minikv.meta.v1.MissingCount
-	(*MissingCountsAnswer)(nil),       // 198: minikv.meta.v1.MissingCountsAnswer
-	(*AuditQuery)(nil),                // 199: minikv.meta.v1.AuditQuery
-	(*AuditAnswer)(nil),               // 200: minikv.meta.v1.AuditAnswer
-	(*Dangling)(nil),                  // 201: minikv.meta.v1.Dangling
-	(*WholeSum)(nil),                  // 202: minikv.meta.v1.WholeSum
-	(*Moment)(nil),                    // 203: minikv.meta.v1.Moment
-	(*PastRow)(nil),                   // 204: minikv.meta.v1.PastRow
-	(*Setting)(nil),                   // 205: minikv.meta.v1.Setting
-	(*PastSettingRow)(nil),            // 206: minikv.meta.v1.PastSettingRow
-	(*SharedRow)(nil),                 // 207: minikv.meta.v1.SharedRow
-	(*Hold)(nil),                      // 208: minikv.meta.v1.Hold
-	(*HistoryRow)(nil),                // 209: minikv.meta.v1.HistoryRow
-	(*SnapshotRow)(nil),               // 210: minikv.meta.v1.SnapshotRow
-	(*RestoreSpec)(nil),               // 211: minikv.meta.v1.RestoreSpec
-	(*RestoreCounts)(nil),             // 212: minikv.meta.v1.RestoreCounts
-	(*RestoreRow)(nil),                // 213: minikv.meta.v1.RestoreRow
-	(*SetSoftDelete)(nil),             // 214: minikv.meta.v1.SetSoftDelete
-	(*TrimHistory)(nil),               // 215: minikv.meta.v1.TrimHistory
-	(*TrimResult)(nil),                // 216: minikv.meta.v1.TrimResult
-	(*PurgeHistory)(nil),              // 217: minikv.meta.v1.PurgeHistory
-	(*SetSnapshot)(nil),               // 218: minikv.meta.v1.SetSnapshot
-	(*StartRestore)(nil),              // 219: minikv.meta.v1.StartRestore
-	(*PastSettingRef)(nil),            // 220: minikv.meta.v1.PastSettingRef
-	(*PutBack)(nil),                   // 221: minikv.meta.v1.PutBack
-	(*PutBackItem)(nil),               // 222: minikv.meta.v1.PutBackItem
-	(*InterruptRestore)(nil),          // 223: minikv.meta.v1.InterruptRestore
-	(*HistoryQuery)(nil),              // 224: minikv.meta.v1.HistoryQuery
-	(*OlderQuery)(nil),                // 225: minikv.meta.v1.OlderQuery
-	(*OlderAnswer)(nil),               // 226: minikv.meta.v1.OlderAnswer
-	(*HistoryAnswer)(nil),             // 227: minikv.meta.v1.HistoryAnswer
-	(*BucketHistory)(nil),             // 228: minikv.meta.v1.BucketHistory
-	(*MomentQuery)(nil),               // 229: minikv.meta.v1.MomentQuery
-	(*MomentAnswer)(nil),              // 230: minikv.meta.v1.MomentAnswer
-	(*RestorePlanQuery)(nil),          // 231: minikv.meta.v1.RestorePlanQuery
-	(*RestorePlanAnswer)(nil),         // 232: minikv.meta.v1.RestorePlanAnswer
-	(*SettingChange)(nil),             // 233: minikv.meta.v1.SettingChange
-	(*Change)(nil),                    // 234: minikv.meta.v1.Change
-	(*RestoresQuery)(nil),             // 235: minikv.meta.v1.RestoresQuery
-	(*DeletedQuery)(nil),              // 236: minikv.meta.v1.DeletedQuery
-	(*RestoresAnswer)(nil),            // 237: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 238: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 239: minikv.meta.v1.DiffAnswer
-	(*FeedRow)(nil),                   // 240: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),                 // 241: minikv.meta.v1.ChangeRow
-	(*Client)(nil),                    // 242: minikv.meta.v1.Client
-	(*WorkerSet)(nil),                 // 243: minikv.meta.v1.WorkerSet
-	(*OpenFeed)(nil),                  // 244: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),                  // 245: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),              // 246: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),              // 247: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),             // 248: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),                // 249: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),               // 250: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),                 // 251: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),          // 252: minikv.meta.v1.ReplicationState
-	(*RuleStart)(nil),                 // 253: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),           // 254: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),                 // 255: minikv.meta.v1.ParkedRow
-	(*ReplicationRules)(nil),          // 256: minikv.meta.v1.ReplicationRules
-	(*RuleSelector)(nil),              // 257: minikv.meta.v1.RuleSelector
-	(*ReplicationProgress)(nil),       // 258: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),                // 259: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),         // 260: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),          // 261: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),         // 262: minikv.meta.v1.ReplicationAnswer
-	(*PairState)(nil),                 // 263: minikv.meta.v1.PairState
-	(*StandbyPair)(nil),               // 264: minikv.meta.v1.StandbyPair
-	(*LaneRow)(nil),                   // 265: minikv.meta.v1.LaneRow
-	(*Replica)(nil),                   // 266: minikv.meta.v1.Replica
-	(*ReplicaVersion)(nil),            // 267: minikv.meta.v1.ReplicaVersion
-	(*AmendReplica)(nil),              // 268: minikv.meta.v1.AmendReplica
-	(*LogPosition)(nil),               // 269: minikv.meta.v1.LogPosition
-	(*TimelineRow)(nil),               // 270: minikv.meta.v1.TimelineRow
-	(*PeerPosition)(nil),              // 271: minikv.meta.v1.PeerPosition
-	(*SetPair)(nil),                   // 272: minikv.meta.v1.SetPair
-	(*SaveVersions)(nil),              // 273: minikv.meta.v1.SaveVersions
-	(*VersionRef)(nil),                // 274: minikv.meta.v1.VersionRef
-	(*CreatePool)(nil),                // 275: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 276: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 277: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 278: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 279: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 280: minikv.meta.v1.SetStorage
-	nil,                               // 281: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	(*descriptorpb.FieldOptions)(nil), // 282: google.protobuf.FieldOptions
+	(*LoginProfile)(nil),              // 34: minikv.meta.v1.LoginProfile
+	(*LdapEntry)(nil),                 // 35: minikv.meta.v1.LdapEntry
+	(*PolicyVersion)(nil),             // 36: minikv.meta.v1.PolicyVersion
+	(*AccessKeyRow)(nil),              // 37: minikv.meta.v1.AccessKeyRow
+	(*ChangedRow)(nil),                // 38: minikv.meta.v1.ChangedRow
+	(*UsageRow)(nil),                  // 39: minikv.meta.v1.UsageRow
+	(*RingRow)(nil),                   // 40: minikv.meta.v1.RingRow
+	(*RingSlot)(nil),                  // 41: minikv.meta.v1.RingSlot
+	(*DataKeyRow)(nil),                // 42: minikv.meta.v1.DataKeyRow
+	(*RunRow)(nil),                    // 43: minikv.meta.v1.RunRow
+	(*QueueRow)(nil),                  // 44: minikv.meta.v1.QueueRow
+	(*ShardRow)(nil),                  // 45: minikv.meta.v1.ShardRow
+	(*MissingRow)(nil),                // 46: minikv.meta.v1.MissingRow
+	(*PoolRow)(nil),                   // 47: minikv.meta.v1.PoolRow
+	(*VolumeRow)(nil),                 // 48: minikv.meta.v1.VolumeRow
+	(*RebalanceRow)(nil),              // 49: minikv.meta.v1.RebalanceRow
+	(*MissingCountRow)(nil),           // 50: minikv.meta.v1.MissingCountRow
+	(*ClusterRow)(nil),                // 51: minikv.meta.v1.ClusterRow
+	(*SessionRow)(nil),                // 52: minikv.meta.v1.SessionRow
+	(*Entry)(nil),                     // 53: minikv.meta.v1.Entry
+	(*Command)(nil),                   // 54: minikv.meta.v1.Command
+	(*CallerRef)(nil),                 // 55: minikv.meta.v1.CallerRef
+	(*ChangeIdentity)(nil),            // 56: minikv.meta.v1.ChangeIdentity
+	(*Reseal)(nil),                    // 57: minikv.meta.v1.Reseal
+	(*ResealedDataKey)(nil),           // 58: minikv.meta.v1.ResealedDataKey
+	(*PutDataKey)(nil),                // 59: minikv.meta.v1.PutDataKey
+	(*Resealed)(nil),                  // 60: minikv.meta.v1.Resealed
+	(*SetRing)(nil),                   // 61: minikv.meta.v1.SetRing
+	(*CountUsage)(nil),                // 62: minikv.meta.v1.CountUsage
+	(*SetQuota)(nil),                  // 63: minikv.meta.v1.SetQuota
+	(*SetVersioning)(nil),             // 64: minikv.meta.v1.SetVersioning
+	(*Expire)(nil),                    // 65: minikv.meta.v1.Expire
+	(*ExpireItem)(nil),                // 66: minikv.meta.v1.ExpireItem
+	(*ExpireDue)(nil),                 // 67: minikv.meta.v1.ExpireDue
+	(*SetBucketLock)(nil),             // 68: minikv.meta.v1.SetBucketLock
+	(*SetLock)(nil),                   // 69: minikv.meta.v1.SetLock
+	(*DropUnnamed)(nil),               // 70: minikv.meta.v1.DropUnnamed
+	(*BucketRef)(nil),                 // 71: minikv.meta.v1.BucketRef
+	(*Written)(nil),                   // 72: minikv.meta.v1.Written
+	(*ShardWrite)(nil),                // 73: minikv.meta.v1.ShardWrite
+	(*Confirmation)(nil),              // 74: minikv.meta.v1.Confirmation
+	(*Conditions)(nil),                // 75: minikv.meta.v1.Conditions
+	(*OpenSession)(nil),               // 76: minikv.meta.v1.OpenSession
+	(*RenewSession)(nil),              // 77: minikv.meta.v1.RenewSession
+	(*CreateCluster)(nil),             // 78: minikv.meta.v1.CreateCluster
+	(*TickEpoch)(nil),                 // 79: minikv.meta.v1.TickEpoch
+	(*AcceptClock)(nil),               // 80: minikv.meta.v1.AcceptClock
+	(*CreateBucket)(nil),              // 81: minikv.meta.v1.CreateBucket
+	(*Document)(nil),                  // 82: minikv.meta.v1.Document
+	(*SetBucketConfig)(nil),           // 83: minikv.meta.v1.SetBucketConfig
+	(*DeleteBucket)(nil),              // 84: minikv.meta.v1.DeleteBucket
+	(*NewObject)(nil),                 // 85: minikv.meta.v1.NewObject
+	(*PutObject)(nil),                 // 86: minikv.meta.v1.PutObject
+	(*Brought)(nil),                   // 87: minikv.meta.v1.Brought
+	(*DeleteObjects)(nil),             // 88: minikv.meta.v1.DeleteObjects
+	(*DeleteKey)(nil),                 // 89: minikv.meta.v1.DeleteKey
+	(*Source)(nil),                    // 90: minikv.meta.v1.Source
+	(*CopyObject)(nil),                // 91: minikv.meta.v1.CopyObject
+	(*Move)(nil),                      // 92: minikv.meta.v1.Move
+	(*RenameObject)(nil),              // 93: minikv.meta.v1.RenameObject
+	(*PutTags)(nil),                   // 94: minikv.meta.v1.PutTags
+	(*PutAcl)(nil),                    // 95: minikv.meta.v1.PutAcl
+	(*CreateUpload)(nil),              // 96: minikv.meta.v1.CreateUpload
+	(*UploadRef)(nil),                 // 97: minikv.meta.v1.UploadRef
+	(*PutPart)(nil),                   // 98: minikv.meta.v1.PutPart
+	(*CopyPart)(nil),                  // 99: minikv.meta.v1.CopyPart
+	(*CompletePart)(nil),              // 100: minikv.meta.v1.CompletePart
+	(*CompleteUpload)(nil),            // 101: minikv.meta.v1.CompleteUpload
+	(*AbortUpload)(nil),               // 102: minikv.meta.v1.AbortUpload
+	(*Batch)(nil),                     // 103: minikv.meta.v1.Batch
+	(*BatchOp)(nil),                   // 104: minikv.meta.v1.BatchOp
+	(*BatchPut)(nil),                  // 105: minikv.meta.v1.BatchPut
+	(*ReleaseParts)(nil),              // 106: minikv.meta.v1.ReleaseParts
+	(*CollectRuns)(nil),               // 107: minikv.meta.v1.CollectRuns
+	(*ClearMissing)(nil),              // 108: minikv.meta.v1.ClearMissing
+	(*ReportMissing)(nil),             // 109: minikv.meta.v1.ReportMissing
+	(*PruneCompleted)(nil),            // 110: minikv.meta.v1.PruneCompleted
+	(*RegisterVolume)(nil),            // 111: minikv.meta.v1.RegisterVolume
+	(*SetVolumeState)(nil),            // 112: minikv.meta.v1.SetVolumeState
+	(*JoinShard)(nil),                 // 113: minikv.meta.v1.JoinShard
+	(*FlipShard)(nil),                 // 114: minikv.meta.v1.FlipShard
+	(*CancelJoin)(nil),                // 115: minikv.meta.v1.CancelJoin
+	(*ReleaseShard)(nil),              // 116: minikv.meta.v1.ReleaseShard
+	(*SetLoadSteps)(nil),              // 117: minikv.meta.v1.SetLoadSteps
+	(*SetRebalance)(nil),              // 118: minikv.meta.v1.SetRebalance
+	(*SetReplication)(nil),            // 119: minikv.meta.v1.SetReplication
+	(*SetVolumeWeight)(nil),           // 120: minikv.meta.v1.SetVolumeWeight
+	(*RaiseLevel)(nil),                // 121: minikv.meta.v1.RaiseLevel
+	(*ClaimWorker)(nil),               // 122: minikv.meta.v1.ClaimWorker
+	(*AdvanceWorker)(nil),             // 123: minikv.meta.v1.AdvanceWorker
+	(*MoveStaged)(nil),                // 124: minikv.meta.v1.MoveStaged
+	(*MoveItem)(nil),                  // 125: minikv.meta.v1.MoveItem
+	(*Result)(nil),                    // 126: minikv.meta.v1.Result
+	(*MoveResult)(nil),                // 127: minikv.meta.v1.MoveResult
+	(*PutResult)(nil),                 // 128: minikv.meta.v1.PutResult
+	(*DeleteResult)(nil),              // 129: minikv.meta.v1.DeleteResult
+	(*DeleteResults)(nil),             // 130: minikv.meta.v1.DeleteResults
+	(*BatchOpResult)(nil),             // 131: minikv.meta.v1.BatchOpResult
+	(*BatchResult)(nil),               // 132: minikv.meta.v1.BatchResult
+	(*ReleaseResult)(nil),             // 133: minikv.meta.v1.ReleaseResult
+	(*Query)(nil),                     // 134: minikv.meta.v1.Query
+	(*Asker)(nil),                     // 135: minikv.meta.v1.Asker
+	(*Answer)(nil),                    // 136: minikv.meta.v1.Answer
+	(*GetBucketQuery)(nil),            // 137: minikv.meta.v1.GetBucketQuery
+	(*GetConfigQuery)(nil),            // 138: minikv.meta.v1.GetConfigQuery
+	(*GetConfigAnswer)(nil),           // 139: minikv.meta.v1.GetConfigAnswer
+	(*CallerQuery)(nil),               // 140: minikv.meta.v1.CallerQuery
+	(*CallerAnswer)(nil),              // 141: minikv.meta.v1.CallerAnswer
+	(*IdentitiesQuery)(nil),           // 142: minikv.meta.v1.IdentitiesQuery
+	(*IdentitiesAnswer)(nil),          // 143: minikv.meta.v1.IdentitiesAnswer
+	(*UsageQuery)(nil),                // 144: minikv.meta.v1.UsageQuery
+	(*UsageAnswer)(nil),               // 145: minikv.meta.v1.UsageAnswer
+	(*BucketUsage)(nil),               // 146: minikv.meta.v1.BucketUsage
+	(*RingQuery)(nil),                 // 147: minikv.meta.v1.RingQuery
+	(*RingAnswer)(nil),                // 148: minikv.meta.v1.RingAnswer
+	(*DataKeysQuery)(nil),             // 149: minikv.meta.v1.DataKeysQuery
+	(*DataKeysAnswer)(nil),            // 150: minikv.meta.v1.DataKeysAnswer
+	(*ListBucketsQuery)(nil),          // 151: minikv.meta.v1.ListBucketsQuery
+	(*ListBucketsAnswer)(nil),         // 152: minikv.meta.v1.ListBucketsAnswer
+	(*GetObjectQuery)(nil),            // 153: minikv.meta.v1.GetObjectQuery
+	(*GetObjectAnswer)(nil),           // 154: minikv.meta.v1.GetObjectAnswer
+	(*InlineQuery)(nil),               // 155: minikv.meta.v1.InlineQuery
+	(*InlinesQuery)(nil),              // 156: minikv.meta.v1.InlinesQuery
+	(*InlinesAnswer)(nil),             // 157: minikv.meta.v1.InlinesAnswer
+	(*InlineBytes)(nil),               // 158: minikv.meta.v1.InlineBytes
+	(*GetObjectsAnswer)(nil),          // 159: minikv.meta.v1.GetObjectsAnswer
+	(*FoundObject)(nil),               // 160: minikv.meta.v1.FoundObject
+	(*WorkersQuery)(nil),              // 161: minikv.meta.v1.WorkersQuery
+	(*WorkersAnswer)(nil),             // 162: minikv.meta.v1.WorkersAnswer
+	(*StagedQuery)(nil),               // 163: minikv.meta.v1.StagedQuery
+	(*StagedAnswer)(nil),              // 164: minikv.meta.v1.StagedAnswer
+	(*StagedObject)(nil),              // 165: minikv.meta.v1.StagedObject
+	(*ListObjectsQuery)(nil),          // 166: minikv.meta.v1.ListObjectsQuery
+	(*ListObjectsAnswer)(nil),         // 167: minikv.meta.v1.ListObjectsAnswer
+	(*Gone)(nil),                      // 168: minikv.meta.v1.Gone
+	(*ListEntry)(nil),                 // 169: minikv.meta.v1.ListEntry
+	(*ListVersionsQuery)(nil),         // 170: minikv.meta.v1.ListVersionsQuery
+	(*ListVersionsAnswer)(nil),        // 171: minikv.meta.v1.ListVersionsAnswer
+	(*VersionEntry)(nil),              // 172: minikv.meta.v1.VersionEntry
+	(*GetUploadQuery)(nil),            // 173: minikv.meta.v1.GetUploadQuery
+	(*GetUploadAnswer)(nil),           // 174: minikv.meta.v1.GetUploadAnswer
+	(*ListPartsQuery)(nil),            // 175: minikv.meta.v1.ListPartsQuery
+	(*ListPartsAnswer)(nil),           // 176: minikv.meta.v1.ListPartsAnswer
+	(*ListUploadsQuery)(nil),          // 177: minikv.meta.v1.ListUploadsQuery
+	(*ListUploadsAnswer)(nil),         // 178: minikv.meta.v1.ListUploadsAnswer
+	(*UploadEntry)(nil),               // 179: minikv.meta.v1.UploadEntry
+	(*BodyPartsQuery)(nil),            // 180: minikv.meta.v1.BodyPartsQuery
+	(*BodyPartsAnswer)(nil),           // 181: minikv.meta.v1.BodyPartsAnswer
+	(*RunStatesQuery)(nil),            // 182: minikv.meta.v1.RunStatesQuery
+	(*RunState)(nil),                  // 183: minikv.meta.v1.RunState
+	(*RunStatesAnswer)(nil),           // 184: minikv.meta.v1.RunStatesAnswer
+	(*LayoutQuery)(nil),               // 185: minikv.meta.v1.LayoutQuery
+	(*Layout)(nil),                    // 186: minikv.meta.v1.Layout
+	(*QueueQuery)(nil),                // 187: minikv.meta.v1.QueueQuery
+	(*QueueEntry)(nil),                // 188: minikv.meta.v1.QueueEntry
+	(*QueueAnswer)(nil),               // 189: minikv.meta.v1.QueueAnswer
+	(*StatsQuery)(nil),                // 190: minikv.meta.v1.StatsQuery
+	(*Damage)(nil),                    // 191: minikv.meta.v1.Damage
+	(*PoolDamage)(nil),                // 192: minikv.meta.v1.PoolDamage
+	(*StatsAnswer)(nil),               // 193: minikv.meta.v1.StatsAnswer
+	(*MissingQuery)(nil),              // 194: minikv.meta.v1.MissingQuery
+	(*MissingAnswer)(nil),             // 195: minikv.meta.v1.MissingAnswer
+	(*RunsQuery)(nil),                 // 196: minikv.meta.v1.RunsQuery
+	(*RunsAnswer)(nil),                // 197: minikv.meta.v1.RunsAnswer
+	(*MissingCountsQuery)(nil),        // 198: minikv.meta.v1.MissingCountsQuery
+	(*MissingCount)(nil),              // 199: minikv.meta.v1.MissingCount
+	(*MissingCountsAnswer)(nil),       // 200: minikv.meta.v1.MissingCountsAnswer
+	(*AuditQuery)(nil),                // 201: minikv.meta.v1.AuditQuery
+	(*AuditAnswer)(nil),               // 202: minikv.meta.v1.AuditAnswer
+	(*Dangling)(nil),                  // 203: minikv.meta.v1.Dangling
+	(*WholeSum)(nil),                  // 204: minikv.meta.v1.WholeSum
+	(*Moment)(nil),                    // 205: minikv.meta.v1.Moment
+	(*PastRow)(nil),                   // 206: minikv.meta.v1.PastRow
+	(*Setting)(nil),                   // 207: minikv.meta.v1.Setting
+	(*PastSettingRow)(nil),            // 208: minikv.meta.v1.PastSettingRow
+	(*SharedRow)(nil),                 // 209: minikv.meta.v1.SharedRow
+	(*Hold)(nil),                      // 210: minikv.meta.v1.Hold
+	(*HistoryRow)(nil),                // 211: minikv.meta.v1.HistoryRow
+	(*SnapshotRow)(nil),               // 212: minikv.meta.v1.SnapshotRow
+	(*RestoreSpec)(nil),               // 213: minikv.meta.v1.RestoreSpec
+	(*RestoreCounts)(nil),             // 214: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 215: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 216: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 217: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 218: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 219: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 220: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 221: minikv.meta.v1.StartRestore
+	(*PastSettingRef)(nil),            // 222: minikv.meta.v1.PastSettingRef
+	(*PutBack)(nil),                   // 223: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 224: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 225: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 226: minikv.meta.v1.HistoryQuery
+	(*OlderQuery)(nil),                // 227: minikv.meta.v1.OlderQuery
+	(*OlderAnswer)(nil),               // 228: minikv.meta.v1.OlderAnswer
+	(*HistoryAnswer)(nil),             // 229: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 230: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 231: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 232: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 233: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 234: minikv.meta.v1.RestorePlanAnswer
+	(*SettingChange)(nil),             // 235: minikv.meta.v1.SettingChange
+	(*Change)(nil),                    // 236: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 237: minikv.meta.v1.RestoresQuery
+	(*DeletedQuery)(nil),              // 238: minikv.meta.v1.DeletedQuery
+	(*RestoresAnswer)(nil),            // 239: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 240: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 241: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 242: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 243: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 244: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 245: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 246: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 247: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 248: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 249: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 250: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 251: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 252: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 253: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),          // 254: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 255: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 256: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 257: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 258: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 259: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 260: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 261: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 262: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 263: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 264: minikv.meta.v1.ReplicationAnswer
+	(*PairState)(nil),                 // 265: minikv.meta.v1.PairState
+	(*StandbyPair)(nil),               // 266: minikv.meta.v1.StandbyPair
+	(*LaneRow)(nil),                   // 267: minikv.meta.v1.LaneRow
+	(*Replica)(nil),                   // 268: minikv.meta.v1.Replica
+	(*ReplicaVersion)(nil),            // 269: minikv.meta.v1.ReplicaVersion
+	(*AmendReplica)(nil),              // 270: minikv.meta.v1.AmendReplica
+	(*LogPosition)(nil),               // 271: minikv.meta.v1.LogPosition
+	(*TimelineRow)(nil),               // 272: minikv.meta.v1.TimelineRow
+	(*PeerPosition)(nil),              // 273: minikv.meta.v1.PeerPosition
+	(*SetPair)(nil),                   // 274: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),              // 275: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),                // 276: minikv.meta.v1.VersionRef
+	(*CreatePool)(nil),                // 277: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 278: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 279: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 280: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 281: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 282: minikv.meta.v1.SetStorage
+	nil,                               // 283: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	(*descriptorpb.FieldOptions)(nil), // 284: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	6,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	278, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	280, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	5,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	5,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	9,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
 	13,  // 6: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	15,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
-	203, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	279, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
-	264, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	205, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
+	281, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	266, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
 	9,   // 12: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	10,  // 13: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
 	11,  // 14: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
@@ -26753,11 +26956,11 @@ var file_meta_proto_depIdxs = []int32{
 	18,  // 24: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	6,   // 25: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
 	5,   // 26: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	252, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
-	264, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
-	208, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
-	208, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
-	208, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
+	254, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	266, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	210, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
+	210, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
+	210, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
 	11,  // 32: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
 	9,   // 33: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
 	12,  // 34: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
@@ -26766,457 +26969,460 @@ var file_meta_proto_depIdxs = []int32{
 	30,  // 37: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
 	10,  // 38: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
 	7,   // 39: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	126, // 40: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	128, // 40: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
 	9,   // 41: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
 	9,   // 42: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
-	34,  // 43: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
+	36,  // 43: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
 	9,   // 44: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
-	39,  // 45: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	5,   // 46: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	208, // 47: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
-	5,   // 48: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	279, // 49: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
-	203, // 50: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
-	203, // 51: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
-	203, // 52: minikv.meta.v1.ClusterRow.settings_since:type_name -> minikv.meta.v1.Moment
-	52,  // 53: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	53,  // 54: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	242, // 55: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	266, // 56: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
-	74,  // 57: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	75,  // 58: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	76,  // 59: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	77,  // 60: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	79,  // 61: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	82,  // 62: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	84,  // 63: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	86,  // 64: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	89,  // 65: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	92,  // 66: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	94,  // 67: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	96,  // 68: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	97,  // 69: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	99,  // 70: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	100, // 71: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	101, // 72: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	104, // 73: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	105, // 74: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	106, // 75: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	108, // 76: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	81,  // 77: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	91,  // 78: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	93,  // 79: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	54,  // 80: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	59,  // 81: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	60,  // 82: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	61,  // 83: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	62,  // 84: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	55,  // 85: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	63,  // 86: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	65,  // 87: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	66,  // 88: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	67,  // 89: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	68,  // 90: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	57,  // 91: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	109, // 92: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	110, // 93: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	111, // 94: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	112, // 95: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	113, // 96: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	114, // 97: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	116, // 98: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	117, // 99: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	118, // 100: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	115, // 101: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	275, // 102: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	276, // 103: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	119, // 104: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	107, // 105: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	280, // 106: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
-	78,  // 107: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	120, // 108: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	121, // 109: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	122, // 110: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	244, // 111: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	245, // 112: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	246, // 113: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	214, // 114: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	215, // 115: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	217, // 116: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	218, // 117: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	219, // 118: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	221, // 119: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	223, // 120: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	259, // 121: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	260, // 122: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	272, // 123: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
-	268, // 124: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	273, // 125: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
-	33,  // 126: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	35,  // 127: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	58,  // 128: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	56,  // 129: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	39,  // 130: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	69,  // 131: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	69,  // 132: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 133: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	69,  // 134: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	64,  // 135: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	21,  // 136: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	69,  // 137: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	15,  // 138: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	69,  // 139: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	14,  // 140: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 141: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	71,  // 142: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	24,  // 143: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	72,  // 144: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	45,  // 145: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	46,  // 146: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	43,  // 147: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	275, // 148: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	80,  // 149: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	9,   // 150: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	69,  // 151: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 152: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	243, // 153: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	256, // 154: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
-	69,  // 155: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 156: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	11,  // 157: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 158: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 159: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 160: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 161: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	69,  // 162: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 163: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	83,  // 164: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	70,  // 165: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	85,  // 166: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	69,  // 167: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	87,  // 168: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	73,  // 169: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	69,  // 170: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 171: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	88,  // 172: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	69,  // 173: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 174: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	11,  // 175: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 176: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 177: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	12,  // 178: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 179: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 180: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	70,  // 181: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	73,  // 182: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	69,  // 183: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 184: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	90,  // 185: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	69,  // 186: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 187: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	69,  // 188: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 189: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 190: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	69,  // 191: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 192: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 193: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 194: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 195: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 196: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	30,  // 197: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	69,  // 198: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	95,  // 199: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	10,  // 200: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	70,  // 201: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	95,  // 202: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	88,  // 203: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	10,  // 204: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	70,  // 205: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	10,  // 206: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	95,  // 207: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	98,  // 208: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	73,  // 209: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	10,  // 210: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	85,  // 211: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	95,  // 212: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	69,  // 213: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	102, // 214: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	73,  // 215: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	103, // 216: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	90,  // 217: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	83,  // 218: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	70,  // 219: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	44,  // 220: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	44,  // 221: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	258, // 222: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
-	121, // 223: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	123, // 224: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	70,  // 225: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	16,  // 226: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	126, // 227: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	128, // 228: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	29,  // 229: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	130, // 230: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	131, // 231: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	36,  // 232: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	38,  // 233: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	37,  // 234: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	49,  // 235: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	46,  // 236: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	43,  // 237: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	47,  // 238: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	45,  // 239: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	27,  // 240: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	125, // 241: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	216, // 242: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	210, // 243: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	213, // 244: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	10,  // 245: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 246: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	8,   // 247: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	127, // 248: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 249: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	18,  // 250: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	126, // 251: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	129, // 252: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	135, // 253: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	149, // 254: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	151, // 255: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	164, // 256: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	171, // 257: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	173, // 258: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	175, // 259: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	178, // 260: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	180, // 261: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	183, // 262: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	185, // 263: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	188, // 264: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	192, // 265: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	196, // 266: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	194, // 267: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	199, // 268: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	153, // 269: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	136, // 270: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	138, // 271: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	140, // 272: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	145, // 273: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	142, // 274: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	168, // 275: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	147, // 276: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	159, // 277: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	247, // 278: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	249, // 279: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	161, // 280: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	154, // 281: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	101, // 282: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	224, // 283: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	229, // 284: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	231, // 285: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	235, // 286: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	238, // 287: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	261, // 288: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	236, // 289: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	133, // 290: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	53,  // 291: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	16,  // 292: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	150, // 293: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	152, // 294: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	165, // 295: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	172, // 296: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	174, // 297: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	176, // 298: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	179, // 299: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	182, // 300: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	184, // 301: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	187, // 302: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	191, // 303: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	193, // 304: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	198, // 305: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	195, // 306: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	200, // 307: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	24,  // 308: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	137, // 309: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	139, // 310: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	141, // 311: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	146, // 312: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	143, // 313: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	169, // 314: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	148, // 315: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	160, // 316: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	248, // 317: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	250, // 318: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	162, // 319: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	155, // 320: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	157, // 321: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	227, // 322: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	230, // 323: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	232, // 324: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	237, // 325: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	239, // 326: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	262, // 327: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	16,  // 328: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	80,  // 329: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	35,  // 330: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	33,  // 331: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 332: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 333: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 334: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 335: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	35,  // 336: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	144, // 337: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	37,  // 338: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	16,  // 339: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	37,  // 340: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	38,  // 341: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	35,  // 342: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	40,  // 343: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	16,  // 344: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	16,  // 345: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	18,  // 346: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	31,  // 347: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	24,  // 348: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	156, // 349: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	24,  // 350: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	5,   // 351: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	16,  // 352: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	158, // 353: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	124, // 354: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	18,  // 355: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	24,  // 356: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	27,  // 357: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	163, // 358: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	24,  // 359: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 360: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	167, // 361: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	166, // 362: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	24,  // 363: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 364: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	170, // 365: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	166, // 366: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	18,  // 367: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	16,  // 368: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 369: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	32,  // 370: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	16,  // 371: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 372: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	31,  // 373: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	16,  // 374: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	177, // 375: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	29,  // 376: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 377: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	31,  // 378: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	4,   // 379: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	181, // 380: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	49,  // 381: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	45,  // 382: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	43,  // 383: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	46,  // 384: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	47,  // 385: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	43,  // 386: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	42,  // 387: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	186, // 388: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	190, // 389: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
-	20,  // 390: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	27,  // 391: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	27,  // 392: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	277, // 393: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	189, // 394: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	16,  // 395: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
-	44,  // 396: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	44,  // 397: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	44,  // 398: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 399: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	197, // 400: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	201, // 401: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	202, // 402: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 403: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 404: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 405: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	9,   // 406: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
-	0,   // 407: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 408: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
-	279, // 409: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
-	205, // 410: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
-	243, // 411: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
-	208, // 412: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
-	203, // 413: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 414: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	203, // 415: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	37,  // 416: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	203, // 417: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	211, // 418: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	212, // 419: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	211, // 420: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	220, // 421: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
-	222, // 422: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	225, // 423: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
-	228, // 424: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	226, // 425: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
-	16,  // 426: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	203, // 427: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	37,  // 428: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	210, // 429: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 430: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	203, // 431: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	80,  // 432: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	211, // 433: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	221, // 434: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	212, // 435: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	234, // 436: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	281, // 437: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	233, // 438: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
-	205, // 439: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
-	213, // 440: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	234, // 441: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 442: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 443: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 444: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	242, // 445: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	69,  // 446: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	240, // 447: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 448: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	241, // 449: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 450: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	80,  // 451: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	251, // 452: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	240, // 453: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	253, // 454: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	254, // 455: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	269, // 456: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
-	257, // 457: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	269, // 458: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
-	255, // 459: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	269, // 460: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
-	255, // 461: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	269, // 462: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
-	27,  // 463: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	255, // 464: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	269, // 465: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
-	2,   // 466: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	263, // 467: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	267, // 468: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	269, // 469: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
-	10,  // 470: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 471: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 472: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	69,  // 473: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	269, // 474: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
-	269, // 475: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
-	69,  // 476: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 477: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	263, // 478: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	271, // 479: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
-	69,  // 480: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	69,  // 481: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	274, // 482: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	279, // 483: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	282, // 484: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	282, // 485: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	486, // [486:486] is the sub-list for method output_type
-	486, // [486:486] is the sub-list for method input_type
-	486, // [486:486] is the sub-list for extension type_name
-	484, // [484:486] is the sub-list for extension extendee
-	0,   // [0:484] is the sub-list for field type_name
+	34,  // 45: minikv.meta.v1.IdentityRow.login:type_name -> minikv.meta.v1.LoginProfile
+	35,  // 46: minikv.meta.v1.IdentityRow.ldap:type_name -> minikv.meta.v1.LdapEntry
+	9,   // 47: minikv.meta.v1.LdapEntry.groups:type_name -> minikv.meta.v1.Pair
+	41,  // 48: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	5,   // 49: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
+	210, // 50: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
+	5,   // 51: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
+	281, // 52: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	205, // 53: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	205, // 54: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	205, // 55: minikv.meta.v1.ClusterRow.settings_since:type_name -> minikv.meta.v1.Moment
+	54,  // 56: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	55,  // 57: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	244, // 58: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	268, // 59: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
+	76,  // 60: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	77,  // 61: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	78,  // 62: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	79,  // 63: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	81,  // 64: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	84,  // 65: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	86,  // 66: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	88,  // 67: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	91,  // 68: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	94,  // 69: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	96,  // 70: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	98,  // 71: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	99,  // 72: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	101, // 73: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	102, // 74: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	103, // 75: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	106, // 76: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	107, // 77: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	108, // 78: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	110, // 79: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	83,  // 80: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	93,  // 81: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	95,  // 82: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	56,  // 83: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	61,  // 84: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	62,  // 85: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	63,  // 86: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	64,  // 87: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	57,  // 88: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	65,  // 89: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	67,  // 90: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	68,  // 91: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	69,  // 92: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	70,  // 93: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	59,  // 94: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	111, // 95: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	112, // 96: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	113, // 97: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	114, // 98: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	115, // 99: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	116, // 100: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	118, // 101: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	119, // 102: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	120, // 103: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	117, // 104: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	277, // 105: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	278, // 106: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	121, // 107: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	109, // 108: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	282, // 109: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	80,  // 110: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	122, // 111: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	123, // 112: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	124, // 113: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	246, // 114: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	247, // 115: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	248, // 116: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	216, // 117: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	217, // 118: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	219, // 119: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	220, // 120: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	221, // 121: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	223, // 122: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	225, // 123: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	261, // 124: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	262, // 125: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	274, // 126: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	270, // 127: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	275, // 128: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	33,  // 129: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 130: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	60,  // 131: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	58,  // 132: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	41,  // 133: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	71,  // 134: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 135: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 136: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	71,  // 137: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	66,  // 138: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	21,  // 139: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	71,  // 140: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	15,  // 141: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	71,  // 142: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	14,  // 143: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 144: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	73,  // 145: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	24,  // 146: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	74,  // 147: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	47,  // 148: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	48,  // 149: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 150: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	277, // 151: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	82,  // 152: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	9,   // 153: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	71,  // 154: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 155: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	245, // 156: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	258, // 157: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	71,  // 158: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 159: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	11,  // 160: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 161: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 162: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 163: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 164: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	71,  // 165: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	75,  // 166: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	85,  // 167: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	72,  // 168: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	87,  // 169: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	71,  // 170: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	89,  // 171: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	75,  // 172: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	71,  // 173: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	75,  // 174: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	90,  // 175: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	71,  // 176: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	75,  // 177: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	11,  // 178: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 179: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 180: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	12,  // 181: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 182: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 183: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	72,  // 184: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	75,  // 185: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	71,  // 186: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	75,  // 187: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	92,  // 188: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	71,  // 189: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 190: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	71,  // 191: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 192: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 193: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	71,  // 194: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 195: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 196: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 197: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 198: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 199: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 200: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	71,  // 201: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	97,  // 202: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	10,  // 203: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	72,  // 204: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	97,  // 205: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	90,  // 206: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	10,  // 207: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	72,  // 208: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	10,  // 209: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	97,  // 210: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	100, // 211: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	75,  // 212: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	10,  // 213: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	87,  // 214: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	97,  // 215: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	71,  // 216: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	104, // 217: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	75,  // 218: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	105, // 219: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	92,  // 220: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	85,  // 221: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	72,  // 222: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	46,  // 223: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 224: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	260, // 225: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	123, // 226: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	125, // 227: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	72,  // 228: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	16,  // 229: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	128, // 230: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	130, // 231: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	29,  // 232: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	132, // 233: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	133, // 234: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	38,  // 235: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	40,  // 236: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	39,  // 237: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	51,  // 238: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	48,  // 239: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 240: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	49,  // 241: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	47,  // 242: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	27,  // 243: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	127, // 244: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	218, // 245: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	212, // 246: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	215, // 247: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	10,  // 248: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 249: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	8,   // 250: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	129, // 251: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 252: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	18,  // 253: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	128, // 254: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	131, // 255: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	137, // 256: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	151, // 257: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	153, // 258: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	166, // 259: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	173, // 260: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	175, // 261: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	177, // 262: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	180, // 263: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	182, // 264: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	185, // 265: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	187, // 266: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	190, // 267: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	194, // 268: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	198, // 269: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	196, // 270: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	201, // 271: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	155, // 272: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	138, // 273: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	140, // 274: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	142, // 275: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	147, // 276: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	144, // 277: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	170, // 278: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	149, // 279: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	161, // 280: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	249, // 281: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	251, // 282: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	163, // 283: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	156, // 284: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	103, // 285: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	226, // 286: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	231, // 287: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	233, // 288: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	237, // 289: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	240, // 290: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	263, // 291: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	238, // 292: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	135, // 293: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	55,  // 294: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	16,  // 295: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	152, // 296: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	154, // 297: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	167, // 298: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	174, // 299: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	176, // 300: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	178, // 301: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	181, // 302: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	184, // 303: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	186, // 304: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	189, // 305: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	193, // 306: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	195, // 307: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	200, // 308: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	197, // 309: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	202, // 310: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	24,  // 311: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	139, // 312: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	141, // 313: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	143, // 314: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	148, // 315: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	145, // 316: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	171, // 317: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	150, // 318: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	162, // 319: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	250, // 320: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	252, // 321: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	164, // 322: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	157, // 323: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	159, // 324: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	229, // 325: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	232, // 326: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	234, // 327: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	239, // 328: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	241, // 329: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	264, // 330: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	16,  // 331: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	82,  // 332: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	37,  // 333: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	33,  // 334: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 335: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 336: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 337: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 338: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 339: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	146, // 340: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	39,  // 341: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	16,  // 342: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	39,  // 343: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	40,  // 344: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	37,  // 345: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	42,  // 346: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	16,  // 347: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	16,  // 348: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	18,  // 349: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	31,  // 350: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	24,  // 351: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	158, // 352: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	24,  // 353: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	5,   // 354: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	16,  // 355: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	160, // 356: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	126, // 357: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	18,  // 358: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	24,  // 359: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	27,  // 360: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	165, // 361: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	24,  // 362: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 363: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	169, // 364: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	168, // 365: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	24,  // 366: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 367: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	172, // 368: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	168, // 369: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	18,  // 370: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	16,  // 371: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 372: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	32,  // 373: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	16,  // 374: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 375: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	31,  // 376: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	16,  // 377: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	179, // 378: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	29,  // 379: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 380: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	31,  // 381: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	4,   // 382: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	183, // 383: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	51,  // 384: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	47,  // 385: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	45,  // 386: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	48,  // 387: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	49,  // 388: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	45,  // 389: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	44,  // 390: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	188, // 391: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	192, // 392: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
+	20,  // 393: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 394: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 395: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	279, // 396: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	191, // 397: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	16,  // 398: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
+	46,  // 399: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	46,  // 400: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 401: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 402: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	199, // 403: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	203, // 404: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	204, // 405: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 406: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 407: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 408: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	9,   // 409: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
+	0,   // 410: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 411: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
+	281, // 412: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
+	207, // 413: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
+	245, // 414: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
+	210, // 415: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	205, // 416: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 417: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	205, // 418: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	39,  // 419: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	205, // 420: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	213, // 421: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	214, // 422: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	213, // 423: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	222, // 424: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
+	224, // 425: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	227, // 426: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
+	230, // 427: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	228, // 428: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
+	16,  // 429: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	205, // 430: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	39,  // 431: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	212, // 432: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 433: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	205, // 434: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	82,  // 435: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	213, // 436: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	223, // 437: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	214, // 438: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	236, // 439: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	283, // 440: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	235, // 441: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
+	207, // 442: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
+	215, // 443: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	236, // 444: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 445: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 446: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 447: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	244, // 448: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	71,  // 449: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	242, // 450: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 451: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	243, // 452: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 453: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	82,  // 454: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	253, // 455: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	242, // 456: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	255, // 457: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	256, // 458: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	271, // 459: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
+	259, // 460: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	271, // 461: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
+	257, // 462: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	271, // 463: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
+	257, // 464: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	271, // 465: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
+	27,  // 466: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	257, // 467: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	271, // 468: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
+	2,   // 469: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	265, // 470: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	269, // 471: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	271, // 472: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
+	10,  // 473: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 474: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 475: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	71,  // 476: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	271, // 477: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
+	271, // 478: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
+	71,  // 479: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 480: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	265, // 481: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	273, // 482: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
+	71,  // 483: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	71,  // 484: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	276, // 485: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	281, // 486: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	284, // 487: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	284, // 488: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	489, // [489:489] is the sub-list for method output_type
+	489, // [489:489] is the sub-list for method input_type
+	489, // [489:489] is the sub-list for extension type_name
+	487, // [487:489] is the sub-list for extension extendee
+	0,   // [0:487] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -27226,8 +27432,8 @@ func file_meta_proto_init() {
 	}
 	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[25].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[42].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[48].OneofWrappers = []any{
+	file_meta_proto_msgTypes[44].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[50].OneofWrappers = []any{
 		(*Command_OpenSession)(nil),
 		(*Command_RenewSession)(nil),
 		(*Command_CreateCluster)(nil),
@@ -27298,18 +27504,18 @@ func file_meta_proto_init() {
 		(*Command_AmendReplica)(nil),
 		(*Command_SaveVersions)(nil),
 	}
-	file_meta_proto_msgTypes[69].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[95].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[98].OneofWrappers = []any{
+	file_meta_proto_msgTypes[71].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[97].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[100].OneofWrappers = []any{
 		(*BatchOp_Put)(nil),
 		(*BatchOp_Delete)(nil),
 		(*BatchOp_Get)(nil),
 		(*BatchOp_Move)(nil),
 	}
-	file_meta_proto_msgTypes[105].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[112].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[107].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[114].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[120].OneofWrappers = []any{
+	file_meta_proto_msgTypes[116].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[122].OneofWrappers = []any{
 		(*Result_Bucket)(nil),
 		(*Result_Put)(nil),
 		(*Result_Deletes)(nil),
@@ -27330,7 +27536,7 @@ func file_meta_proto_init() {
 		(*Result_Snapshot)(nil),
 		(*Result_Restore)(nil),
 	}
-	file_meta_proto_msgTypes[128].OneofWrappers = []any{
+	file_meta_proto_msgTypes[130].OneofWrappers = []any{
 		(*Query_GetBucket)(nil),
 		(*Query_ListBuckets)(nil),
 		(*Query_GetObject)(nil),
@@ -27369,7 +27575,7 @@ func file_meta_proto_init() {
 		(*Query_Replication)(nil),
 		(*Query_Deleted)(nil),
 	}
-	file_meta_proto_msgTypes[130].OneofWrappers = []any{
+	file_meta_proto_msgTypes[132].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
 		(*Answer_ListBuckets)(nil),
 		(*Answer_GetObject)(nil),
@@ -27407,18 +27613,18 @@ func file_meta_proto_init() {
 		(*Answer_Diff)(nil),
 		(*Answer_Replication)(nil),
 	}
-	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[201].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[210].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[243].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[275].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[138].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[203].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[212].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[245].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[277].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   278,
+			NumMessages:   280,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -1993,6 +1993,14 @@ func (s *Survey) inIdentityRow(x *IdentityRow) {
 	if len(x.Imported) > 0 {
 		s.needs(10)
 	}
+	if x.Login != nil {
+		s.needs(17)
+		s.inLoginProfile(x.Login)
+	}
+	if x.Ldap != nil {
+		s.needs(17)
+		s.inLdapEntry(x.Ldap)
+	}
 }
 
 func (s *Survey) inAccessKeyRow(x *AccessKeyRow) {
@@ -2498,6 +2506,56 @@ func (s *Survey) inPolicyVersion(x *PolicyVersion) {
 	}
 	if x.CreatedMs != 0 {
 		s.needs(8)
+	}
+}
+
+func (s *Survey) inLoginProfile(x *LoginProfile) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Hash) > 0 {
+		s.needs(17)
+	}
+	if x.CreatedMs != 0 {
+		s.needs(17)
+	}
+	if x.ResetRequired {
+		s.needs(17)
+	}
+	if x.SelfService {
+		s.needs(17)
+	}
+	if len(x.EarlierKeys) > 0 {
+		s.needs(17)
+	}
+}
+
+func (s *Survey) inLdapEntry(x *LdapEntry) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Dn) > 0 {
+		s.needs(17)
+	}
+	if len(x.Login) > 0 {
+		s.needs(17)
+	}
+	if len(x.Uuid) > 0 {
+		s.needs(17)
+	}
+	if len(x.Groups) > 0 {
+		s.needs(17)
+		for _, e := range x.Groups {
+			s.inPair(e)
+		}
+	}
+	if x.Missing {
+		s.needs(17)
+	}
+	if len(x.SessionNonce) > 0 {
+		s.needs(17)
 	}
 }
 
