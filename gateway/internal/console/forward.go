@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,11 +48,25 @@ func (c *call) forwardS3() error {
 	if err != nil {
 		return err
 	}
+	dropUnsetHeaders(r.Header)
 	return c.serveS3(c.apiResponse(func(h http.Header) {
 		if isObject(h) {
 			setPresentation(h, "application/octet-stream", "attachment")
 		}
 	}), r)
+}
+
+// unsetHeader lists, with commas, the storedHeaders that the page has not set on a request.
+const unsetHeader = "X-Minikv-Unset"
+
+// dropUnsetHeaders removes the headers that a browser or a proxy has added to a request, and that
+// S3 would store with the object. A page cannot keep its browser from adding Cache-Control.
+func dropUnsetHeaders(h http.Header) {
+	for name := range strings.SplitSeq(h.Get(unsetHeader), ",") {
+		if slices.Contains(storedHeaders, name) {
+			delete(h, name)
+		}
+	}
 }
 
 func (c *call) serveS3(w http.ResponseWriter, r *http.Request) error {

@@ -3,6 +3,7 @@ import { ChevronRight, Compass, Menu as MenuIcon, RotateCw, Search, TriangleAler
 import { Fragment } from "preact";
 import { useEffect, useErrorBoundary, useState } from "preact/hooks";
 import { op } from "../lib/admin";
+import { zoneName } from "../lib/format";
 import { StoreStatus, serverInfo } from "../lib/health";
 import { ApiError, messageOf } from "../lib/http";
 import { useRefusal } from "../lib/permissions";
@@ -102,6 +103,10 @@ export function Frame() {
             </span>
           )}
           {areas.map(({ TopBar }, i) => TopBar && <TopBar key={i} />)}
+          <span class="zone muted small nowrap" title="All times are in the time zone of your browser.">
+            <span>Times in </span>
+            {zoneName()}
+          </span>
           <button type="button" class="search" aria-keyshortcuts="Control+K" onClick={openPalette}>
             <Icon icon={Search} />
             <span>Search</span>

@@ -55,9 +55,22 @@ export function relativeTime(when: When): string {
   return seconds > 5 ? "in under a minute" : "just now";
 }
 
+// Every time that the console shows or reads is in the browser's time zone.
 const exact = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "long" });
 
 export const exactTime = (when: When): string => exact.format(new Date(when));
+
+const zone = new Intl.DateTimeFormat("en-GB", { timeZoneName: "short" });
+
+/** The name of the time zone at a moment, such as "CET" or "GMT-5". */
+export const zoneName = (when: When = Date.now()): string =>
+  zone.formatToParts(new Date(when)).find((part) => part.type === "timeZoneName")?.value ?? "";
+
+/** The value of a datetime-local input, with seconds. new Date(value) reads it. */
+export function inputTime(when: When): string {
+  const date = new Date(when);
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+}
 
 /** Shows control and bidirectional characters as escapes, so that a name cannot pose as another. */
 export const visible = (name: string): string =>

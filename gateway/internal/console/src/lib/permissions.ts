@@ -1,5 +1,5 @@
 // What the signed-in user may do. The answers only shape the page: the server decides each request.
-import { type Signal, signal } from "@preact/signals";
+import { effect, type Signal, signal } from "@preact/signals";
 import { admin } from "./admin";
 import { user } from "./session";
 
@@ -42,6 +42,18 @@ export function useRefusal(permission: Permission | undefined): string | undefin
     if (batch.push([permission, entry]) === 1) setTimeout(ask);
   }
   return entry.refusal.value;
+}
+
+/** Asks before an optional request, so that it does not appear as a denial in the audit log. */
+export function isAllowed(permission: Permission): Promise<boolean> {
+  return new Promise((resolve) => {
+    const stop = effect(() => {
+      const refusal = useRefusal(permission);
+      if (refusal === undefined) return;
+      resolve(refusal === "");
+      queueMicrotask(() => stop());
+    });
+  });
 }
 
 /**

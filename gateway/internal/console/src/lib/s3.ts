@@ -21,8 +21,25 @@ export function s3URL({ bucket = "", key, query }: S3Request): string {
   return `s3/${encodeURIComponent(bucket)}${pairs.length > 0 ? "?" : ""}${pairs.join("&")}`;
 }
 
+/** The headers that are stored with an object and returned to those who download it. */
+export const storedHeaders = [
+  "Content-Type",
+  "Cache-Control",
+  "Content-Disposition",
+  "Content-Encoding",
+  "Content-Language",
+  "Expires",
+] as const;
+
+/** Browsers add headers of their own, so a write tells the server which ones it must not store. */
+export function s3Headers({ method, key, headers = {} }: S3Request): Record<string, string> {
+  if (!key || (method !== "PUT" && method !== "POST")) return headers;
+  const given = new Headers(headers);
+  return { ...headers, "X-Minikv-Unset": storedHeaders.filter((name) => !given.has(name)).join(",") };
+}
+
 export const s3 = (r: S3Request): Promise<Response> =>
-  request(s3URL(r), { method: r.method, headers: r.headers, body: r.body, signal: r.signal });
+  request(s3URL(r), { method: r.method, headers: s3Headers(r), body: r.body, signal: r.signal });
 
 /** Returns the root element of the response. Copies can report a failure with status 200. */
 export async function s3XML(r: S3Request): Promise<Element> {

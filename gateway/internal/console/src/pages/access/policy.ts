@@ -1,5 +1,6 @@
 // Policy documents: checking them at the server, and reading their statements.
 import { admin } from "../../lib/admin";
+import { session } from "../../lib/session";
 
 export type PolicyKind = "identity" | "bucket" | "trust";
 
@@ -89,4 +90,21 @@ export function withInput(command: string, text: string): string {
   let end = "EOF";
   while (text.includes(end)) end += "_";
   return `${command} <<'${end}'\n${text.trimEnd()}\n${end}`;
+}
+
+export interface Check {
+  Action: string;
+  Resource: string;
+  Context?: Record<string, string[]>;
+}
+
+/** Decides up to 1,000 requests without credentials by a bucket policy alone. An invalid policy gives no results. */
+export async function checkAnonymous(
+  PolicyDocument: string,
+  checks: Check[],
+  signal?: AbortSignal,
+): Promise<Decision[]> {
+  const transport = { "aws:SecureTransport": [String(session().s3_url.startsWith("https:"))] };
+  const Checks = checks.map((check) => ({ ...check, Context: { ...transport, ...check.Context } }));
+  return (await checkPolicy({ PolicyDocument, Kind: "bucket", Checks }, signal)).Results ?? [];
 }

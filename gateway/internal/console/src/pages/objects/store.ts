@@ -1,7 +1,7 @@
 // The S3 listings and object operations that several parts of these pages use.
 
 import { ApiError } from "../../lib/http";
-import { s3, s3XML } from "../../lib/s3";
+import { s3, s3XML, storedHeaders } from "../../lib/s3";
 import { children, text, toXML } from "../../lib/xml";
 import type { Pair } from "../../ui/Field";
 import { compareKeys } from "./keys";
@@ -105,16 +105,6 @@ export async function listWithDeleted(request: ListRequest): Promise<Page> {
   }
   return { entries: entries.filter((entry) => entry.latest !== false), truncated, last };
 }
-
-/** The headers that are stored with an object and returned to those who download it. */
-export const storedHeaders = [
-  "Content-Type",
-  "Cache-Control",
-  "Content-Disposition",
-  "Content-Encoding",
-  "Content-Language",
-  "Expires",
-] as const;
 
 export interface Head {
   size: number;

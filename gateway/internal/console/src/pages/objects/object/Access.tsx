@@ -12,7 +12,17 @@ import { Input, type Pair, Select } from "../../../ui/Field";
 import { Loaded, Notice } from "../../../ui/States";
 import { headerFlags, objectCommand } from "../commands";
 import type { ObjectRef } from "../store";
-import { type ACL, type Grant, getACL, grantHeaders, groups, isGroup, permissions, putGrants } from "./acl";
+import {
+  type ACL,
+  type Grant,
+  getACL,
+  grantHeaders,
+  groups,
+  isGroup,
+  isPublicRead,
+  permissions,
+  putGrants,
+} from "./acl";
 import { describePairs, onObject, PairList, Section, useChangeCheck } from "./editing";
 import { Lock } from "./Lock";
 
@@ -34,9 +44,7 @@ function grantPairs({ owner, grants, names }: ACL): Pair[] {
 
 export function Access({ object, bucket }: { object: ObjectRef; bucket?: Bucket }) {
   const acl = useQuery((signal) => getACL(object, signal), [object]);
-  const byACL = acl.data?.grants.some(
-    (grant) => isEveryone(grant) && ["READ", "FULL_CONTROL"].includes(grant.permission),
-  );
+  const byACL = acl.data?.grants.some(isPublicRead);
   const byBucket = bucket?.Public
     ? "This bucket is public. The URL works if its policy covers this object."
     : "This URL works only if the bucket or the object is public. Use Share for a temporary link.";

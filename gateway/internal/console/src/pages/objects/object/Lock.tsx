@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { Bucket } from "../../../lib/buckets";
-import { exactTime, relativeTime } from "../../../lib/format";
+import { exactTime, inputTime, relativeTime, type When, zoneName } from "../../../lib/format";
 import { useQuery } from "../../../lib/query";
 import { s3, s3XML } from "../../../lib/s3";
 import { text, toXML } from "../../../lib/xml";
@@ -77,11 +77,7 @@ function Locks({ object }: { object: ObjectRef }) {
   );
 }
 
-/** The value of a datetime-local input, which is in the user's time zone. */
-function localTime(when: string | number): string {
-  const date = new Date(when);
-  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
-}
+const localTime = (when: When) => inputTime(when).slice(0, 16);
 
 function RetentionDialog({ object, initial }: { object: ObjectRef; initial: Retention }) {
   const active = initial.mode !== "" && Date.parse(initial.until) > Date.now();
@@ -131,7 +127,7 @@ function RetentionDialog({ object, initial }: { object: ObjectRef; initial: Rete
         ]}
       />
       {mode && (
-        <Field label="Retain until" hint="In your time zone">
+        <Field label="Retain until" hint={`In your time zone, ${zoneName(Date.parse(until) || undefined)}`}>
           <Input type="datetime-local" required min={localTime(Date.now())} value={until} onChange={setUntil} />
         </Field>
       )}

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import type { Bucket } from "../../../lib/buckets";
 import { useQuery } from "../../../lib/query";
+import { storedHeaders } from "../../../lib/s3";
 import { FormDialog } from "../../../ui/Dialog";
 import { Field, Input, type Pair, Pairs } from "../../../ui/Field";
 import { Loaded } from "../../../ui/States";
@@ -10,7 +11,7 @@ import { checkTags } from "../bulk/TagDialog";
 import { copyCommand, objectCommand, tagFlags } from "../commands";
 import { copyObject } from "../copy";
 import { fromHeader, fromMetadata, toHeader, toMetadata } from "../headers";
-import { getTags, type Head, headObject, type ObjectRef, putTags, storedHeaders } from "../store";
+import { getTags, type Head, headObject, type ObjectRef, putTags } from "../store";
 import { describePairs, onObject, PairList, Section, useChangeCheck } from "./editing";
 import { keptHeaders, useLossCheck } from "./rewrite";
 

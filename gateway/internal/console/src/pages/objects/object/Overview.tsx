@@ -1,10 +1,14 @@
 import type { VNode } from "preact";
 import { bytes, exactTime, plural, relativeTime, visible } from "../../../lib/format";
+import { useQuery } from "../../../lib/query";
+import { href, withParams } from "../../../lib/router";
 import { ShowCommand } from "../../../ui/Command";
+import { Notice } from "../../../ui/States";
 import { Copyable, Facts } from "../../../ui/Values";
 import { objectCommand, s3URI } from "../commands";
 import { fromHeader } from "../headers";
 import type { Head, ObjectRef } from "../store";
+import { exposureOf } from "./exposure";
 import { Preview } from "./Preview";
 
 function encryptionOf(headers: Headers): string {
@@ -26,6 +30,7 @@ const copyable = (label: string, value: string): [string, VNode] => [
 
 export function Overview({ object, head }: { object: ObjectRef; head: Head }) {
   const { headers, size } = head;
+  const exposure = useQuery((signal) => exposureOf(object, signal), [object]).data;
   const version = headers.get("x-amz-version-id");
   const expiry = expiryOf(headers);
   const composite = headers.get("x-amz-checksum-type") === "COMPOSITE";
@@ -35,12 +40,25 @@ export function Overview({ object, head }: { object: ObjectRef; head: Head }) {
   });
   return (
     <>
+      {(exposure === "acl" || exposure === "policy") && (
+        <Notice tone="warn" title="This object is public">
+          <p>
+            {exposure === "acl" ? (
+              <a href={withParams({ tab: "access" })}>Its ACL</a>
+            ) : (
+              <a href={href(["buckets", object.bucket, "access"])}>The bucket policy</a>
+            )}{" "}
+            lets anyone download it without credentials.
+          </p>
+        </Notice>
+      )}
       <Preview object={object} head={head} />
       <Facts
         rows={[
           ["Size", size < 1024 ? plural(size, "byte") : `${bytes(size)} (${plural(size, "byte")})`],
           ["Modified", `${exactTime(head.modified)} (${relativeTime(head.modified)})`],
           ["Type", visible(fromHeader(headers.get("X-Minikv-Stored-Content-Type") ?? ""))],
+          exposure === "none" && ["Access", "Not public"],
           copyable("S3 URI", s3URI(object.bucket, object.key)),
           version !== null && copyable("Version ID", version),
           copyable("ETag", head.etag.replaceAll('"', "")),

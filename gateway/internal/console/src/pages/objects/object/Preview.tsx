@@ -4,11 +4,12 @@ import { bytes, visible } from "../../../lib/format";
 import { useQuery } from "../../../lib/query";
 import { Button } from "../../../ui/Button";
 import { Dialog, openDialog } from "../../../ui/Dialog";
-import { Segmented } from "../../../ui/Field";
+import { Segmented, Select } from "../../../ui/Field";
 import { Loaded } from "../../../ui/States";
 import { extensionOf, nameOf } from "../keys";
 import type { Head, ObjectRef } from "../store";
-import { type Content, hexDump, parseCSV, readContent, textBytesMax, typeOf } from "./content";
+import { type Content, hexDump, readContent, type TextContent, typeOf } from "./content";
+import { detectSeparator, parseCSV, separators } from "./csv";
 import { EditTextDialog } from "./EditText";
 import { onObject } from "./editing";
 
@@ -21,6 +22,15 @@ const modes: ["table" | "text", string][] = [
   ["text", "Text"],
 ];
 
+function textNotes({ text, encoding, gzip, size, whole }: TextContent, separator: string) {
+  const moreRows = separator && parseCSV(text, separator, rowsMax + 2).length > rowsMax + 1;
+  return [
+    gzip && "gzip",
+    encoding !== "UTF-8" && encoding,
+    moreRows ? `The first ${rowsMax} rows` : !whole && `The first ${bytes(size)}`,
+  ];
+}
+
 export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
   const [unplayable, setUnplayable] = useState("");
   const [mode, setMode] = useState<"table" | "text">("table");
@@ -28,8 +38,15 @@ export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
   const query = useQuery((signal) => readContent(object, head, media, signal), [object, head.etag, media], {
     manual: true,
   });
-  const extension = extensionOf(object.key);
-  const separator = extension === "tsv" ? "\t" : extension === "csv" || typeOf(head).startsWith("text/csv") ? "," : "";
+  const extension = extensionOf(object.key.replace(/\.gz$/i, ""));
+  const tabular = /^[ct]sv$/.test(extension) || /^text\/(csv|tab-separated)/.test(typeOf(head));
+  const text = query.data?.kind === "text" ? query.data.text : "";
+  const [chosen, setChosen] = useState<{ etag: string; separator: string }>();
+  const detected = useMemo(
+    () => (tabular ? detectSeparator(text, extension === "tsv" ? "\t" : ",") : ""),
+    [text, tabular, extension],
+  );
+  const separator = tabular && chosen?.etag === head.etag ? chosen.separator : detected;
   const name = visible(nameOf(object.key));
 
   const render = (content: Content) => {
@@ -44,29 +61,34 @@ export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
         </Dialog>,
       );
     const notes = [
-      !media && "The browser cannot show this as media.",
+      !media && "The browser cannot show this as media",
       content.kind === "binary" && `The first ${bytes(content.start.length)} in hexadecimal`,
-      content.kind === "text" && !table && !content.whole && `The first ${bytes(textBytesMax)}`,
-      table &&
-        content.kind === "text" &&
-        content.text.split("\n", rowsMax + 3).length > rowsMax + 2 &&
-        `The first ${rowsMax} rows`,
+      ...(content.kind === "text" ? textNotes(content, table) : []),
     ];
     return (
       <div class="preview">
         {body(false)}
-        <div class="row preview-tools">
+        <div class="row wrap preview-tools">
           {content.kind === "text" && separator && (
             <Segmented label="Show as" value={mode} onChange={setMode} options={modes} />
           )}
-          <p class="muted small grow">{notes.filter(Boolean).join(" ") || (separator ? "" : "Preview")}</p>
+          {table && (
+            <Select
+              label="Separator"
+              value={table}
+              onChange={(to) => setChosen({ etag: head.etag, separator: to })}
+              options={separators}
+            />
+          )}
+          <p class="muted small grow">{notes.filter(Boolean).join(" · ") || (separator ? "" : "Preview")}</p>
           {content.kind === "text" && content.whole && !object.versionId && (
             <Button
               kind="quiet"
               icon={Pencil}
               label="Edit text"
               needs={onObject("s3:PutObject", object)}
-              onClick={() => openDialog(<EditTextDialog object={object} head={head} text={content.text} />)}
+              onClick={() => openDialog(<EditTextDialog object={object} head={head} content={content} />)}
+              unavailable={content.gzip ? "A compressed text cannot be edited here. Download it instead." : undefined}
             />
           )}
           <Button kind="quiet" icon={Maximize2} label="Enlarge preview" onClick={enlarge} />

@@ -25,6 +25,9 @@ export interface Grant {
   permission: string;
 }
 
+export const isPublicRead = ({ grantee, permission }: Grant): boolean =>
+  grantee.endsWith("/AllUsers") && ["READ", "FULL_CONTROL"].includes(permission);
+
 export interface ACL {
   owner: string;
   grants: Grant[];

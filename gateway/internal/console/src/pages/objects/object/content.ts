@@ -5,13 +5,22 @@ import { s3 } from "../../../lib/s3";
 import { type Ticket, ticketFor } from "../download";
 import { extensionOf } from "../keys";
 import { type Head, hasStatus, type ObjectRef, target } from "../store";
+import { decode, type Encoding, gunzip, isGzip } from "./encoding";
 
-export type Content =
-  | { kind: "media"; ticket: Ticket }
-  | { kind: "text"; text: string; whole: boolean }
-  | { kind: "binary"; start: Uint8Array };
+export interface TextContent {
+  kind: "text";
+  text: string;
+  encoding: Encoding;
+  gzip: boolean;
+  /** The number of bytes that the text was decoded from, and whether the object has no more. */
+  size: number;
+  whole: boolean;
+}
 
-export const textBytesMax = 1 << 20;
+export type Content = { kind: "media"; ticket: Ticket } | TextContent | { kind: "binary"; start: Uint8Array };
+
+/** Limits what is read and what it is decompressed to, because a page is slow to lay out more. */
+const textBytesMax = 1 << 20;
 const binaryBytesMax = 4096;
 
 const mediaTypes = /^(image\/|video\/|audio\/|application\/pdf)/;
@@ -26,7 +35,7 @@ export async function readContent(
   media: boolean,
   signal?: AbortSignal,
 ): Promise<Content> {
-  if (head.size === 0) return { kind: "text", text: "", whole: true };
+  if (head.size === 0) return { kind: "text", text: "", encoding: "UTF-8", gzip: false, size: 0, whole: true };
   if (media && (mediaTypes.test(typeOf(head)) || mediaExtensions.test(extensionOf(object.key)))) {
     try {
       return { kind: "media", ticket: await ticketFor(object, "show", signal) };
@@ -39,41 +48,14 @@ export async function readContent(
     return new Uint8Array(await (await s3({ ...target(object), headers, signal })).arrayBuffer());
   };
   const start = await read(binaryBytesMax);
-  if (decode(start, head.size) === undefined) return { kind: "binary", start };
-  const text = decode(start.length < head.size ? await read(textBytesMax) : start, head.size);
-  return text === undefined ? { kind: "binary", start } : { kind: "text", text, whole: head.size <= textBytesMax };
-}
-
-/** Returns the text, or undefined if the bytes are not the start of a text in UTF-8. */
-function decode(bytes: Uint8Array, size: number): string | undefined {
-  try {
-    // The byte order mark is kept, so that an edit does not remove it.
-    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, {
-      stream: bytes.length < size,
-    });
-    return text.includes("\0") ? undefined : text;
-  } catch {
-    return undefined;
-  }
-}
-
-/** Reads up to `limit` records of RFC 4180. */
-export function parseCSV(text: string, separator: string, limit: number): string[][] {
-  const records: string[][] = [];
-  const record: string[] = [];
-  let field = "";
-  let quoted = false;
-  for (let i = 0; i < text.length && records.length < limit; i++) {
-    const c = text[i];
-    if (quoted && c === '"' && text[i + 1] === '"') field += text[i++];
-    else if (c === '"' && (quoted || field === "")) quoted = !quoted;
-    else if (!quoted && (c === separator || c === "\n")) {
-      record.push(field);
-      field = "";
-      if (c === "\n") records.push(record.splice(0));
-    } else if (quoted || c !== "\r") field += c;
-  }
-  return record.length > 0 || field !== "" ? [...records, [...record, field]] : records;
+  const gzip = isGzip(start);
+  if (!gzip && !decode(start, start.length === head.size)) return { kind: "binary", start };
+  const stored = start.length < head.size ? await read(textBytesMax) : start;
+  const { bytes, whole } = gzip
+    ? await gunzip(stored, textBytesMax)
+    : { bytes: stored, whole: head.size <= textBytesMax };
+  const decoded = (whole || bytes.length > 0) && decode(bytes, whole);
+  return decoded ? { kind: "text", ...decoded, gzip, size: bytes.length, whole } : { kind: "binary", start };
 }
 
 export function hexDump(bytes: Uint8Array, width: number): string {

@@ -2,7 +2,7 @@
 
 import { bytes } from "../../../lib/format";
 import { ApiError, errorOf, proof, proofHeader, send as sendOnce, signInAgain } from "../../../lib/http";
-import { type S3Request, s3URL } from "../../../lib/s3";
+import { type S3Request, s3Headers, s3URL } from "../../../lib/s3";
 import { hasStatus } from "../store";
 
 /** Browsers open six connections to a server, and the pages need two. */
@@ -61,7 +61,7 @@ function exchange(put: Put): Promise<string> {
   const abort = () => loaded < body.size && request.abort();
   return new Promise((resolve, reject) => {
     request.open("PUT", s3URL(put));
-    for (const [name, value] of Object.entries({ ...put.headers, [proofHeader]: proof() })) {
+    for (const [name, value] of Object.entries({ ...s3Headers({ ...put, method: "PUT" }), [proofHeader]: proof() })) {
       request.setRequestHeader(name, value);
     }
     request.upload.onprogress = (event) => advance(event.loaded);

@@ -73,7 +73,7 @@ async function lookUp({ batch, key, file, uncertain }: Upload, signal: AbortSign
   }
 }
 
-const typeOf = (file: File) => ({ "Content-Type": file.type || "application/octet-stream" });
+const typeOf = (file: File): Record<string, string> => (file.type ? { "Content-Type": file.type } : {});
 
 async function putWhole({ batch, key, file }: Upload, attempt: Attempt, conditions: Record<string, string>) {
   const headers = { ...conditions, ...typeOf(file), "x-amz-checksum-crc32": await checksumOf(file) };
