@@ -10,6 +10,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/iam/policy"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -51,7 +52,7 @@ func (c *Check) request(who *iam.Account) (iam.Request, error) {
 		}
 	}
 	if onS3(&r) {
-		r.Name, r.Key, _ = strings.Cut(strings.TrimPrefix(r.Name, s3ARNPrefix), "/")
+		r.Name, r.Key = object.SplitPath(strings.TrimPrefix(r.Name, s3ARNPrefix))
 	}
 	return r, nil
 }

@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/iam/policy"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 )
 
 // Decider provides the lookups that policy simulation needs.
@@ -120,6 +121,9 @@ func (d *Draft) findPolicySource(arn string) (*iam.Account, error) {
 
 func (d *Draft) simulate(who *iam.Account, action, arn string, has facts.Simulation) (Evaluation, error) {
 	e := Evaluation{EvalActionName: action, EvalResourceName: arn, EvalDecision: "implicitDeny", MatchedStatements: []Matched{}}
+	if _, isURI := object.CutScheme(arn); isURI {
+		arn = object.ResourceARN(arn)
+	}
 	r := iam.Request{Who: who, Action: iam.Action(action), Name: arn, Facts: has.Value, Missing: has.Miss}
 	var decision iam.Decision
 	if name, ok := strings.CutPrefix(arn, "arn:aws:s3:::"); ok {

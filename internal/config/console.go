@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"minikv/internal/units"
 )
 
 // ConsoleOff is the value of console.address that turns the console off.
@@ -35,7 +37,7 @@ func (c *Console) HasPort() bool { return c.Address != "" && c.Address != Consol
 const allowedBaseURL = "an http or https URL without a query"
 
 func parseConsoleAddress(s string) (string, error) {
-	if strings.EqualFold(s, ConsoleOff) {
+	if units.IsOff(s) {
 		return ConsoleOff, nil
 	}
 	return parseAddrOrNone(s)

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"minikv/internal/object"
+	"minikv/internal/units"
 )
 
 // DefaultRESTBucket is the bucket of the REST API, unless the setting rest-bucket names another.
@@ -200,7 +201,7 @@ var settings = []*setting{
 
 	{key: "log-level", typ: "string", def: "info", group: groupOps, allowed: "debug, info, warn or error",
 		usage: "minimum level of log messages",
-		set:   fieldSetter(func(c *Config) *string { return &c.LogLevel }, oneOf("debug", "info", "warn", "error"))},
+		set:   fieldSetter(func(c *Config) *string { return &c.LogLevel }, parseLogLevel)},
 	{key: "log-format", typ: "string", def: "console", group: groupOps, allowed: "console or json",
 		usage: "format of the log on standard error",
 		set:   fieldSetter(func(c *Config) *string { return &c.LogFormat }, oneOf("console", "json"))},
@@ -359,7 +360,7 @@ func parseDomains(s string) ([]string, error) {
 // the default port. It refuses a final slash, with which the origin would never match.
 func parseOrigins(s string) ([]string, error) {
 	s = strings.ToLower(s)
-	if s == "off" {
+	if units.IsOff(s) {
 		return nil, nil
 	}
 	origins := parseList(s)

@@ -60,20 +60,22 @@ func parseAddr(s string) (string, error) {
 }
 
 func parseBool(s string) (bool, error) {
-	switch strings.ToLower(s) {
-	case "true", "1", "yes", "on":
-		return true, nil
-	case "false", "0", "no", "off":
-		return false, nil
+	on, err := units.ParseSwitch(s)
+	if err != nil {
+		return false, errValue // the message of the setting already lists the allowed values
 	}
-	return false, errValue
+	return on, nil
 }
 
-// oneOf accepts the allowed words in any letter case.
+func parseLogLevel(s string) (string, error) {
+	return oneOf("debug", "info", "warn", "error")(units.LogLevel(s))
+}
+
+// oneOf accepts the allowed words in any letter case, and every spelling of on and off.
 func oneOf(allowed ...string) func(string) (string, error) {
 	return func(s string) (string, error) {
 		for _, a := range allowed {
-			if strings.EqualFold(s, a) {
+			if strings.EqualFold(s, a) || units.Choice(s) == a {
 				return a, nil
 			}
 		}

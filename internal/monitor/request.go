@@ -149,7 +149,14 @@ func (d Denial) text() string {
 // ignored.
 func matches(f *ops.RequestFilter, t *ops.TracedRequest) bool {
 	return t != nil && (f.Bucket == "" || t.Bucket == f.Bucket) && strings.HasPrefix(t.Key, f.Prefix) &&
-		(f.Operation == "" || strings.EqualFold(t.Operation, f.Operation)) && (f.Caller == "" || isCaller(t, f.Caller))
+		(f.Operation == "" || isOperation(t, f.Operation)) && (f.Caller == "" || isCaller(t, f.Caller))
+}
+
+// isOperation reports whether a name is the operation of a request, alone or after its API, as in
+// s3.PutObject.
+func isOperation(t *ops.TracedRequest, name string) bool {
+	api, operation, _ := strings.Cut(name, ".")
+	return strings.EqualFold(t.Operation, name) || strings.EqualFold(t.API, api) && strings.EqualFold(t.Operation, operation)
 }
 
 // isCaller reports whether a name is the ARN or access key of the caller, or the name of its user,

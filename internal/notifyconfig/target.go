@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"minikv/internal/units"
 )
 
 // The types of targets.
@@ -303,13 +305,8 @@ func boolField(at func(*Target) *bool) func(*Target, string) bool {
 }
 
 func parseBool(s string) (value, ok bool) {
-	switch strings.ToLower(s) {
-	case "true", "t", "on", "yes", "1", "enable", "enabled":
-		return true, true
-	case "false", "f", "off", "no", "0", "disable", "disabled":
-		return false, true
-	}
-	return false, false
+	value, err := units.ParseSwitch(s)
+	return value, err == nil
 }
 
 func setPingInterval(t *Target, s string) bool {

@@ -1,6 +1,6 @@
-// Package units parses the sizes and durations that people write in settings, flags, files and
-// requests, such as 2G, 100Gi, 1.5TB, 7d and 1d12h. Units may be in any letter case. See
-// [ParseSize] and [ParseDuration].
+// Package units parses the sizes, durations, times and switches that people write in settings,
+// flags, files and requests, such as 1.5TB, 1d12h, "5 minutes ago" and yes, in any letter case. See
+// [ParseSize], [ParseDuration], [ParseTime] and [ParseSwitch].
 package units
 
 import (
@@ -15,10 +15,10 @@ import (
 // huge numbers.
 const textMax = 100
 
-// Error reports a text that is not a size or not a duration.
+// Error reports a text that is not a value of the expected kind.
 type Error struct {
 	Text   string // the rejected text
-	Kind   string // "size" or "duration"
+	Kind   string // "size", "duration", "time" or "switch"
 	Reason string // what is wrong, and how to write the value correctly
 }
 

@@ -163,6 +163,9 @@ func newRestore(e *env) *cobra.Command {
 		}
 		return oneArg("file")(cmd, args)
 	}
+	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
+		return usagef("%w. %s", err, notUndoRestore)
+	})
 	c.Flags().StringArrayVar(&to.paths, "data", nil, "data directory to restore into; repeat it for the disks of a store that has several")
 	c.Flags().StringSliceVar(&to.lostDisks, "disks.lost", nil, "ids or paths of permanently lost disks, as for minikv serve")
 	c.Flags().StringVar(&from, "from-coordinator", "", "restore from the coordinator in this data directory of a stopped node")
@@ -175,7 +178,7 @@ func newRestore(e *env) *cobra.Command {
 	c.Flags().BoolVar(&e.json, "json", false, "print JSON")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(to.paths) == 0 || slices.Contains(to.paths, "") {
-			return usagef("--data: name the data directory to restore into")
+			return usagef("--data: name the data directory to restore into. %s", notUndoRestore)
 		}
 		data := to.paths[0]
 		to.fs, to.warn = e.files(), e.err
@@ -239,7 +242,7 @@ func printRestored(e *env, r *coordinator.Restored, data, missingKeys string) er
 	}
 	made := "an unknown time"
 	if !r.Made.IsZero() {
-		made = r.Made.Format("2006-01-02 15:04:05 MST")
+		made = r.Made.UTC().Format("2006-01-02 15:04:05 MST")
 	}
 	fmt.Fprintf(e.out, "restored %d objects in %d buckets as of %s into %s, as cluster %s\n", r.Objects, r.Buckets, made, data, r.NewCluster)
 	for _, v := range r.Volumes {
@@ -288,3 +291,7 @@ func restoreInto(to restoreTarget, in io.Reader, lost []uint32) (*coordinator.Re
 	}
 	return r, errors.Join(err, dir.Close())
 }
+
+// notUndoRestore is for users who mistake minikv restore for the restore of a bucket.
+const notUndoRestore = "This command restores a metadata backup; " +
+	"for the objects of a bucket, use minikv undelete BUCKET or minikv undo restore BUCKET --to MOMENT"

@@ -19,7 +19,7 @@ func newBuckets(e *env) *cobra.Command {
 			"prefixes. Usage and settings are shown if you are allowed to read them.",
 	}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) ([]identity.AccessibleBucket, error) {
-		return listIAM[identity.AccessibleBucket](ctx, cl, "ListAccessibleBuckets", "Buckets", request{"Prefix": firstOf(args), "MaxItems": 1000})
+		return listIAM[identity.AccessibleBucket](ctx, cl, "ListAccessibleBuckets", "Buckets", request{"Prefix": bucketPrefix(args), "MaxItems": 1000})
 	}, func(all []identity.AccessibleBucket) error {
 		var rows [][]string
 		for _, b := range all {

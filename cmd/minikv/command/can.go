@@ -12,6 +12,7 @@ import (
 	"minikv/gateway/iam/policy"
 	"minikv/gateway/identity"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 )
 
 type evaluations struct{ EvaluationResults []identity.Evaluation }
@@ -69,8 +70,8 @@ func newCan(e *env, noun, policiesHelp, sample string, findARN func(ctx context.
 			return nil, err
 		}
 		resource := args[2]
-		if !strings.HasPrefix(resource, "arn:") && (resource != "*" || policy.Known(args[1])) {
-			resource = "arn:aws:s3:::" + resource
+		if resource != "*" || policy.Known(args[1]) {
+			resource = object.ResourceARN(resource)
 		}
 		entries := []map[string]any{}
 		for _, w := range *with {

@@ -12,6 +12,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/gateway/identity"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 )
 
 const withHelp = "value of a condition key, as KEY=VALUE; may be repeated"
@@ -19,6 +20,7 @@ const withHelp = "value of a condition key, as KEY=VALUE; may be repeated"
 // newCheck builds a permission check for an action on a resource. with holds the KEY=VALUE
 // condition keys from the --with flags.
 func newCheck(action, resource string, with []string) (identity.Check, error) {
+	resource, _ = object.CutScheme(resource) // servers of earlier releases do not read S3 URIs
 	c := identity.Check{Action: action, Resource: resource, Context: map[string][]string{}}
 	for _, w := range with {
 		name, value, ok := strings.Cut(w, "=")

@@ -45,7 +45,7 @@ func completeNames(c *cobra.Command) {
 	if c.Flag("endpoint") == nil || c.Flag("config") == nil || c.ValidArgs != nil {
 		return
 	}
-	names := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(c.Use))[1:]
+	names := placeholders(c)
 	c.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		i := len(args)
 		if last := len(names) - 1; last >= 0 && strings.HasSuffix(names[last], "...") {

@@ -54,7 +54,7 @@ func sampleArgs(t *testing.T) map[string]string {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, []byte("{}"), 0o600))
 	return map[string]string{"FILE": file, "DIR": t.TempDir(), "BYTES": "1MiB", "N": "2", "WEIGHT": "1", "ACTION": "s3:GetObject", "HOST:PORT": "n2:5001",
-		"K+M": "4+2", "BUCKET/KEY": "photos/x", "URL": "https://key:secret@s3.example.com"}
+		"K+M": "4+2", "PERIOD": "7d", "BUCKET/KEY": "photos/x", "URL": "https://key:secret@s3.example.com"}
 }
 
 func TestCommandsShareFlagsAndExitCodes(t *testing.T) {

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
 	"minikv/internal/bulk"
+	"minikv/internal/object"
 	"minikv/internal/units"
 )
 
@@ -19,7 +19,7 @@ func newFind(e *env) *cobra.Command {
 		Use: "find BUCKET[/PREFIX]", Short: "Search a bucket by name, size or time", Args: oneArg("BUCKET[/PREFIX]"),
 		Long: "Search the current objects below a prefix. The server filters the keys, and requires " +
 			"s3:ListBucket for the prefix. Each line of the output has the time, the size in bytes and " +
-			"the key, separated by tabs; with --json, each line is one JSON object.",
+			"the key, separated by tabs; with --json, each line is one JSON object.\n\n" + timeHelp,
 		Example: "  minikv find photos --name '*.jpg' --after 7d\n  minikv find photos/2026/ --sort largest --limit 10\n  minikv find photos/2026/ --sum",
 	}
 	var (
@@ -32,8 +32,8 @@ func newFind(e *env) *cobra.Command {
 	f.StringVar(&q.Name, "name", "", "text that the key contains, in any case; with * or ?, a pattern for the file name")
 	f.StringVar(&minSize, "min-size", "", "smallest size, such as 10MiB")
 	f.StringVar(&maxSize, "max-size", "", "largest size")
-	f.StringVar(&after, "after", "", "earliest modification time: 2026-01-31, an RFC 3339 time, or an age such as 7d")
-	f.StringVar(&before, "before", "", "time that the objects were modified before, in the same forms")
+	f.StringVar(&after, "after", "", "earliest modification time")
+	f.StringVar(&before, "before", "", "time that the objects were modified before")
 	f.StringVar(&q.Sort, "sort", "key", "order: key, largest, smallest, newest or oldest")
 	limit := f.Int("limit", 0, "maximum number of objects (default: all, or 1000 in another order than key)")
 	f.BoolVar(&q.Shallow, "shallow", false, "skip keys that have a slash after the prefix")
@@ -41,11 +41,11 @@ func newFind(e *env) *cobra.Command {
 	typeFlags(c, "size", "min-size", "max-size")
 	typeFlags(c, "time", "after", "before")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		q.Bucket, q.Prefix, _ = strings.Cut(args[0], "/")
+		q.Bucket, q.Prefix = object.SplitPath(args[0])
 		least, err1 := sizeFlag("min-size", cmp.Or(minSize, "0"))
 		most, err2 := sizeFlag("max-size", cmp.Or(maxSize, "0"))
-		from, err3 := timeFlag("after", after)
-		until, err4 := timeFlag("before", before)
+		from, err3 := e.timeFlag("after", after)
+		until, err4 := e.timeFlag("before", before)
 		if err := cmp.Or(err1, err2, err3, err4); err != nil {
 			return err
 		}
@@ -77,21 +77,6 @@ func sizeFlag(name, text string) (uint64, error) {
 		return 0, usagef("--%s: %w", name, err)
 	}
 	return uint64(n), nil
-}
-
-// timeFlag parses the value of a flag as an RFC 3339 time, a date in UTC, or an age such as 7d. It
-// returns the zero time for an empty value.
-func timeFlag(name, text string) (time.Time, error) {
-	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil || text == "" {
-			return t, nil
-		}
-	}
-	age, err := units.ParseDuration(text)
-	if err != nil {
-		return time.Time{}, usagef("--%s is %q; allowed: 2026-01-31, 2026-01-31T12:00:00Z, or an age such as 7d", name, text)
-	}
-	return time.Now().Add(-age), nil
 }
 
 // runFind requests all pages of a search. If the results are sorted by key, it prints each page as

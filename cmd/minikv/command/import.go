@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/transfer"
+	"minikv/internal/object"
 )
 
 func newImport(e *env) *cobra.Command {
@@ -179,8 +180,10 @@ func parseBucketPairs(names []string) (all []transfer.Pair, err error) {
 		if !other {
 			to = from
 		}
-		if from == "" || to == "" || strings.Contains(n, "/") {
-			return nil, usagef("--bucket: %q is not allowed; allowed: NAME or NAME=OTHER", n)
+		from, fromKey := object.SplitPath(from)
+		to, toKey := object.SplitPath(to)
+		if from == "" || to == "" || fromKey != "" || toKey != "" {
+			return nil, usagef("--bucket: %q is not allowed; allowed: NAME or NAME=OTHER, and --prefix for a part of the bucket", n)
 		}
 		all = append(all, transfer.Pair{From: from, To: to})
 	}

@@ -27,7 +27,7 @@ type jobList struct {
 
 func newJobList(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List running and recent jobs", Args: noArgs,
+		Use: "list", Short: "List running and recent jobs", Args: noArgs,
 		Long: "List the running and recent jobs of all nodes, newest first. With the permission undo:Read, the list " +
 			"also has the restore jobs, which minikv undo jobs shows and minikv undo cancel stops.\n\n" + missingHelp,
 	}
@@ -71,13 +71,13 @@ func (l jobList) rows() [][]string {
 	for jobs, restores := l.Jobs, l.Restores; len(jobs)+len(restores) > 0; {
 		if len(restores) == 0 || len(jobs) > 0 && jobs[0].Started.UnixMilli() >= restores[0].StartedMs {
 			j := &jobs[0]
-			rows = append(rows, []string{j.ID, j.Operation, j.Node, jobState(j), j.Started.Local().Format(time.DateTime), orDash(jobSummary(j))})
+			rows = append(rows, []string{j.ID, j.Operation, j.Node, jobState(j), timeText(j.Started), orDash(jobSummary(j))})
 			jobs = jobs[1:]
 			continue
 		}
 		j := restores[0]
 		summary := printable(strings.TrimSuffix(j.Bucket+"/"+j.Prefix, "/")) + ": " + countsText(j.Counts)
-		rows = append(rows, []string{j.ID, ops.UndoRestore.Name, "-", j.State, time.UnixMilli(j.StartedMs).Format(time.DateTime), summary})
+		rows = append(rows, []string{j.ID, ops.UndoRestore.Name, "-", j.State, utcText(j.StartedMs), summary})
 		restores = restores[1:]
 	}
 	return rows

@@ -204,9 +204,9 @@ func (e *env) printJob(j *ops.JobInfo) error {
 	field("node", j.Node)
 	field("state", jobState(j))
 	field("error", j.Error)
-	field("started", j.Started.Local().Format(time.DateTime))
+	field("started", timeText(j.Started))
 	if j.Ended != nil {
-		field("ended", fmt.Sprintf("%s, after %s", j.Ended.Local().Format(time.DateTime), j.Ended.Sub(j.Started).Round(time.Millisecond)))
+		field("ended", fmt.Sprintf("%s, after %s", timeText(*j.Ended), j.Ended.Sub(j.Started).Round(time.Millisecond)))
 	}
 	field("progress", jobSummary(j))
 	if j.FindingCount > 0 {

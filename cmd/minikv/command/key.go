@@ -51,7 +51,7 @@ func newKeyAdd(e *env) *cobra.Command {
 	}
 	limit := c.Flags().String("policy", "", "policy file that restricts the key to a subset of its user's permissions; - is standard input")
 	typeFlags(c, "path", "policy")
-	expires := c.Flags().Duration("expires", 0, "lifetime of the key; 0 means that it never expires")
+	expires := e.expiresFlag(c, 0, "lifetime of the key, or the time at which it ends, such as 2030-01-31; 0 means that it never expires")
 	description := c.Flags().String("description", "", "description of the key")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (accessKeyResult, error) {
 		q := request{"UserName": firstOf(args), "Description": *description}

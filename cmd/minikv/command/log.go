@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
+	"minikv/internal/units"
 )
 
 func newLog(e *env) *cobra.Command {
@@ -21,30 +23,42 @@ func newLog(e *env) *cobra.Command {
 		Long: "Print the last 1,000 log lines of each node, and then new ones until Ctrl-C. Requires root " +
 			"credentials or admin:ConsoleLog; only root sees the lines of requests.\n\n" +
 			"Nodes that do not answer and lines that were dropped are reported on standard error, and the " +
-			"command then exits with 8.",
+			"command then exits with 8.\n\n--since cannot reach further back than those 1,000 lines. " + timeHelp,
 	}
 	q := ops.LogRequest{Last: new(int)}
 	c.Flags().StringVar(&q.Node, "node", "", "only the lines of this node")
 	c.Flags().StringVar(&q.Level, "level", "", "only this level and higher ones: debug, info, warn or error")
 	c.Flags().StringVar(&q.Contains, "grep", "", "only lines that contain this text, ignoring case")
-	c.Flags().IntVar(q.Last, "last", ops.LogLinesKept, "begin with this many earlier lines of each node, up to 1000")
+	c.Flags().IntVarP(q.Last, "last", "n", ops.LogLinesKept, "begin with this many earlier lines of each node, up to 1000")
 	c.Flags().BoolVar(&q.NoRequests, "no-requests", false, "leave out the line of each request")
 	noFollow := c.Flags().Bool("no-follow", false, "exit after the earlier lines")
+	follow := c.Flags().BoolP("follow", "f", true, "continue with new lines")
+	sinceText := c.Flags().String("since", "", "only lines from this `time` on, such as 10m")
 	runClient(e, c, func(ctx context.Context, cl *client.Client, _ []string) error {
+		if *noFollow && *follow && c.Flags().Changed("follow") {
+			return usagef("--follow and --no-follow contradict each other; use only one")
+		}
+		since, err := e.timeFlag("since", *sinceText)
+		if err != nil {
+			return err
+		}
+		q.Level = units.LogLevel(q.Level)
 		if err := q.Check(); err != nil {
 			return usagef("%s", errs.Message(err))
 		}
-		q.Follow = !*noFollow
+		q.Follow = *follow && !*noFollow
 		state := streamState{e: e}
-		_, err := ops.Call(ctx, cl, ops.Log, &q, func(event json.RawMessage) (err error) {
+		_, err = ops.Call(ctx, cl, ops.Log, &q, func(event json.RawMessage) (err error) {
 			var ev ops.LogEvent
 			if err := json.Unmarshal(event, &ev); err != nil {
 				return err
 			}
 			state.report(ev.Nodes, ev.Dropped)
-			if ev.Line != nil && e.json {
+			switch {
+			case ev.Line == nil || ev.Line.Time.Before(since):
+			case e.json:
 				err = printJSON(e.out, ev.Line)
-			} else if ev.Line != nil {
+			default:
 				_, err = fmt.Fprintln(e.out, ev.Line.Node, ev.Line.Text())
 			}
 			return err
@@ -76,10 +90,10 @@ func newLogLevel(e *env) *cobra.Command {
 			a, err = ops.Call(ctx, cl, ops.LogLevels, &ops.None{}, nil)
 		case period < time.Second || period > ops.LogLevelSecondsMax*time.Second:
 			return usagef("--for: %s is not allowed; allowed: 1s to 24h", period)
-		case args[0] == "reset" && c.Flags().Changed("for"):
+		case strings.EqualFold(args[0], "reset") && c.Flags().Changed("for"):
 			return usagef("reset takes effect at once; leave out --for")
 		default:
-			if q.Level = args[0]; q.Level != "reset" {
+			if q.Level = units.LogLevel(args[0]); q.Level != "reset" {
 				q.Seconds = int64(period.Round(time.Second) / time.Second)
 			}
 			if err := q.Check(); err != nil {
@@ -97,7 +111,7 @@ func newLogLevel(e *env) *cobra.Command {
 		for _, n := range a.Nodes {
 			until := "-"
 			if n.Until != nil {
-				until = n.Until.Local().Format(time.DateTime)
+				until = timeText(*n.Until)
 			}
 			rows = append(rows, []string{n.Node, n.Level, n.Configured, until})
 		}

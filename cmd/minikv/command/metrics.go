@@ -71,7 +71,7 @@ func historyRows(a *ops.HistoryAnswer) (rows [][]string) {
 		{s.Objects, number("%.0f")}, {s.UsedBytes, size}, {s.FreeBytes, size}, {s.CPU, number("%.2f")}, {s.MemoryBytes, size},
 	}
 	for i, end := range a.Times {
-		row, measured := []string{time.Unix(end, 0).Format("01-02 15:04:05")}, false
+		row, measured := []string{timeText(time.Unix(end, 0))}, false
 		if a.Incomplete[i] {
 			row[0] += "*"
 		}

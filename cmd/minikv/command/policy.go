@@ -18,6 +18,7 @@ import (
 	"minikv/gateway/identity"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/saved"
 )
 
@@ -102,7 +103,7 @@ func policyRequest(simulation *facts.Simulation, action, on, as, ownerID string,
 	if ownerID != "" && !accountID.MatchString(ownerID) {
 		return nil, usagef("--owner is %q; allowed: the 12 digits of an account id", ownerID)
 	}
-	bucket, key, _ := strings.Cut(strings.TrimPrefix(on, "arn:aws:s3:::"), "/")
+	bucket, key := object.SplitPath(strings.TrimPrefix(on, "arn:aws:s3:::"))
 	owner := &iam.Account{CanonicalID: "owner", AccountID: ownerID}
 	r := &iam.Request{Who: owner, Action: iam.Action(action), Bucket: &iam.Bucket{Name: bucket, Owner: owner.CanonicalID}, Key: key}
 	if r.Who = iam.Simulated(as, owner); r.Who == nil {

@@ -12,6 +12,7 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/gateway/identity"
+	"minikv/internal/object"
 )
 
 func newPresign(e *env) *cobra.Command {
@@ -24,7 +25,7 @@ func newPresign(e *env) *cobra.Command {
 			"  minikv presign inbox/report.pdf --method PUT --s3-url https://s3.example.com",
 	}
 	f := c.Flags()
-	expires := f.Duration("expires", time.Hour, "lifetime of the URL, at most 7d")
+	expires := e.expiresFlag(c, time.Hour, "lifetime of the URL, at most 7d, or the time at which it ends")
 	version := f.String("version-id", "", "version to download instead of the latest one")
 	method := f.String("method", "GET", "GET to download, or PUT to upload")
 	download := f.Bool("download", false, "make browsers save the object instead of showing it")
@@ -32,7 +33,7 @@ func newPresign(e *env) *cobra.Command {
 		" of the endpoint's host)")
 	typeFlags(c, "url", "s3-url")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (a identity.PresignedURL, err error) {
-		bucket, key, _ := strings.Cut(args[0], "/")
+		bucket, key := object.SplitPath(args[0])
 		if key == "" {
 			return a, usagef("%q has no key; allowed: BUCKET/KEY", args[0])
 		}

@@ -115,11 +115,11 @@ func newRemote(e *env) *cobra.Command {
 		_, err := fmt.Fprintln(e.out, r.ARN)
 		return err
 	})
-	list := &cobra.Command{Use: "ls [BUCKET]", Aliases: []string{"list"}, Short: "List remotes", Args: argsOf(0, 1)}
+	list := &cobra.Command{Use: "ls [BUCKET]", Short: "List remotes", Args: argsOf(0, 1)}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, args []string) (*ops.RemoteListAnswer, error) {
 		return ops.Call(ctx, cl, ops.RemoteList, &ops.ReplicationScope{Bucket: argAt(args, 0)}, nil)
 	}, func(a *ops.RemoteListAnswer) error { return remoteTable(e, a.Remotes...) })
-	remove := &cobra.Command{Use: "rm BUCKET REMOTE", Aliases: []string{"remove"}, Short: "Remove a remote that no rule names", Args: argsOf(2, 2)}
+	remove := &cobra.Command{Use: "rm BUCKET REMOTE", Short: "Remove a remote that no rule names", Args: argsOf(2, 2)}
 	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (*ops.None, error) {
 		return ops.Call(ctx, cl, ops.RemoteRemove, &ops.ReplicationScope{Bucket: args[0], Remote: args[1]}, nil)
 	}, func(*ops.None) error { return nil })

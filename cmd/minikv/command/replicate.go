@@ -24,7 +24,7 @@ type replicationError string
 func (e replicationError) Error() string { return string(e) }
 
 func newReplicate(e *env) *cobra.Command {
-	list := &cobra.Command{Use: "ls [BUCKET]", Aliases: []string{"list"}, Short: "List replication rules", Args: argsOf(0, 1)}
+	list := &cobra.Command{Use: "ls [BUCKET]", Short: "List replication rules", Args: argsOf(0, 1)}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationRules, error) {
 		return ops.Call(ctx, cl, ops.ReplicateList, &ops.ReplicationScope{Bucket: argAt(args, 0)}, nil)
 	}, func(a *ops.ReplicationRules) error { return ruleTable(e, a.Rules) })
@@ -108,7 +108,7 @@ func ruleTable(e *env, rules []ops.ReplicationRule) error {
 func newReplicateRemove(e *env) *cobra.Command {
 	var q ops.ReplicateRemoveRequest
 	c := &cobra.Command{
-		Use: "rm BUCKET [RULE]", Aliases: []string{"remove"}, Short: "Remove replication rules", Args: argsOf(1, 2),
+		Use: "rm BUCKET [RULE]", Short: "Remove replication rules", Args: argsOf(1, 2),
 		Long: "Remove a rule, the rules of a remote, or all rules of a bucket, and the remotes that no other rule " +
 			"names. Changes that were not sent yet are dropped: run minikv replicate wait first. Nothing is " +
 			"deleted at the remote.",

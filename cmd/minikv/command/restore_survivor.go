@@ -84,7 +84,7 @@ func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget,
 	}
 	written := "at an unknown time"
 	if h.Made.Unix() > 0 {
-		written = h.Made.Format("2006-01-02 15:04:05 MST")
+		written = h.Made.UTC().Format("2006-01-02 15:04:05 MST")
 	}
 	fmt.Fprintf(e.err, `%s has %d objects in %d buckets, up to entry %d of term %d, written %s.
 If other coordinators or disks have later entries, their writes are lost, and their deletes are undone. Look at each one that is left in the

@@ -31,7 +31,6 @@ import (
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
-	"minikv/internal/units/unitflags"
 	"minikv/internal/vfs"
 )
 
@@ -172,7 +171,7 @@ func newRoot(e *env) *cobra.Command {
 		newJobs(e), newMetrics(e), newSettings(e), newTrace(e), newTop(e), newLog(e),
 		newVolume(e), newPolicy(e), newCert(e), newVersion(e),
 	)
-	extendDurationFlags(root)
+	acceptSpellings(root)
 	setWrappedHelp(root)
 	completeNames(root)
 	root.InitDefaultCompletionCmd()
@@ -182,16 +181,6 @@ func newRoot(e *env) *cobra.Command {
 		c.Args, c.RunE = noArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	}
 	return root
-}
-
-// extendDurationFlags makes the duration flags of c and all its subcommands accept values such as
-// 7d.
-func extendDurationFlags(c *cobra.Command) {
-	unitflags.Durations(c.Flags())
-	unitflags.Durations(c.PersistentFlags())
-	for _, sub := range c.Commands() {
-		extendDurationFlags(sub)
-	}
 }
 
 func newVersion(e *env) *cobra.Command {

@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
+	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/ops"
 )
 
@@ -26,14 +28,20 @@ func newSnapshot(e *env) *cobra.Command {
 	}
 	add.Flags().StringVar(&at, "at", "", "the `moment` of the snapshot, instead of now")
 	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (*ops.Snapshot, error) {
-		return ops.Call(ctx, cl, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: bucketArg(args[0]), Name: args[1], At: at}, nil)
+		if err := object.CheckSnapshotName(args[1]); err != nil {
+			return nil, usagef("%s", errs.Message(err))
+		}
+		if err := e.resolveMoments(ctx, cl, args[0], &at); err != nil {
+			return nil, err
+		}
+		return ops.Call(ctx, cl, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: args[0], Name: args[1], At: at}, nil)
 	}, func(s *ops.Snapshot) error {
 		_, err := fmt.Fprintf(e.out, "created the snapshot %s; read it as s3://%s/\n", s.Name, s.Alias)
 		return err
 	})
-	list := &cobra.Command{Use: "ls BUCKET", Aliases: []string{"list"}, Short: "List the snapshots of a bucket", Args: argsOf(1, 1)}
+	list := &cobra.Command{Use: "ls BUCKET", Short: "List the snapshots of a bucket", Args: argsOf(1, 1)}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, args []string) ([]ops.Snapshot, error) {
-		a, err := ops.Call(ctx, cl, ops.SnapshotList, &ops.SnapshotListRequest{Bucket: bucketArg(args[0])}, nil)
+		a, err := ops.Call(ctx, cl, ops.SnapshotList, &ops.SnapshotListRequest{Bucket: args[0]}, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -45,9 +53,9 @@ func newSnapshot(e *env) *cobra.Command {
 		}
 		return table(e.out, "NAME TIME ALIAS", rows)
 	})
-	remove := &cobra.Command{Use: "rm BUCKET NAME", Aliases: []string{"remove"}, Short: "Remove a snapshot", Args: argsOf(2, 2)}
+	remove := &cobra.Command{Use: "rm BUCKET NAME", Short: "Remove a snapshot", Args: argsOf(2, 2)}
 	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (*ops.Snapshot, error) {
-		return ops.Call(ctx, cl, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: bucketArg(args[0]), Name: args[1]}, nil)
+		return ops.Call(ctx, cl, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: args[0], Name: args[1]}, nil)
 	}, func(s *ops.Snapshot) error {
 		_, err := fmt.Fprintf(e.out, "removed the snapshot %s\n", s.Name)
 		return err
@@ -75,7 +83,11 @@ func newDiff(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for q := (&ops.DiffRequest{Bucket: bucket, Prefix: prefix, From: args[1], To: argAt(args, 2)}); q != nil; {
+		q := &ops.DiffRequest{Bucket: bucket, Prefix: prefix, From: args[1], To: argAt(args, 2)}
+		if err := e.resolveMoments(cmd.Context(), cl, bucket, &q.From, &q.To); err != nil {
+			return err
+		}
+		for q != nil {
 			a, err := ops.Call(cmd.Context(), cl, ops.UndoDiff, q, nil)
 			if err != nil {
 				return err

@@ -4,11 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
+	"minikv/gateway/s3"
+	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/ops"
+	"minikv/internal/units"
 )
 
 func newStorage(e *env) *cobra.Command {
@@ -54,9 +60,27 @@ func newStorageSet(e *env) *cobra.Command {
 		if q.Code == "" && q.Compress == "" {
 			return nil, usagef("give --code, --compress, or both")
 		}
+		q.Code, q.Compress = strings.ToLower(q.Code), units.Choice(q.Compress)
+		if err := checkStorageRule(&q); err != nil {
+			return nil, err
+		}
 		return ops.Call(ctx, cl, ops.StorageSet, &q, nil)
 	}, func(a *ops.StorageAnswer) error { return printStorage(e, a) })
 	return c
+}
+
+// checkStorageRule returns a usage error for a value that no store accepts.
+func checkStorageRule(q *ops.StorageSetRequest) error {
+	if classes := s3.StorageClasses(); q.Class != "" && !slices.Contains(classes, strings.ToUpper(q.Class)) {
+		return usagef("--class: %q is not a supported storage class: give one of %s", q.Class, strings.Join(classes, ", "))
+	}
+	if _, ok := object.ParseCompression(q.Compress); !ok && q.Compress != "" && q.Compress != "default" {
+		return usagef("--compress: %q is not a compression setting: give on, off, encrypted or default", q.Compress)
+	}
+	if _, err := object.ParseCode(q.Code); err != nil && !slices.Contains([]string{"", "default", "replicas"}, q.Code) {
+		return usagef("--code: %s; or give replicas or default", errs.Message(err))
+	}
+	return nil
 }
 
 func printStorage(e *env, a *ops.StorageAnswer) error {

@@ -84,7 +84,7 @@ func printTop(w io.Writer, ev *ops.TopEvent) {
 			row(name(r.Name), r)
 		}
 	}
-	fmt.Fprint(t, ev.Time.Local().Format(time.TimeOnly), columns)
+	fmt.Fprint(t, ev.Time.UTC().Format("15:04:05Z"), columns)
 	row("total", ev.Total)
 	section("OPERATION", ev.Operations, printable)
 	section("BUCKET", ev.Buckets, printable)

@@ -18,7 +18,7 @@ func addRequestFilter(c *cobra.Command, f *ops.RequestFilter) {
 	c.Flags().StringVar(&f.Bucket, "bucket", "", "only requests for this bucket")
 	c.Flags().StringVar(&f.Prefix, "prefix", "", "only requests for keys with this prefix")
 	c.Flags().StringVar(&f.Caller, "caller", "", "only requests of this user, role, ARN or access key, or of root or anonymous")
-	c.Flags().StringVar(&f.Operation, "operation", "", "only this operation, such as PutObject")
+	c.Flags().StringVar(&f.Operation, "operation", "", "only this operation, such as PutObject or s3.PutObject")
 	c.Flags().StringVar(&f.Node, "node", "", "only requests to this gateway")
 }
 
@@ -26,7 +26,7 @@ func newTrace(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "trace", Short: "Show the requests of all gateways as they end", Args: noArgs,
 		Example: "  minikv trace --errors\n  minikv trace --bucket photos --caller ann --slower 500ms",
-		Long: "Print a line for each request to any gateway until Ctrl-C: start time, gateway, status, operation, " +
+		Long: "Print a line for each request to any gateway until Ctrl-C: start time in UTC, gateway, status, operation, " +
 			"resource, caller, client address, duration, sizes and request ID. The line of a denied request " +
 			"names the policy and statement that denied it. Headers, query strings and bodies are never shown.\n\n" +
 			"The trace begins with the last 200 requests that failed or took at least a second. Requires root " +
@@ -70,12 +70,8 @@ func newTrace(e *env) *cobra.Command {
 }
 
 func traceLine(r *ops.TracedRequest) string {
-	layout := "15:04:05.000"
-	if time.Since(r.Time) > 12*time.Hour {
-		layout = time.DateOnly + "T" + layout
-	}
 	parts := []string{
-		r.Time.Local().Format(layout), r.Node, fmt.Sprintf("%03d", r.Status), r.API + "." + r.Operation, resourceText(r), callerText(r.Caller),
+		r.Time.UTC().Format(millisLayout), r.Node, fmt.Sprintf("%03d", r.Status), r.API + "." + r.Operation, resourceText(r), callerText(r.Caller),
 		printable(r.Client), millisText(r.DurationMs), "in " + bytesText(uint64(r.BytesIn)), "out " + bytesText(uint64(r.BytesOut)), r.RequestID,
 	}
 	if r.TraceID != "" {

@@ -1,10 +1,10 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -12,15 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
+	"minikv/internal/config"
 	"minikv/internal/ops"
 )
 
-const (
-	undoHeading = "Soft delete and point-in-time restore: "
-	momentHelp  = "A moment is a time such as 2026-12-25T18:30:00Z, a duration such as 90m for that long ago, the " +
-		"name of a snapshot, or the id of a restore job for the state before that job. A time means the " +
-		"beginning of its second."
-)
+const undoHeading = "Soft delete and point-in-time restore: "
 
 // argsOf accepts between least and most arguments, none of which may be empty.
 func argsOf(least, most int) cobra.PositionalArgs {
@@ -40,18 +36,6 @@ func argAt(args []string, i int) string {
 	return ""
 }
 
-// bucketArg returns the bucket name in an argument of the form BUCKET or s3://BUCKET/.
-func bucketArg(arg string) string {
-	return cmp.Or(strings.TrimSuffix(strings.TrimPrefix(arg, "s3://"), "/"), arg)
-}
-
-func utcText(ms int64) string {
-	if ms == 0 {
-		return "-"
-	}
-	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
-}
-
 func newUndo(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "undo", Aliases: []string{"soft-delete", "pitr"}, Short: "Soft delete and point-in-time restore",
@@ -64,20 +48,25 @@ func newUndo(e *env) *cobra.Command {
 	}
 	status := &cobra.Command{Use: "status [BUCKET]", Short: "Show what is kept, and how far back it reaches", Args: argsOf(0, 1)}
 	runCall(e, status, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
-		all := &ops.UndoStatusAnswer{Buckets: []ops.BucketState{}}
-		for {
-			a, err := ops.Call(ctx, cl, ops.UndoStatus, &ops.UndoStatusRequest{Bucket: bucketArg(argAt(args, 0)), After: all.Next}, nil)
-			if err != nil {
-				return nil, err
-			}
-			all.DefaultSeconds, all.Buckets, all.Next = a.DefaultSeconds, append(all.Buckets, a.Buckets...), a.Next
-			if a.Next == "" {
-				return all, nil
-			}
-		}
+		return undoStatus(ctx, cl, argAt(args, 0))
 	}, func(a *ops.UndoStatusAnswer) error { return printUndoStatus(e, a) })
 	c.AddCommand(status, newUndoList(e), newUndoRestore(e), newUndoJobs(e), newUndoCancel(e), newUndoSet(e), newUndoPurge(e))
 	return c
+}
+
+// undoStatus returns the soft delete state of a bucket, or of all buckets if it is empty.
+func undoStatus(ctx context.Context, cl *client.Client, bucket string) (*ops.UndoStatusAnswer, error) {
+	all := &ops.UndoStatusAnswer{Buckets: []ops.BucketState{}}
+	for {
+		a, err := ops.Call(ctx, cl, ops.UndoStatus, &ops.UndoStatusRequest{Bucket: bucket, After: all.Next}, nil)
+		if err != nil {
+			return nil, err
+		}
+		all.DefaultSeconds, all.Buckets, all.Next = a.DefaultSeconds, append(all.Buckets, a.Buckets...), a.Next
+		if a.Next == "" {
+			return all, nil
+		}
+	}
 }
 
 func printUndoStatus(e *env, a *ops.UndoStatusAnswer) error {
@@ -107,7 +96,7 @@ func printUndoStatus(e *env, a *ops.UndoStatusAnswer) error {
 
 func newUndoList(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "ls BUCKET[/PREFIX]", Aliases: []string{"list"}, Short: "List the deleted objects that can be brought back", Args: argsOf(1, 1),
+		Use: "ls BUCKET[/PREFIX]", Short: "List the deleted objects that can be brought back", Args: argsOf(1, 1),
 		Long: "Print a line for each deleted object that minikv undelete would bring back: the key, the size, the " +
 			"time and the caller of the deletion, separated by tabs. With --json, each line is a JSON object, " +
 			"which also names an alias that has the object.",
@@ -167,9 +156,13 @@ func newUndoSet(e *env) *cobra.Command {
 	c.Flags().BoolVar(&byDefault, "default", false, "set the period of all buckets that have none of their own")
 	c.Flags().BoolVar(&yes, "yes", false, "shorten a period without asking")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
-		q := &ops.UndoSetRequest{Period: args[len(args)-1]}
+		period, err := periodArg(args[len(args)-1], byDefault)
+		if err != nil {
+			return nil, err
+		}
+		q := &ops.UndoSetRequest{Period: period}
 		if !byDefault {
-			q.Bucket = bucketArg(args[0])
+			q.Bucket = args[0]
 		}
 		if !yes && e.interactive() {
 			if err := confirmPeriod(ctx, e, cl, *q); err != nil {
@@ -186,11 +179,26 @@ func newUndoSet(e *env) *cobra.Command {
 	return c
 }
 
+// periodArg checks a soft delete period, and returns it as servers of every release read it.
+func periodArg(text string, ofStore bool) (string, error) {
+	if strings.EqualFold(text, "default") && !ofStore {
+		return "default", nil
+	}
+	period, err := config.ParseSoftDelete(text)
+	if err != nil {
+		return "", usagef("%q is not a soft delete period: give off, or a duration from 1s to 365d", text)
+	}
+	return ops.PeriodText(uint32(period / time.Second)), nil
+}
+
 // confirmPeriod does a dry run of q, and prompts the user for confirmation if q would shorten a
 // soft delete period.
 func confirmPeriod(ctx context.Context, e *env, cl *client.Client, q ops.UndoSetRequest) error {
 	q.DryRun = true
 	a, err := ops.Call(ctx, cl, ops.UndoSet, &q, nil)
+	if responseStatus(err) == http.StatusBadRequest { // servers of earlier releases have no dry run
+		return e.confirm(ctx, "The server cannot count the kept objects that a period of "+q.Period+" permanently erases.")
+	}
 	if err != nil || a.Erased == nil {
 		return err
 	}

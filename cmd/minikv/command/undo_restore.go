@@ -33,14 +33,6 @@ type leftOutError struct{ what string }
 
 func (e leftOutError) Error() string { return e.what }
 
-// cutBucket splits an argument of the form BUCKET/PREFIX, which may begin with s3://.
-func cutBucket(arg string) (bucket, prefix string, err error) {
-	if bucket, prefix, _ = strings.Cut(strings.TrimPrefix(arg, "s3://"), "/"); bucket == "" && arg != "" {
-		err = usagef("%q names no bucket; write BUCKET or BUCKET/PREFIX", arg)
-	}
-	return bucket, prefix, err
-}
-
 func newUndelete(e *env) *cobra.Command {
 	q := &ops.RestoreRequest{Undelete: true}
 	c := &cobra.Command{
@@ -98,6 +90,9 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 		}
 		cl, err := conn.open()
 		if err != nil {
+			return err
+		}
+		if err := e.resolveMoments(cmd.Context(), cl, q.Bucket, &q.To, &q.Until); err != nil {
 			return err
 		}
 		if !yes {

@@ -35,7 +35,7 @@ func newUsage(e *env) *cobra.Command {
 	all := c.Flags().Bool("all", false, "show all accounts (root only)")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*usageOutput, error) {
 		shown := &usageOutput{Buckets: []identity.BucketUsage{}}
-		q := request{"AccountName": *account, "All": *all, "Prefix": firstOf(args), "MaxItems": 1000}
+		q := request{"AccountName": *account, "All": *all, "Prefix": bucketPrefix(args), "MaxItems": 1000}
 		for {
 			var a struct {
 				usageOutput

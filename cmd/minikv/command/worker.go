@@ -30,7 +30,7 @@ func newWorker(e *env) *cobra.Command {
 	}
 
 	run(&cobra.Command{
-		Use: "ls [BUCKET]", Aliases: []string{"list"}, Short: "List the workers with their lag, errors and losses", Args: argsOf(0, 1),
+		Use: "ls [BUCKET]", Short: "List the workers with their lag, errors and losses", Args: argsOf(0, 1),
 	}, ops.WorkerList, func(a *ops.WorkersAnswer) error {
 		return cmp.Or(printWorkerTable(e.out, a.Workers), printOldest(e.out, "the oldest pending change is", a.Oldest))
 	})

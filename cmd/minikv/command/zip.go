@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/internal/bulk"
+	"minikv/internal/object"
 )
 
 func newZip(e *env) *cobra.Command {
@@ -33,9 +34,9 @@ func newZip(e *env) *cobra.Command {
 		return nil
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		q.Bucket, _, _ = strings.Cut(args[0], "/")
+		q.Bucket, _ = object.SplitPath(args[0])
 		for _, arg := range args {
-			switch bucket, key, _ := strings.Cut(arg, "/"); {
+			switch bucket, key := object.SplitPath(arg); {
 			case bucket != q.Bucket:
 				return usagef("%q is not in the bucket %s; an archive has the objects of one bucket", arg, q.Bucket)
 			case key == "" || strings.HasSuffix(key, "/"):

@@ -23,7 +23,7 @@ func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 	op := &metapb.SetSoftDelete{Bucket: q.Bucket}
 	if q.Period != "default" || q.Bucket == "" {
 		d, err := units.ParseDuration(q.Period)
-		if q.Period == "off" {
+		if units.IsOff(q.Period) {
 			d = 0
 		} else if err != nil || d < time.Second || d > object.KeepMax {
 			return nil, u.fail(errs.Invalid, "%q is not a soft delete period: give off, or a duration from 1s to 365d", q.Period)

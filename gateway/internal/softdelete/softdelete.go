@@ -94,19 +94,18 @@ func readHistory(ctx context.Context, meta metadata.Store, q *metapb.HistoryQuer
 }
 
 // parseMoment converts a moment as a user writes it to the form that object.ParseMoment reads. It
-// additionally accepts an RFC 3339 time, and a duration such as "90m" for that long ago. For "" and
-// "now" it returns "".
+// additionally accepts what units.ParseTime does, except local times, because the user's zone is
+// unknown. For "" and "now" it returns "".
 func (u undo) parseMoment(text string) (string, error) {
-	t, err := time.Parse(time.RFC3339, strings.ToUpper(text))
+	parsed, err := units.ParseTime(text, u.now)
+	t := parsed.At
 	if m, notMoment := object.ParseMoment(strings.ToLower(text)); notMoment == nil {
 		if t = m.Time; t.IsZero() {
 			return strings.ToLower(text), nil
 		}
-	} else if text == "" || text == "now" {
+	} else if text == "" || strings.EqualFold(text, "now") {
 		return "", nil
-	} else if ago, notAgo := units.ParseDuration(strings.TrimSuffix(text, " ago")); notAgo == nil && ago >= 0 {
-		t = u.now.Add(-ago)
-	} else if err != nil {
+	} else if err != nil || parsed.Local {
 		return "", u.fail(errs.Invalid, "%q is not a moment: give a time such as 2026-12-25T18:30:00Z, a duration such as 90m "+
 			"for that long ago, the name of a snapshot, or the id of a restore job", text)
 	}

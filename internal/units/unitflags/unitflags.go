@@ -1,8 +1,10 @@
 // Package unitflags makes command-line flags parse their values with package units. See
-// [Durations].
+// [Durations] and [Switches].
 package unitflags
 
 import (
+	"strconv"
+
 	"github.com/spf13/pflag"
 
 	"minikv/internal/units"
@@ -32,4 +34,25 @@ func (v duration) Set(text string) error {
 		return err
 	}
 	return v.Value.Set(d.String())
+}
+
+// Switches makes every boolean flag of fs accept what units.ParseSwitch does, as in --json=yes.
+// Call it after the flags are defined.
+func Switches(fs *pflag.FlagSet) {
+	fs.VisitAll(func(f *pflag.Flag) {
+		// Only pflag's own boolean values have this method. Other values do their own parsing.
+		if _, ok := f.Value.(interface{ IsBoolFlag() bool }); ok {
+			f.Value = onOff{f.Value}
+		}
+	})
+}
+
+type onOff struct{ pflag.Value }
+
+func (v onOff) Set(text string) error {
+	on, err := units.ParseSwitch(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(strconv.FormatBool(on))
 }

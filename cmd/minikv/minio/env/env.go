@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"minikv/internal/units"
 )
 
 const (
@@ -68,11 +70,7 @@ func (v Vars) First(names ...string) string {
 
 // On reports whether a variable has a value that means true, such as "on" or "1".
 func (v Vars) On(name string) bool {
-	switch strings.ToLower(v[name]) {
-	case "on", "true", "yes", "1", "enable", "enabled":
-		return true
-	}
-	return false
+	return units.Choice(v[name]) == "on"
 }
 
 // Certificates returns the directory that holds the server's certificate and key, or "" if there is
