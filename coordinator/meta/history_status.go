@@ -190,6 +190,10 @@ func (v *view) answerHistory(q *metapb.Query, a *metapb.Answer) error {
 		r, err := p.deletedKeys(q.Deleted)
 		a.A = &metapb.Answer_Diff{Diff: r}
 		return err
+	case *metapb.Query_Losses:
+		r, err := p.losses(q.Losses)
+		a.A = &metapb.Answer_Losses{Losses: r}
+		return err
 	case *metapb.Query_Diff:
 		r, err := p.diff(q.Diff)
 		a.A = &metapb.Answer_Diff{Diff: r}
@@ -216,6 +220,6 @@ func (p historyReader) restores(ids [][]byte) (*metapb.RestoresAnswer, error) {
 		if size > conflictsAnswerBytesMax {
 			job.Conflicts = nil // Counts.Conflicts still has their number
 		}
-		a.Jobs = append(a.Jobs, job)
+		a.Jobs = append(a.Jobs, withoutNames(job))
 	})
 }

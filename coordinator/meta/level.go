@@ -24,7 +24,7 @@ import (
 //	14 erasure-coded pools, compression
 //	15 recovery from lost disks; histories count shared bytes once
 //	16 histories include the configuration of buckets; purges of single keys; timelines
-//	17 passwords; users and groups of an LDAP directory
+//	17 passwords; users and groups of an LDAP directory; filters of restores
 const Level = object.LevelSignIn
 
 // LevelOf returns the format level that a command needs, which is the highest needs_level in

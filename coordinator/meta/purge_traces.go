@@ -231,7 +231,8 @@ func (t *tracer) findRemovable(a *Traces) {
 }
 
 func (t *tracer) namesRemoved(job *metapb.RestoreRow) bool {
-	return slices.ContainsFunc(append([]string{job.Spec.GetPrefix(), job.Cursor}, job.Conflicts...), func(key string) bool {
+	f := job.Spec.GetFilter()
+	return slices.ContainsFunc(slices.Concat([]string{job.Spec.GetPrefix(), job.Cursor}, job.Conflicts, f.GetKeys(), f.GetPrefixes()), func(key string) bool {
 		return t.removed(job.BucketId, key)
 	})
 }

@@ -193,7 +193,7 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		a.A = &metapb.Answer_Feeds{Feeds: r}
 		return a, err
 	case *metapb.Query_History, *metapb.Query_Moment, *metapb.Query_RestorePlan, *metapb.Query_Restores, *metapb.Query_Diff,
-		*metapb.Query_Deleted:
+		*metapb.Query_Deleted, *metapb.Query_Losses:
 		return a, v.answerHistory(query, a)
 	case *metapb.Query_Runs:
 		r, err := v.runs(q.Runs)

@@ -100,7 +100,10 @@ func (t *txn) makeRoomForRestore() error {
 }
 
 func (t *txn) storeRestore(job *metapb.RestoreRow, res *metapb.Result) error {
-	res.Value = &metapb.Result_Restore{Restore: job}
+	res.Value = &metapb.Result_Restore{Restore: withoutNames(job)}
+	if job.EndedMs != 0 {
+		job = res.GetRestore()
+	}
 	return t.store(restoreKey(job.Id), job)
 }
 

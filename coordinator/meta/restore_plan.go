@@ -77,6 +77,9 @@ func (p historyReader) reachableSpec(b *metapb.BucketRow, h *metapb.HistoryRow, 
 	if len(asked.GetTo()) != versionLen || len(asked.Until) != 0 && len(asked.Until) != versionLen {
 		return nil, "", refuse(errs.Invalid, "a restore needs stamps of %d bytes", versionLen)
 	}
+	if err := checkFilter(asked.Filter); err != nil {
+		return nil, "", err
+	}
 	spec, floor := proto.CloneOf(asked), floorOf(p.c, b, h).Stamp
 	if len(spec.Until) == 0 {
 		spec.Until = p.now
@@ -92,7 +95,7 @@ func (p historyReader) reachableSpec(b *metapb.BucketRow, h *metapb.HistoryRow, 
 	// A snapshot below the floor still has the objects of its moment, but no record of who has changed
 	// them since.
 	snapshots, err := snapshotsOf(p.r, b.Id)
-	exact := spec.AccessKey == "" && spec.User == "" && !spec.Undelete &&
+	exact := selectsAnybody(spec) && !spec.Undelete &&
 		slices.ContainsFunc(snapshots, func(s *metapb.SnapshotRow) bool { return bytes.Equal(s.At.Stamp, spec.To) })
 	if !exact {
 		spec.To, spec.Partial = floor, true
@@ -102,7 +105,7 @@ func (p historyReader) reachableSpec(b *metapb.BucketRow, h *metapb.HistoryRow, 
 
 func (l *planner) walk(w *keyWalk) error {
 	step := l.answer.Step
-	for ; w.key != "" && (!l.spec.Exact || w.key == l.spec.Prefix); w.next() {
+	for ; w.seekSelected(l.spec.Filter) && (!l.spec.Exact || w.key == l.spec.Prefix); w.next() {
 		if int(step.Examined) == walkKeysMax || l.full() || len(step.Conflicts) == changesMax {
 			return nil
 		}
@@ -121,6 +124,9 @@ func (l *planner) full() bool { return l.rows >= putBackRowsMax || l.bytes >= pu
 
 // selects reports whether the restore reverts a change with the stamp at and the actor by.
 func (l *planner) selects(at []byte, by string) bool {
+	if f := l.spec.Filter; f.GetOneActor() && by != f.Actor {
+		return false
+	}
 	return !stampBefore(at, l.spec.To) && stampBefore(at, l.spec.Until) && object.IsActor(by, l.spec.AccessKey, l.spec.User)
 }
 
@@ -164,7 +170,9 @@ func (l *planner) noteChange(r *changeStreak, at []byte, by string, timeMs int64
 	if !l.spec.Undelete {
 		l.noteActor(at, by)
 	}
-	selected := l.selects(at, by)
+	// With KeepNew, a creation can only continue a streak: together with the deletion before it, it
+	// amounts to an overwrite.
+	selected := l.selects(at, by) && (was != nil || r.lastSelected || !l.spec.Filter.GetKeepNew())
 	if selected && (!r.lastSelected || l.spec.Undelete) {
 		r.want, r.wantAt = was, at
 	}
@@ -269,6 +277,7 @@ func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb
 		bytes       int
 	}
 	var all []removed
+	hasData := false
 	err := w.eachPastRow(pastVersion, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
 		was := row.Was
 		if !l.spec.Undelete {
@@ -276,10 +285,12 @@ func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb
 		}
 		if l.selects(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.selectsCreation(was)) {
 			all = append(all, removed{at, was.Version, was.NullVersion, keepsItsID(l.c, was), proto.Size(was)})
+			hasData = hasData || !was.DeleteMarker
 		}
 		return true
 	})
-	if err != nil || len(all) == 0 {
+	// Removing only delete markers undeletes an object, which KeepNew does not revert.
+	if err != nil || len(all) == 0 || !hasData && l.spec.Filter.GetKeepNew() {
 		return err
 	}
 	stack, err := stackOf(l.r, l.b.Id, w.key)
@@ -310,8 +321,7 @@ func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb
 // names its creator only until the version becomes current again or its tags change.
 func (l *planner) selectsCreation(o *metapb.ObjectRow) bool {
 	created := object.StoredAt(o)
-	anybody := l.spec.AccessKey == "" && l.spec.User == ""
-	return l.selects(created, o.By) && (anybody || bytes.Equal(sinceOf(o), created))
+	return !l.spec.Filter.GetKeepNew() && l.selects(created, o.By) && (selectsAnybody(l.spec) || bytes.Equal(sinceOf(o), created))
 }
 
 // keepsItsID reports whether a removed null version comes back as an ordinary version if the key

@@ -100,6 +100,8 @@ var adminRows = map[string][]adminRow{
 
 	"undo/status":     {{request: victimBucket}, {audience: ownBuckets}, {`{"deleted":true}`, ownBuckets}},
 	"undo/deleted":    {{request: victimBucket}, {request: `{"bucket":"bkt","prefix":"secret"}`}, {request: `{"bucket":"gone"}`}},
+	"undo/changes":    {{request: victimBucket}, {request: `{"bucket":"bkt","prefix":"secret"}`}, {request: `{"bucket":"gone"}`}},
+	"undo/mark":       {{request: victimBucket}, {request: `{"bucket":"bkt","keys":["a"],"prefixes":["b/"]}`}},
 	"undo/diff":       {{request: `{"bucket":"bkt","from":"before"}`}},
 	"undo/plan":       {{request: `{"bucket":"bkt","to":"before"}`}, {`{"undelete":true}`, ownBuckets}, {`{"undelete":true,"all_accounts":true}`, ownBuckets}},
 	"undo/restore":    {{request: `{"bucket":"bkt","to":"before"}`}, {request: `{"bucket":"gone","undelete":true}`}, {`{"undelete":true,"all_accounts":true}`, ownBuckets}},

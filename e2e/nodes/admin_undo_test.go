@@ -47,6 +47,13 @@ func (x *adminSuite) softDelete(t *testing.T) {
 	require.Equal(t, planned, x.awaitRestore(t, job.ID, "done").Counts)
 	x.requireContents(t, bucket, first)
 
+	mark := do(t, x.site, ops.UndoMark, &ops.UndoMarkRequest{Bucket: bucket})
+	x.remove(t, bucket, "deleted", "modified")
+	require.NotZero(t, do(t, x.site, ops.UndoChanges, &ops.ChangeGroupsRequest{Bucket: bucket}).Groups[0].Deleted)
+	own := &ops.RestoreRequest{Bucket: bucket, To: mark.Moment, Own: true, Keys: []string{"modified", "deleted"}}
+	x.awaitRestore(t, only(t, do(t, x.site, ops.UndoRestore, own).Jobs).ID, "done")
+	x.requireContents(t, bucket, first)
+
 	// A quota blocks the next restore job, so that it is still running when it is canceled.
 	x.remove(t, bucket, "deleted")
 	x.limitObjects(t, bucket, 1)

@@ -143,11 +143,32 @@ func (b *bucket) auditPast() {
 	for _, m := range b.past.moments {
 		for _, key := range keysOf(m.keys, b.keys) {
 			b.eventually(time.Minute, func() error { return b.checkAlias(m, key) })
+			b.eventually(time.Minute, func() error { return b.checkChangeListed(m, key) })
 		}
 	}
 	if b.spaceRanOut.Load() {
 		b.forgetTimes()
 	}
+}
+
+// checkChangeListed checks that undo/changes names a key that has lost its object since moment m.
+// It returns an error only if the request failed and can be retried.
+func (b *bucket) checkChangeListed(m moment, key string) error {
+	was := m.keys[key].current()
+	if m.snapshot || was == 0 || was == b.keys[key].current() || b.inDoubt[key] != nil || slices.Contains(m.unknown, key) {
+		return nil
+	}
+	for q, more := (&ops.ChangeGroupsRequest{Bucket: b.name, Prefix: key}), true; more; more = q.Token != "" {
+		a, err := call(b.primary.gateway(), requestMax, ops.UndoChanges, q)
+		if err != nil || slices.ContainsFunc(a.Groups, func(g ops.ChangeGroup) bool { return g.Keys[0] == key }) {
+			return err
+		}
+		q.Token = a.Next
+	}
+	if !b.expired(m) && !b.spaceRanOut.Load() && !b.excused.data {
+		b.failf("undo/changes does not name %s, which had %v at %s and has %v", key, m.keys[key], m.name, b.keys[key])
+	}
+	return nil
 }
 
 func anyWithPrefix(keys []string, prefix string) bool {
@@ -206,8 +227,11 @@ func (b *bucket) runRestore(q *ops.RestoreRequest, to state) {
 		return
 	}
 	b.past.restoring, b.paused = &restoration{q.Prefix, to}, true
+	if len(b.past.jobs)%2 == 1 { // the same keys, selected by a filter
+		q.Prefix, q.Prefixes = "", []string{q.Prefix, "~unused/"}
+	}
 	a, err := call(b.primary.gateway(), requestMax, ops.UndoRestore, q)
-	b.logf(b.name, "restoring %s to %s %s: %+v, %v", q.Prefix, q.To, q.AccessKey, a, err)
+	b.logf(b.name, "restoring %s%v to %s %s: %+v, %v", q.Prefix, q.Prefixes, q.To, q.AccessKey, a, err)
 }
 
 // settleRestore waits for the restore that the client has started, if any, and checks its result

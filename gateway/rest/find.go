@@ -52,7 +52,9 @@ func (c *call) bulkRequest(q any, bucket *string) (*objects.Objects, error) {
 	if *bucket == "" {
 		return nil, badRequest("bucket is required.")
 	}
-	if c.bucket, err = object.ParseBucket(*bucket); err != nil {
+	if _, _, alias := object.CutAlias(*bucket); alias {
+		c.bucket = object.Bucket(*bucket)
+	} else if c.bucket, err = object.ParseBucket(*bucket); err != nil {
 		return nil, newError(http.StatusBadRequest, "InvalidBucketName", "")
 	}
 	return store, c.LimitRate()

@@ -25,6 +25,10 @@ const LevelRecovery = 15
 // and at which single keys can be purged from it.
 const LevelSettings = 16
 
+// LevelRestoreFilters is the format level at which a restore can select single keys, or one group
+// of changes.
+const LevelRestoreFilters = 17
+
 // LevelTimelines is the format level at which a store can detect that it was rolled back.
 const LevelTimelines = 16
 

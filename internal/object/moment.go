@@ -3,6 +3,7 @@ package object
 import (
 	"context"
 	"encoding/hex"
+	"slices"
 	"strings"
 	"time"
 
@@ -165,4 +166,21 @@ const (
 	ChangeVersions = 4 // in a restore: only noncurrent versions are restored
 	ChangeConflict = 5 // in a restore: the key is skipped because it changed later
 	ChangeFolder   = 6 // in a listing of deleted objects: a common prefix
+	ChangeAmended  = 7 // in a listing of losses: only the tags or the ACL changed
 )
+
+// The limits of the keys and prefixes that one restore names. Each step of its job stores them
+// again.
+const (
+	RestoreNamesMax     = 5000
+	RestoreNameBytesMax = 256 << 10
+)
+
+// RestoreNamesFit reports whether one restore can name all the keys and prefixes.
+func RestoreNamesFit(keys, prefixes []string) bool {
+	size := 0
+	for _, name := range slices.Concat(keys, prefixes) {
+		size += len(name)
+	}
+	return len(keys)+len(prefixes) <= RestoreNamesMax && size <= RestoreNameBytesMax
+}

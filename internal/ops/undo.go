@@ -2,10 +2,12 @@ package ops
 
 import (
 	"reflect"
+	"slices"
 	"strconv"
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/object"
 )
 
 // The policy actions of soft delete. The callers of any account may use them on that account's
@@ -25,6 +27,14 @@ var (
 	UndoDeleted = newOp[DeletedRequest, DeletedAnswer](Spec{
 		Name: "undo/deleted", Kind: Ask, Place: Gateway, Right: RightUndoRead,
 		Description: "Returns a page of the deleted objects under a prefix that an undelete would bring back.",
+	})
+	UndoChanges = newOp[ChangeGroupsRequest, ChangeGroupsAnswer](Spec{
+		Name: "undo/changes", Kind: Ask, Place: Gateway, Right: RightUndoRead,
+		Description: "Returns a page of the recent deletions and overwrites under a prefix, grouped by caller and time.",
+	})
+	UndoMark = newOp[UndoMarkRequest, UndoMarkAnswer](Spec{
+		Name: "undo/mark", Kind: Ask, Place: Gateway, Right: RightUndoRestore,
+		Description: "Returns the present as an exact moment. It fails if the caller could not restore the given keys to that moment.",
 	})
 	UndoDiff = newOp[DiffRequest, DiffAnswer](Spec{
 		Name: "undo/diff", Kind: Ask, Place: Gateway, Right: RightUndoRead,
@@ -249,12 +259,18 @@ type RestoreRequest struct {
 
 	Lifecycle   bool `json:"lifecycle,omitempty"`    // only changes made by lifecycle rules
 	AllAccounts bool `json:"all_accounts,omitempty"` // lets the store's root restore the buckets of other accounts
+
+	Group    string   `json:"group,omitempty"`    // only the changes of this group from undo/changes; replaces the moments and the caller
+	Keys     []string `json:"keys,omitempty"`     // only these keys and those under prefixes, instead of prefix; 5,000 names and 256 KiB in all
+	Prefixes []string `json:"prefixes,omitempty"` // only keys with one of these prefixes, and those in keys
+	Own      bool     `json:"own,omitempty"`      // only changes of objects that were made with the credentials of this request
+	KeepNew  bool     `json:"keep_new,omitempty"` // only deletions and overwrites; objects that were created stay
 }
 
 // Check refuses an incomplete request.
 func (q *RestoreRequest) Check() error {
 	switch {
-	case q.To == "" && !q.Undelete:
+	case q.To == "" && !q.Undelete && q.Group == "":
 		return errs.E(UndoRestore.Name, errs.Invalid, "a restore needs the moment to return to")
 	case q.Bucket == "" && q.Prefix != "":
 		return errs.E(UndoRestore.Name, errs.Invalid, "a prefix needs a bucket")
@@ -262,6 +278,28 @@ func (q *RestoreRequest) Check() error {
 		return errs.E(UndoRestore.Name, errs.Invalid, "exact needs a key: name BUCKET/KEY")
 	case q.Lifecycle && (q.AccessKey != "" || q.User != ""):
 		return errs.E(UndoRestore.Name, errs.Invalid, "lifecycle rules have no access key and no user: select one or the other")
+	}
+	return q.checkNarrowed()
+}
+
+// Narrowed reports whether the request has a field that needs object.LevelRestoreFilters.
+func (q *RestoreRequest) Narrowed() bool {
+	return q.Group != "" || q.Keys != nil || q.Prefixes != nil || q.Own || q.KeepNew
+}
+
+func (q *RestoreRequest) checkNarrowed() error {
+	switch named := q.Keys != nil || q.Prefixes != nil; {
+	case q.Narrowed() && q.Bucket == "":
+		return errs.E(UndoRestore.Name, errs.Invalid, "the request names no bucket")
+	case q.Group != "" && (q.To != "" || q.Until != "" || q.Filtered() || q.Own || q.Undelete || q.Exact || named):
+		return errs.E(UndoRestore.Name, errs.Invalid, "a group has its own moments, caller and keys: name only its bucket and prefix")
+	case q.Own && q.Filtered():
+		return errs.E(UndoRestore.Name, errs.Invalid, "own selects the caller: leave out the access key, the user and lifecycle")
+	case named && (q.Prefix != "" || len(q.Keys)+len(q.Prefixes) == 0 || slices.Contains(q.Keys, "")):
+		return errs.E(UndoRestore.Name, errs.Invalid, "keys and prefixes replace prefix, and need at least one entry; a key cannot be empty")
+	case !object.RestoreNamesFit(q.Keys, q.Prefixes):
+		return errs.E(UndoRestore.Name, errs.Invalid, "a restore names at most %d keys and prefixes with %d KiB in all: select fewer, or their folder",
+			object.RestoreNamesMax, object.RestoreNameBytesMax>>10)
 	}
 	return nil
 }
@@ -367,6 +405,8 @@ type RestoreJob struct {
 	Conflicts  []string      `json:"conflicts,omitempty"`  // the first keys that stay as they are because of a later change
 	StartedMs  int64         `json:"started_ms"`           // when the job started
 	EndedMs    int64         `json:"ended_ms,omitempty"`   // when the job ended
+
+	Narrowed bool `json:"narrowed,omitempty"` // whether the job reverts only a group of changes or a selection of the keys under prefix
 }
 
 // DiffRequest asks for a page of the keys that differ between two moments.

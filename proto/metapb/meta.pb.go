@@ -12262,6 +12262,7 @@ type Query struct {
 	//	*Query_Diff
 	//	*Query_Replication
 	//	*Query_Deleted
+	//	*Query_Losses
 	Q             isQuery_Q `protobuf_oneof:"q"`
 	Asker         *Asker    `protobuf:"bytes,100,opt,name=asker,proto3" json:"asker,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -12638,6 +12639,15 @@ func (x *Query) GetDeleted() *DeletedQuery {
 	return nil
 }
 
+func (x *Query) GetLosses() *LossesQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Losses); ok {
+			return x.Losses
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetAsker() *Asker {
 	if x != nil {
 		return x.Asker
@@ -12798,6 +12808,10 @@ type Query_Deleted struct {
 	Deleted *DeletedQuery `protobuf:"bytes,330,opt,name=deleted,proto3,oneof"` // answered with a DiffAnswer
 }
 
+type Query_Losses struct {
+	Losses *LossesQuery `protobuf:"bytes,155,opt,name=losses,proto3,oneof"`
+}
+
 func (*Query_GetBucket) isQuery_Q() {}
 
 func (*Query_ListBuckets) isQuery_Q() {}
@@ -12871,6 +12885,8 @@ func (*Query_Diff) isQuery_Q() {}
 func (*Query_Replication) isQuery_Q() {}
 
 func (*Query_Deleted) isQuery_Q() {}
+
+func (*Query_Losses) isQuery_Q() {}
 
 // Asker describes the gateway that sends a query. A gateway that omits it is from a release without
 // bucket documents. It would ignore them, so it may not read a bucket that has ever had one.
@@ -12967,6 +12983,7 @@ type Answer struct {
 	//	*Answer_RestorePlan
 	//	*Answer_Restores
 	//	*Answer_Diff
+	//	*Answer_Losses
 	//	*Answer_Replication
 	A isAnswer_A `protobuf_oneof:"a"`
 	// True if the permissions of Asker.caller have changed since the gateway read them. The gateway
@@ -13335,6 +13352,15 @@ func (x *Answer) GetDiff() *DiffAnswer {
 	return nil
 }
 
+func (x *Answer) GetLosses() *LossesAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Losses); ok {
+			return x.Losses
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetReplication() *ReplicationAnswer {
 	if x != nil {
 		if x, ok := x.A.(*Answer_Replication); ok {
@@ -13495,6 +13521,10 @@ type Answer_Diff struct {
 	Diff *DiffAnswer `protobuf:"bytes,154,opt,name=diff,proto3,oneof"`
 }
 
+type Answer_Losses struct {
+	Losses *LossesAnswer `protobuf:"bytes,155,opt,name=losses,proto3,oneof"`
+}
+
 type Answer_Replication struct {
 	Replication *ReplicationAnswer `protobuf:"bytes,230,opt,name=replication,proto3,oneof"`
 }
@@ -13568,6 +13598,8 @@ func (*Answer_RestorePlan) isAnswer_A() {}
 func (*Answer_Restores) isAnswer_A() {}
 
 func (*Answer_Diff) isAnswer_A() {}
+
+func (*Answer_Losses) isAnswer_A() {}
 
 func (*Answer_Replication) isAnswer_A() {}
 
@@ -18719,9 +18751,10 @@ type RestoreSpec struct {
 	Undelete bool `protobuf:"varint,6,opt,name=undelete,proto3" json:"undelete,omitempty"`
 	// True if the history does not reach back to the requested moment. The restore then deletes no
 	// objects.
-	Partial       bool `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`
-	BlockPublic   bool `protobuf:"varint,8,opt,name=block_public,json=blockPublic,proto3" json:"block_public,omitempty"` // objects with a public ACL are restored as private
-	Exact         bool `protobuf:"varint,9,opt,name=exact,proto3" json:"exact,omitempty"`                                // the prefix matches only the key that equals it
+	Partial       bool           `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`
+	BlockPublic   bool           `protobuf:"varint,8,opt,name=block_public,json=blockPublic,proto3" json:"block_public,omitempty"` // objects with a public ACL are restored as private
+	Exact         bool           `protobuf:"varint,9,opt,name=exact,proto3" json:"exact,omitempty"`                                // the prefix matches only the key that equals it
+	Filter        *RestoreFilter `protobuf:"bytes,10,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18819,6 +18852,263 @@ func (x *RestoreSpec) GetExact() bool {
 	return false
 }
 
+func (x *RestoreSpec) GetFilter() *RestoreFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+// RestoreFilter narrows the changes that a RestoreSpec selects.
+type RestoreFilter struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If there are keys or prefixes, only those are restored. Both lists are sorted, and no prefix
+	// begins with another. They are removed from the row of a job that has ended.
+	Keys          []string `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	Prefixes      []string `protobuf:"bytes,2,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	OneActor      bool     `protobuf:"varint,3,opt,name=one_actor,json=oneActor,proto3" json:"one_actor,omitempty"`   // only the changes of actor are reverted
+	Actor         string   `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`                          // empty for anonymous requests and TTLs
+	KeepNew       bool     `protobuf:"varint,5,opt,name=keep_new,json=keepNew,proto3" json:"keep_new,omitempty"`      // the creation of an object is not reverted
+	StartedBy     string   `protobuf:"bytes,6,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"` // the actor that started the job, which may watch it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreFilter) Reset() {
+	*x = RestoreFilter{}
+	mi := &file_meta_proto_msgTypes[210]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreFilter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreFilter) ProtoMessage() {}
+
+func (x *RestoreFilter) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[210]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreFilter.ProtoReflect.Descriptor instead.
+func (*RestoreFilter) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{210}
+}
+
+func (x *RestoreFilter) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *RestoreFilter) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
+func (x *RestoreFilter) GetOneActor() bool {
+	if x != nil {
+		return x.OneActor
+	}
+	return false
+}
+
+func (x *RestoreFilter) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *RestoreFilter) GetKeepNew() bool {
+	if x != nil {
+		return x.KeepNew
+	}
+	return false
+}
+
+func (x *RestoreFilter) GetStartedBy() string {
+	if x != nil {
+		return x.StartedBy
+	}
+	return ""
+}
+
+// LossesQuery reads the changes that have put an object into a bucket's history: deletions,
+// overwrites, removals of versions, and changes of tags and ACLs.
+type LossesQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	BucketId      []byte                 `protobuf:"bytes,2,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	From          []byte                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`    // the first stamp to read; empty for the floor of the history
+	Until         []byte                 `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`  // the first stamp not to read; empty for the present
+	Limit         uint32                 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"` // the rows to examine; with 0, the answer has only now and keep_s
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LossesQuery) Reset() {
+	*x = LossesQuery{}
+	mi := &file_meta_proto_msgTypes[211]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LossesQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LossesQuery) ProtoMessage() {}
+
+func (x *LossesQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[211]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LossesQuery.ProtoReflect.Descriptor instead.
+func (*LossesQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{211}
+}
+
+func (x *LossesQuery) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *LossesQuery) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *LossesQuery) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *LossesQuery) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *LossesQuery) GetUntil() []byte {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *LossesQuery) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+// LossesAnswer is a page of losses, which has all or none of those of a command.
+type LossesAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*Change              `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`           // newest first, each with the size of the lost object
+	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                 // LossesQuery.until for the next page, or empty on the last page
+	Examined      uint32                 `protobuf:"varint,3,opt,name=examined,proto3" json:"examined,omitempty"`        // the rows that were examined
+	Now           []byte                 `protobuf:"bytes,4,opt,name=now,proto3" json:"now,omitempty"`                   // the present as a moment
+	KeepS         uint32                 `protobuf:"varint,5,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"` // the bucket's soft delete period
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LossesAnswer) Reset() {
+	*x = LossesAnswer{}
+	mi := &file_meta_proto_msgTypes[212]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LossesAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LossesAnswer) ProtoMessage() {}
+
+func (x *LossesAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[212]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LossesAnswer.ProtoReflect.Descriptor instead.
+func (*LossesAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{212}
+}
+
+func (x *LossesAnswer) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *LossesAnswer) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *LossesAnswer) GetExamined() uint32 {
+	if x != nil {
+		return x.Examined
+	}
+	return 0
+}
+
+func (x *LossesAnswer) GetNow() []byte {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *LossesAnswer) GetKeepS() uint32 {
+	if x != nil {
+		return x.KeepS
+	}
+	return 0
+}
+
 // RestoreCounts counts the keys and versions that a point-in-time restore examines and changes.
 type RestoreCounts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -18836,7 +19126,7 @@ type RestoreCounts struct {
 
 func (x *RestoreCounts) Reset() {
 	*x = RestoreCounts{}
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18848,7 +19138,7 @@ func (x *RestoreCounts) String() string {
 func (*RestoreCounts) ProtoMessage() {}
 
 func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18861,7 +19151,7 @@ func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCounts.ProtoReflect.Descriptor instead.
 func (*RestoreCounts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{210}
+	return file_meta_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *RestoreCounts) GetExamined() uint64 {
@@ -18942,7 +19232,7 @@ type RestoreRow struct {
 
 func (x *RestoreRow) Reset() {
 	*x = RestoreRow{}
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18954,7 +19244,7 @@ func (x *RestoreRow) String() string {
 func (*RestoreRow) ProtoMessage() {}
 
 func (x *RestoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18967,7 +19257,7 @@ func (x *RestoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRow.ProtoReflect.Descriptor instead.
 func (*RestoreRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{211}
+	return file_meta_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *RestoreRow) GetId() []byte {
@@ -19065,7 +19355,7 @@ type SetSoftDelete struct {
 
 func (x *SetSoftDelete) Reset() {
 	*x = SetSoftDelete{}
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19077,7 +19367,7 @@ func (x *SetSoftDelete) String() string {
 func (*SetSoftDelete) ProtoMessage() {}
 
 func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19090,7 +19380,7 @@ func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSoftDelete.ProtoReflect.Descriptor instead.
 func (*SetSoftDelete) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{212}
+	return file_meta_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *SetSoftDelete) GetBucket() string {
@@ -19125,7 +19415,7 @@ type TrimHistory struct {
 
 func (x *TrimHistory) Reset() {
 	*x = TrimHistory{}
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19137,7 +19427,7 @@ func (x *TrimHistory) String() string {
 func (*TrimHistory) ProtoMessage() {}
 
 func (x *TrimHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19150,7 +19440,7 @@ func (x *TrimHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimHistory.ProtoReflect.Descriptor instead.
 func (*TrimHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{213}
+	return file_meta_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *TrimHistory) GetBucketId() []byte {
@@ -19206,7 +19496,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19218,7 +19508,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19231,7 +19521,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{214}
+	return file_meta_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *TrimResult) GetRows() uint64 {
@@ -19306,7 +19596,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19318,7 +19608,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19331,7 +19621,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{215}
+	return file_meta_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *PurgeHistory) GetBucketId() []byte {
@@ -19382,7 +19672,7 @@ type SetSnapshot struct {
 
 func (x *SetSnapshot) Reset() {
 	*x = SetSnapshot{}
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19394,7 +19684,7 @@ func (x *SetSnapshot) String() string {
 func (*SetSnapshot) ProtoMessage() {}
 
 func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19407,7 +19697,7 @@ func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSnapshot.ProtoReflect.Descriptor instead.
 func (*SetSnapshot) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{216}
+	return file_meta_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *SetSnapshot) GetBucket() string {
@@ -19457,7 +19747,7 @@ type StartRestore struct {
 
 func (x *StartRestore) Reset() {
 	*x = StartRestore{}
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19469,7 +19759,7 @@ func (x *StartRestore) String() string {
 func (*StartRestore) ProtoMessage() {}
 
 func (x *StartRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19482,7 +19772,7 @@ func (x *StartRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRestore.ProtoReflect.Descriptor instead.
 func (*StartRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{217}
+	return file_meta_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *StartRestore) GetBucket() string {
@@ -19531,7 +19821,7 @@ type PastSettingRef struct {
 
 func (x *PastSettingRef) Reset() {
 	*x = PastSettingRef{}
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19543,7 +19833,7 @@ func (x *PastSettingRef) String() string {
 func (*PastSettingRef) ProtoMessage() {}
 
 func (x *PastSettingRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19556,7 +19846,7 @@ func (x *PastSettingRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSettingRef.ProtoReflect.Descriptor instead.
 func (*PastSettingRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{218}
+	return file_meta_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *PastSettingRef) GetName() string {
@@ -19595,7 +19885,7 @@ type PutBack struct {
 
 func (x *PutBack) Reset() {
 	*x = PutBack{}
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19607,7 +19897,7 @@ func (x *PutBack) String() string {
 func (*PutBack) ProtoMessage() {}
 
 func (x *PutBack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19620,7 +19910,7 @@ func (x *PutBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBack.ProtoReflect.Descriptor instead.
 func (*PutBack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{219}
+	return file_meta_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *PutBack) GetJob() []byte {
@@ -19707,7 +19997,7 @@ type PutBackItem struct {
 
 func (x *PutBackItem) Reset() {
 	*x = PutBackItem{}
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19719,7 +20009,7 @@ func (x *PutBackItem) String() string {
 func (*PutBackItem) ProtoMessage() {}
 
 func (x *PutBackItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19732,7 +20022,7 @@ func (x *PutBackItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackItem.ProtoReflect.Descriptor instead.
 func (*PutBackItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{220}
+	return file_meta_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *PutBackItem) GetKey() string {
@@ -19775,7 +20065,7 @@ type InterruptRestore struct {
 
 func (x *InterruptRestore) Reset() {
 	*x = InterruptRestore{}
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19787,7 +20077,7 @@ func (x *InterruptRestore) String() string {
 func (*InterruptRestore) ProtoMessage() {}
 
 func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19800,7 +20090,7 @@ func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterruptRestore.ProtoReflect.Descriptor instead.
 func (*InterruptRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{221}
+	return file_meta_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *InterruptRestore) GetJob() []byte {
@@ -19842,7 +20132,7 @@ type HistoryQuery struct {
 
 func (x *HistoryQuery) Reset() {
 	*x = HistoryQuery{}
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19854,7 +20144,7 @@ func (x *HistoryQuery) String() string {
 func (*HistoryQuery) ProtoMessage() {}
 
 func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19867,7 +20157,7 @@ func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryQuery.ProtoReflect.Descriptor instead.
 func (*HistoryQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{222}
+	return file_meta_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *HistoryQuery) GetBucket() string {
@@ -19917,7 +20207,7 @@ type OlderQuery struct {
 
 func (x *OlderQuery) Reset() {
 	*x = OlderQuery{}
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19929,7 +20219,7 @@ func (x *OlderQuery) String() string {
 func (*OlderQuery) ProtoMessage() {}
 
 func (x *OlderQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19942,7 +20232,7 @@ func (x *OlderQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OlderQuery.ProtoReflect.Descriptor instead.
 func (*OlderQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{223}
+	return file_meta_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *OlderQuery) GetBucketId() []byte {
@@ -19977,7 +20267,7 @@ type OlderAnswer struct {
 
 func (x *OlderAnswer) Reset() {
 	*x = OlderAnswer{}
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19989,7 +20279,7 @@ func (x *OlderAnswer) String() string {
 func (*OlderAnswer) ProtoMessage() {}
 
 func (x *OlderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20002,7 +20292,7 @@ func (x *OlderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OlderAnswer.ProtoReflect.Descriptor instead.
 func (*OlderAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{224}
+	return file_meta_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *OlderAnswer) GetObjects() uint64 {
@@ -20038,7 +20328,7 @@ type HistoryAnswer struct {
 
 func (x *HistoryAnswer) Reset() {
 	*x = HistoryAnswer{}
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20050,7 +20340,7 @@ func (x *HistoryAnswer) String() string {
 func (*HistoryAnswer) ProtoMessage() {}
 
 func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20063,7 +20353,7 @@ func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryAnswer.ProtoReflect.Descriptor instead.
 func (*HistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{225}
+	return file_meta_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *HistoryAnswer) GetKeepS() uint32 {
@@ -20111,7 +20401,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20123,7 +20413,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20136,7 +20426,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{226}
+	return file_meta_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *BucketHistory) GetBucket() *BucketRow {
@@ -20213,7 +20503,7 @@ type MomentQuery struct {
 
 func (x *MomentQuery) Reset() {
 	*x = MomentQuery{}
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20225,7 +20515,7 @@ func (x *MomentQuery) String() string {
 func (*MomentQuery) ProtoMessage() {}
 
 func (x *MomentQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20238,7 +20528,7 @@ func (x *MomentQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentQuery.ProtoReflect.Descriptor instead.
 func (*MomentQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{227}
+	return file_meta_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *MomentQuery) GetBucket() string {
@@ -20272,7 +20562,7 @@ type MomentAnswer struct {
 
 func (x *MomentAnswer) Reset() {
 	*x = MomentAnswer{}
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20284,7 +20574,7 @@ func (x *MomentAnswer) String() string {
 func (*MomentAnswer) ProtoMessage() {}
 
 func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20297,7 +20587,7 @@ func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentAnswer.ProtoReflect.Descriptor instead.
 func (*MomentAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{228}
+	return file_meta_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *MomentAnswer) GetBucket() *BucketRow {
@@ -20380,7 +20670,7 @@ type RestorePlanQuery struct {
 
 func (x *RestorePlanQuery) Reset() {
 	*x = RestorePlanQuery{}
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20392,7 +20682,7 @@ func (x *RestorePlanQuery) String() string {
 func (*RestorePlanQuery) ProtoMessage() {}
 
 func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20405,7 +20695,7 @@ func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanQuery.ProtoReflect.Descriptor instead.
 func (*RestorePlanQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{229}
+	return file_meta_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *RestorePlanQuery) GetJob() []byte {
@@ -20469,7 +20759,7 @@ type RestorePlanAnswer struct {
 
 func (x *RestorePlanAnswer) Reset() {
 	*x = RestorePlanAnswer{}
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20481,7 +20771,7 @@ func (x *RestorePlanAnswer) String() string {
 func (*RestorePlanAnswer) ProtoMessage() {}
 
 func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20494,7 +20784,7 @@ func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanAnswer.ProtoReflect.Descriptor instead.
 func (*RestorePlanAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{230}
+	return file_meta_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *RestorePlanAnswer) GetStep() *PutBack {
@@ -20567,7 +20857,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20579,7 +20869,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20592,7 +20882,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{231}
+	return file_meta_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *SettingChange) GetWas() *Setting {
@@ -20653,7 +20943,7 @@ type Change struct {
 	Size   uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	TimeMs int64  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // time of the key's last change, or 0 if it is unknown
 	By     string `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
-	// In the answer to a DeletedQuery, the stamp of the last moment at which the key had its object.
+	// For a DeletedQuery or LossesQuery, the last moment at which the key had its object.
 	Before        []byte `protobuf:"bytes,6,opt,name=before,proto3" json:"before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -20661,7 +20951,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20673,7 +20963,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20686,7 +20976,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{232}
+	return file_meta_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *Change) GetKey() string {
@@ -20740,7 +21030,7 @@ type RestoresQuery struct {
 
 func (x *RestoresQuery) Reset() {
 	*x = RestoresQuery{}
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20752,7 +21042,7 @@ func (x *RestoresQuery) String() string {
 func (*RestoresQuery) ProtoMessage() {}
 
 func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20765,7 +21055,7 @@ func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresQuery.ProtoReflect.Descriptor instead.
 func (*RestoresQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{233}
+	return file_meta_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *RestoresQuery) GetIds() [][]byte {
@@ -20790,7 +21080,7 @@ type DeletedQuery struct {
 
 func (x *DeletedQuery) Reset() {
 	*x = DeletedQuery{}
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20802,7 +21092,7 @@ func (x *DeletedQuery) String() string {
 func (*DeletedQuery) ProtoMessage() {}
 
 func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20815,7 +21105,7 @@ func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedQuery.ProtoReflect.Descriptor instead.
 func (*DeletedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{234}
+	return file_meta_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *DeletedQuery) GetBucket() string {
@@ -20869,7 +21159,7 @@ type RestoresAnswer struct {
 
 func (x *RestoresAnswer) Reset() {
 	*x = RestoresAnswer{}
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20881,7 +21171,7 @@ func (x *RestoresAnswer) String() string {
 func (*RestoresAnswer) ProtoMessage() {}
 
 func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20894,7 +21184,7 @@ func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresAnswer.ProtoReflect.Descriptor instead.
 func (*RestoresAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{235}
+	return file_meta_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *RestoresAnswer) GetJobs() []*RestoreRow {
@@ -20918,7 +21208,7 @@ type DiffQuery struct {
 
 func (x *DiffQuery) Reset() {
 	*x = DiffQuery{}
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20930,7 +21220,7 @@ func (x *DiffQuery) String() string {
 func (*DiffQuery) ProtoMessage() {}
 
 func (x *DiffQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20943,7 +21233,7 @@ func (x *DiffQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffQuery.ProtoReflect.Descriptor instead.
 func (*DiffQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{236}
+	return file_meta_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *DiffQuery) GetBucket() string {
@@ -20994,7 +21284,7 @@ type DiffAnswer struct {
 
 func (x *DiffAnswer) Reset() {
 	*x = DiffAnswer{}
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21006,7 +21296,7 @@ func (x *DiffAnswer) String() string {
 func (*DiffAnswer) ProtoMessage() {}
 
 func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21019,7 +21309,7 @@ func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffAnswer.ProtoReflect.Descriptor instead.
 func (*DiffAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{237}
+	return file_meta_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *DiffAnswer) GetChanges() []*Change {
@@ -21065,7 +21355,7 @@ type FeedRow struct {
 
 func (x *FeedRow) Reset() {
 	*x = FeedRow{}
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21077,7 +21367,7 @@ func (x *FeedRow) String() string {
 func (*FeedRow) ProtoMessage() {}
 
 func (x *FeedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21090,7 +21380,7 @@ func (x *FeedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
 func (*FeedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{238}
+	return file_meta_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *FeedRow) GetBucket() string {
@@ -21197,7 +21487,7 @@ type ChangeRow struct {
 
 func (x *ChangeRow) Reset() {
 	*x = ChangeRow{}
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21209,7 +21499,7 @@ func (x *ChangeRow) String() string {
 func (*ChangeRow) ProtoMessage() {}
 
 func (x *ChangeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21222,7 +21512,7 @@ func (x *ChangeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
 func (*ChangeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{239}
+	return file_meta_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *ChangeRow) GetNumber() uint64 {
@@ -21399,7 +21689,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21411,7 +21701,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21424,7 +21714,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{240}
+	return file_meta_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *Client) GetAddress() string {
@@ -21467,7 +21757,7 @@ type WorkerSet struct {
 
 func (x *WorkerSet) Reset() {
 	*x = WorkerSet{}
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21479,7 +21769,7 @@ func (x *WorkerSet) String() string {
 func (*WorkerSet) ProtoMessage() {}
 
 func (x *WorkerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21492,7 +21782,7 @@ func (x *WorkerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSet.ProtoReflect.Descriptor instead.
 func (*WorkerSet) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{241}
+	return file_meta_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *WorkerSet) GetKind() string {
@@ -21520,7 +21810,7 @@ type OpenFeed struct {
 
 func (x *OpenFeed) Reset() {
 	*x = OpenFeed{}
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21532,7 +21822,7 @@ func (x *OpenFeed) String() string {
 func (*OpenFeed) ProtoMessage() {}
 
 func (x *OpenFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21545,7 +21835,7 @@ func (x *OpenFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
 func (*OpenFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{242}
+	return file_meta_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *OpenFeed) GetBucket() *BucketRef {
@@ -21573,7 +21863,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21585,7 +21875,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21598,7 +21888,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{243}
+	return file_meta_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *TrimFeed) GetBucketId() []byte {
@@ -21659,7 +21949,7 @@ type UpdateWorker struct {
 
 func (x *UpdateWorker) Reset() {
 	*x = UpdateWorker{}
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21671,7 +21961,7 @@ func (x *UpdateWorker) String() string {
 func (*UpdateWorker) ProtoMessage() {}
 
 func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21684,7 +21974,7 @@ func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
 func (*UpdateWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{244}
+	return file_meta_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *UpdateWorker) GetBucketId() []byte {
@@ -21747,7 +22037,7 @@ type ChangesQuery struct {
 
 func (x *ChangesQuery) Reset() {
 	*x = ChangesQuery{}
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21759,7 +22049,7 @@ func (x *ChangesQuery) String() string {
 func (*ChangesQuery) ProtoMessage() {}
 
 func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21772,7 +22062,7 @@ func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
 func (*ChangesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{245}
+	return file_meta_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ChangesQuery) GetBucketId() []byte {
@@ -21825,7 +22115,7 @@ type ChangesAnswer struct {
 
 func (x *ChangesAnswer) Reset() {
 	*x = ChangesAnswer{}
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21837,7 +22127,7 @@ func (x *ChangesAnswer) String() string {
 func (*ChangesAnswer) ProtoMessage() {}
 
 func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21850,7 +22140,7 @@ func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
 func (*ChangesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{246}
+	return file_meta_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ChangesAnswer) GetFeed() *FeedRow {
@@ -21906,7 +22196,7 @@ type FeedsQuery struct {
 
 func (x *FeedsQuery) Reset() {
 	*x = FeedsQuery{}
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21918,7 +22208,7 @@ func (x *FeedsQuery) String() string {
 func (*FeedsQuery) ProtoMessage() {}
 
 func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21931,7 +22221,7 @@ func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
 func (*FeedsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{247}
+	return file_meta_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *FeedsQuery) GetChangedAfter() uint64 {
@@ -21957,7 +22247,7 @@ type FeedsAnswer struct {
 
 func (x *FeedsAnswer) Reset() {
 	*x = FeedsAnswer{}
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21969,7 +22259,7 @@ func (x *FeedsAnswer) String() string {
 func (*FeedsAnswer) ProtoMessage() {}
 
 func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21982,7 +22272,7 @@ func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
 func (*FeedsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{248}
+	return file_meta_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *FeedsAnswer) GetFeeds() []*FeedState {
@@ -22006,7 +22296,7 @@ type FeedState struct {
 
 func (x *FeedState) Reset() {
 	*x = FeedState{}
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22018,7 +22308,7 @@ func (x *FeedState) String() string {
 func (*FeedState) ProtoMessage() {}
 
 func (x *FeedState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22031,7 +22321,7 @@ func (x *FeedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
 func (*FeedState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{249}
+	return file_meta_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *FeedState) GetBucketId() []byte {
@@ -22112,7 +22402,7 @@ type ReplicationState struct {
 
 func (x *ReplicationState) Reset() {
 	*x = ReplicationState{}
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22124,7 +22414,7 @@ func (x *ReplicationState) String() string {
 func (*ReplicationState) ProtoMessage() {}
 
 func (x *ReplicationState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22137,7 +22427,7 @@ func (x *ReplicationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
 func (*ReplicationState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{250}
+	return file_meta_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *ReplicationState) GetRules() []*RuleStart {
@@ -22256,7 +22546,7 @@ type RuleStart struct {
 
 func (x *RuleStart) Reset() {
 	*x = RuleStart{}
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22268,7 +22558,7 @@ func (x *RuleStart) String() string {
 func (*RuleStart) ProtoMessage() {}
 
 func (x *RuleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22281,7 +22571,7 @@ func (x *RuleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
 func (*RuleStart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{251}
+	return file_meta_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *RuleStart) GetSelector() uint64 {
@@ -22317,7 +22607,7 @@ type ReplicationWalk struct {
 
 func (x *ReplicationWalk) Reset() {
 	*x = ReplicationWalk{}
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22329,7 +22619,7 @@ func (x *ReplicationWalk) String() string {
 func (*ReplicationWalk) ProtoMessage() {}
 
 func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22342,7 +22632,7 @@ func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
 func (*ReplicationWalk) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{252}
+	return file_meta_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *ReplicationWalk) GetId() uint64 {
@@ -22419,7 +22709,7 @@ type ParkedRow struct {
 
 func (x *ParkedRow) Reset() {
 	*x = ParkedRow{}
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22431,7 +22721,7 @@ func (x *ParkedRow) String() string {
 func (*ParkedRow) ProtoMessage() {}
 
 func (x *ParkedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22444,7 +22734,7 @@ func (x *ParkedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
 func (*ParkedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{253}
+	return file_meta_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *ParkedRow) GetKey() string {
@@ -22514,7 +22804,7 @@ type ReplicationRules struct {
 
 func (x *ReplicationRules) Reset() {
 	*x = ReplicationRules{}
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22526,7 +22816,7 @@ func (x *ReplicationRules) String() string {
 func (*ReplicationRules) ProtoMessage() {}
 
 func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22539,7 +22829,7 @@ func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationRules.ProtoReflect.Descriptor instead.
 func (*ReplicationRules) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{254}
+	return file_meta_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ReplicationRules) GetRules() []*RuleSelector {
@@ -22560,7 +22850,7 @@ type RuleSelector struct {
 
 func (x *RuleSelector) Reset() {
 	*x = RuleSelector{}
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22572,7 +22862,7 @@ func (x *RuleSelector) String() string {
 func (*RuleSelector) ProtoMessage() {}
 
 func (x *RuleSelector) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22585,7 +22875,7 @@ func (x *RuleSelector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSelector.ProtoReflect.Descriptor instead.
 func (*RuleSelector) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{255}
+	return file_meta_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *RuleSelector) GetRemote() string {
@@ -22631,7 +22921,7 @@ type ReplicationProgress struct {
 
 func (x *ReplicationProgress) Reset() {
 	*x = ReplicationProgress{}
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22643,7 +22933,7 @@ func (x *ReplicationProgress) String() string {
 func (*ReplicationProgress) ProtoMessage() {}
 
 func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22656,7 +22946,7 @@ func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
 func (*ReplicationProgress) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{256}
+	return file_meta_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *ReplicationProgress) GetSentObjects() uint64 {
@@ -22767,7 +23057,7 @@ type ParkChange struct {
 
 func (x *ParkChange) Reset() {
 	*x = ParkChange{}
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22779,7 +23069,7 @@ func (x *ParkChange) String() string {
 func (*ParkChange) ProtoMessage() {}
 
 func (x *ParkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22792,7 +23082,7 @@ func (x *ParkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
 func (*ParkChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{257}
+	return file_meta_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *ParkChange) GetBucketId() []byte {
@@ -22863,7 +23153,7 @@ type UpdateReplication struct {
 
 func (x *UpdateReplication) Reset() {
 	*x = UpdateReplication{}
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22875,7 +23165,7 @@ func (x *UpdateReplication) String() string {
 func (*UpdateReplication) ProtoMessage() {}
 
 func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22888,7 +23178,7 @@ func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
 func (*UpdateReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{258}
+	return file_meta_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *UpdateReplication) GetBucketId() []byte {
@@ -22965,7 +23255,7 @@ type ReplicationQuery struct {
 
 func (x *ReplicationQuery) Reset() {
 	*x = ReplicationQuery{}
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22977,7 +23267,7 @@ func (x *ReplicationQuery) String() string {
 func (*ReplicationQuery) ProtoMessage() {}
 
 func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22990,7 +23280,7 @@ func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
 func (*ReplicationQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{259}
+	return file_meta_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *ReplicationQuery) GetBucketId() []byte {
@@ -23049,7 +23339,7 @@ type ReplicationAnswer struct {
 
 func (x *ReplicationAnswer) Reset() {
 	*x = ReplicationAnswer{}
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23061,7 +23351,7 @@ func (x *ReplicationAnswer) String() string {
 func (*ReplicationAnswer) ProtoMessage() {}
 
 func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23074,7 +23364,7 @@ func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
 func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{260}
+	return file_meta_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
@@ -23138,7 +23428,7 @@ type PairState struct {
 
 func (x *PairState) Reset() {
 	*x = PairState{}
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23150,7 +23440,7 @@ func (x *PairState) String() string {
 func (*PairState) ProtoMessage() {}
 
 func (x *PairState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23163,7 +23453,7 @@ func (x *PairState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PairState.ProtoReflect.Descriptor instead.
 func (*PairState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{261}
+	return file_meta_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *PairState) GetId() []byte {
@@ -23242,7 +23532,7 @@ type StandbyPair struct {
 
 func (x *StandbyPair) Reset() {
 	*x = StandbyPair{}
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23254,7 +23544,7 @@ func (x *StandbyPair) String() string {
 func (*StandbyPair) ProtoMessage() {}
 
 func (x *StandbyPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23267,7 +23557,7 @@ func (x *StandbyPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyPair.ProtoReflect.Descriptor instead.
 func (*StandbyPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{262}
+	return file_meta_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *StandbyPair) GetState() *PairState {
@@ -23339,7 +23629,7 @@ type LaneRow struct {
 
 func (x *LaneRow) Reset() {
 	*x = LaneRow{}
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23351,7 +23641,7 @@ func (x *LaneRow) String() string {
 func (*LaneRow) ProtoMessage() {}
 
 func (x *LaneRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23364,7 +23654,7 @@ func (x *LaneRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneRow.ProtoReflect.Descriptor instead.
 func (*LaneRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{263}
+	return file_meta_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *LaneRow) GetTerm() uint32 {
@@ -23410,7 +23700,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23422,7 +23712,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23435,7 +23725,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{264}
+	return file_meta_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *Replica) GetPair() []byte {
@@ -23530,7 +23820,7 @@ type ReplicaVersion struct {
 
 func (x *ReplicaVersion) Reset() {
 	*x = ReplicaVersion{}
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23542,7 +23832,7 @@ func (x *ReplicaVersion) String() string {
 func (*ReplicaVersion) ProtoMessage() {}
 
 func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23555,7 +23845,7 @@ func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVersion.ProtoReflect.Descriptor instead.
 func (*ReplicaVersion) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{265}
+	return file_meta_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *ReplicaVersion) GetVersion() []byte {
@@ -23666,7 +23956,7 @@ type AmendReplica struct {
 
 func (x *AmendReplica) Reset() {
 	*x = AmendReplica{}
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23678,7 +23968,7 @@ func (x *AmendReplica) String() string {
 func (*AmendReplica) ProtoMessage() {}
 
 func (x *AmendReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23691,7 +23981,7 @@ func (x *AmendReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AmendReplica.ProtoReflect.Descriptor instead.
 func (*AmendReplica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{266}
+	return file_meta_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *AmendReplica) GetBucket() *BucketRef {
@@ -23741,7 +24031,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23753,7 +24043,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23766,7 +24056,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{267}
+	return file_meta_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *LogPosition) GetTimeline() uint64 {
@@ -23796,7 +24086,7 @@ type TimelineRow struct {
 
 func (x *TimelineRow) Reset() {
 	*x = TimelineRow{}
-	mi := &file_meta_proto_msgTypes[268]
+	mi := &file_meta_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23808,7 +24098,7 @@ func (x *TimelineRow) String() string {
 func (*TimelineRow) ProtoMessage() {}
 
 func (x *TimelineRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[268]
+	mi := &file_meta_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23821,7 +24111,7 @@ func (x *TimelineRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimelineRow.ProtoReflect.Descriptor instead.
 func (*TimelineRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{268}
+	return file_meta_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *TimelineRow) GetId() uint64 {
@@ -23860,7 +24150,7 @@ type PeerPosition struct {
 
 func (x *PeerPosition) Reset() {
 	*x = PeerPosition{}
-	mi := &file_meta_proto_msgTypes[269]
+	mi := &file_meta_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23872,7 +24162,7 @@ func (x *PeerPosition) String() string {
 func (*PeerPosition) ProtoMessage() {}
 
 func (x *PeerPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[269]
+	mi := &file_meta_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23885,7 +24175,7 @@ func (x *PeerPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPosition.ProtoReflect.Descriptor instead.
 func (*PeerPosition) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{269}
+	return file_meta_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *PeerPosition) GetNow() *LogPosition {
@@ -23928,7 +24218,7 @@ type SetPair struct {
 
 func (x *SetPair) Reset() {
 	*x = SetPair{}
-	mi := &file_meta_proto_msgTypes[270]
+	mi := &file_meta_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23940,7 +24230,7 @@ func (x *SetPair) String() string {
 func (*SetPair) ProtoMessage() {}
 
 func (x *SetPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[270]
+	mi := &file_meta_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23953,7 +24243,7 @@ func (x *SetPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
 func (*SetPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{270}
+	return file_meta_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *SetPair) GetBucket() *BucketRef {
@@ -24018,7 +24308,7 @@ type SaveVersions struct {
 
 func (x *SaveVersions) Reset() {
 	*x = SaveVersions{}
-	mi := &file_meta_proto_msgTypes[271]
+	mi := &file_meta_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24030,7 +24320,7 @@ func (x *SaveVersions) String() string {
 func (*SaveVersions) ProtoMessage() {}
 
 func (x *SaveVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[271]
+	mi := &file_meta_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24043,7 +24333,7 @@ func (x *SaveVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
 func (*SaveVersions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{271}
+	return file_meta_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *SaveVersions) GetFrom() *BucketRef {
@@ -24077,7 +24367,7 @@ type VersionRef struct {
 
 func (x *VersionRef) Reset() {
 	*x = VersionRef{}
-	mi := &file_meta_proto_msgTypes[272]
+	mi := &file_meta_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24089,7 +24379,7 @@ func (x *VersionRef) String() string {
 func (*VersionRef) ProtoMessage() {}
 
 func (x *VersionRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[272]
+	mi := &file_meta_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24102,7 +24392,7 @@ func (x *VersionRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
 func (*VersionRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{272}
+	return file_meta_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *VersionRef) GetKey() string {
@@ -24131,7 +24421,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[273]
+	mi := &file_meta_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24143,7 +24433,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[273]
+	mi := &file_meta_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24156,7 +24446,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{273}
+	return file_meta_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -24191,7 +24481,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[274]
+	mi := &file_meta_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24203,7 +24493,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[274]
+	mi := &file_meta_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24216,7 +24506,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{274}
+	return file_meta_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -24238,7 +24528,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[275]
+	mi := &file_meta_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24250,7 +24540,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[275]
+	mi := &file_meta_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24263,7 +24553,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{275}
+	return file_meta_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -24299,7 +24589,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[276]
+	mi := &file_meta_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24311,7 +24601,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[276]
+	mi := &file_meta_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24324,7 +24614,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{276}
+	return file_meta_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -24353,7 +24643,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[277]
+	mi := &file_meta_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24365,7 +24655,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[277]
+	mi := &file_meta_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24378,7 +24668,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{277}
+	return file_meta_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -24417,7 +24707,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[278]
+	mi := &file_meta_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24429,7 +24719,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[278]
+	mi := &file_meta_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24442,7 +24732,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{278}
+	return file_meta_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -25558,7 +25848,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x1d.minikv.meta.v1.BatchOpResultR\aresults\"?\n" +
 	"\rReleaseResult\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\rR\breleased\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\x80\x12\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\xb8\x12\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -25607,12 +25897,13 @@ const file_meta_proto_rawDesc = "" +
 	"\brestores\x18\x99\x01 \x01(\v2\x1d.minikv.meta.v1.RestoresQueryH\x00R\brestores\x120\n" +
 	"\x04diff\x18\x9a\x01 \x01(\v2\x19.minikv.meta.v1.DiffQueryH\x00R\x04diff\x12E\n" +
 	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationQueryH\x00R\vreplication\x129\n" +
-	"\adeleted\x18\xca\x02 \x01(\v2\x1c.minikv.meta.v1.DeletedQueryH\x00R\adeleted\x12+\n" +
+	"\adeleted\x18\xca\x02 \x01(\v2\x1c.minikv.meta.v1.DeletedQueryH\x00R\adeleted\x126\n" +
+	"\x06losses\x18\x9b\x01 \x01(\v2\x1b.minikv.meta.v1.LossesQueryH\x00R\x06losses\x12+\n" +
 	"\x05asker\x18d \x01(\v2\x15.minikv.meta.v1.AskerR\x05askerB\x03\n" +
 	"\x01q\"P\n" +
 	"\x05Asker\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\xdd\x11\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\x96\x12\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12F\n" +
@@ -25659,7 +25950,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06moment\x18\x97\x01 \x01(\v2\x1c.minikv.meta.v1.MomentAnswerH\x00R\x06moment\x12G\n" +
 	"\frestore_plan\x18\x98\x01 \x01(\v2!.minikv.meta.v1.RestorePlanAnswerH\x00R\vrestorePlan\x12=\n" +
 	"\brestores\x18\x99\x01 \x01(\v2\x1e.minikv.meta.v1.RestoresAnswerH\x00R\brestores\x121\n" +
-	"\x04diff\x18\x9a\x01 \x01(\v2\x1a.minikv.meta.v1.DiffAnswerH\x00R\x04diff\x12F\n" +
+	"\x04diff\x18\x9a\x01 \x01(\v2\x1a.minikv.meta.v1.DiffAnswerH\x00R\x04diff\x127\n" +
+	"\x06losses\x18\x9b\x01 \x01(\v2\x1c.minikv.meta.v1.LossesAnswerH\x00R\x06losses\x12F\n" +
 	"\vreplication\x18\xe6\x01 \x01(\v2!.minikv.meta.v1.ReplicationAnswerH\x00R\vreplication\x12\x14\n" +
 	"\x05stale\x18d \x01(\bR\x05staleB\x03\n" +
 	"\x01a\"$\n" +
@@ -26062,7 +26354,7 @@ const file_meta_proto_rawDesc = "" +
 	"\townerless\x18\b \x01(\bR\townerless\"I\n" +
 	"\vSnapshotRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
-	"\x02at\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\"\xa3\x02\n" +
+	"\x02at\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\"\xe0\x02\n" +
 	"\vRestoreSpec\x12\x1c\n" +
 	"\x06prefix\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06prefix\x12\x14\n" +
 	"\x02to\x18\x02 \x01(\fB\x04\x88\xb5\x18\fR\x02to\x12\x1a\n" +
@@ -26073,7 +26365,30 @@ const file_meta_proto_rawDesc = "" +
 	"\bundelete\x18\x06 \x01(\bB\x04\x88\xb5\x18\fR\bundelete\x12\x1e\n" +
 	"\apartial\x18\a \x01(\bB\x04\x88\xb5\x18\fR\apartial\x12'\n" +
 	"\fblock_public\x18\b \x01(\bB\x04\x88\xb5\x18\fR\vblockPublic\x12\x1a\n" +
-	"\x05exact\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x05exact\"\xa3\x02\n" +
+	"\x05exact\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x05exact\x12;\n" +
+	"\x06filter\x18\n" +
+	" \x01(\v2\x1d.minikv.meta.v1.RestoreFilterB\x04\x88\xb5\x18\x11R\x06filter\"\xd0\x01\n" +
+	"\rRestoreFilter\x12\x18\n" +
+	"\x04keys\x18\x01 \x03(\tB\x04\x88\xb5\x18\x11R\x04keys\x12 \n" +
+	"\bprefixes\x18\x02 \x03(\tB\x04\x88\xb5\x18\x11R\bprefixes\x12!\n" +
+	"\tone_actor\x18\x03 \x01(\bB\x04\x88\xb5\x18\x11R\boneActor\x12\x1a\n" +
+	"\x05actor\x18\x04 \x01(\tB\x04\x88\xb5\x18\x11R\x05actor\x12\x1f\n" +
+	"\bkeep_new\x18\x05 \x01(\bB\x04\x88\xb5\x18\x11R\akeepNew\x12#\n" +
+	"\n" +
+	"started_by\x18\x06 \x01(\tB\x04\x88\xb5\x18\x11R\tstartedBy\"\x9a\x01\n" +
+	"\vLossesQuery\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
+	"\tbucket_id\x18\x02 \x01(\fR\bbucketId\x12\x16\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\fR\x04from\x12\x14\n" +
+	"\x05until\x18\x05 \x01(\fR\x05until\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\rR\x05limit\"\x99\x01\n" +
+	"\fLossesAnswer\x120\n" +
+	"\achanges\x18\x01 \x03(\v2\x16.minikv.meta.v1.ChangeR\achanges\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1a\n" +
+	"\bexamined\x18\x03 \x01(\rR\bexamined\x12\x10\n" +
+	"\x03now\x18\x04 \x01(\fR\x03now\x12\x15\n" +
+	"\x06keep_s\x18\x05 \x01(\rR\x05keepS\"\xa3\x02\n" +
 	"\rRestoreCounts\x12 \n" +
 	"\bexamined\x18\x01 \x01(\x04B\x04\x88\xb5\x18\fR\bexamined\x12\"\n" +
 	"\tundeleted\x18\x02 \x01(\x04B\x04\x88\xb5\x18\fR\tundeleted\x12 \n" +
@@ -26640,7 +26955,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 280)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 283)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -26856,82 +27171,85 @@ var file_meta_proto_goTypes = []any{
 	(*HistoryRow)(nil),                // 211: minikv.meta.v1.HistoryRow
 	(*SnapshotRow)(nil),               // 212: minikv.meta.v1.SnapshotRow
 	(*RestoreSpec)(nil),               // 213: minikv.meta.v1.RestoreSpec
-	(*RestoreCounts)(nil),             // 214: minikv.meta.v1.RestoreCounts
-	(*RestoreRow)(nil),                // 215: minikv.meta.v1.RestoreRow
-	(*SetSoftDelete)(nil),             // 216: minikv.meta.v1.SetSoftDelete
-	(*TrimHistory)(nil),               // 217: minikv.meta.v1.TrimHistory
-	(*TrimResult)(nil),                // 218: minikv.meta.v1.TrimResult
-	(*PurgeHistory)(nil),              // 219: minikv.meta.v1.PurgeHistory
-	(*SetSnapshot)(nil),               // 220: minikv.meta.v1.SetSnapshot
-	(*StartRestore)(nil),              // 221: minikv.meta.v1.StartRestore
-	(*PastSettingRef)(nil),            // 222: minikv.meta.v1.PastSettingRef
-	(*PutBack)(nil),                   // 223: minikv.meta.v1.PutBack
-	(*PutBackItem)(nil),               // 224: minikv.meta.v1.PutBackItem
-	(*InterruptRestore)(nil),          // 225: minikv.meta.v1.InterruptRestore
-	(*HistoryQuery)(nil),              // 226: minikv.meta.v1.HistoryQuery
-	(*OlderQuery)(nil),                // 227: minikv.meta.v1.OlderQuery
-	(*OlderAnswer)(nil),               // 228: minikv.meta.v1.OlderAnswer
-	(*HistoryAnswer)(nil),             // 229: minikv.meta.v1.HistoryAnswer
-	(*BucketHistory)(nil),             // 230: minikv.meta.v1.BucketHistory
-	(*MomentQuery)(nil),               // 231: minikv.meta.v1.MomentQuery
-	(*MomentAnswer)(nil),              // 232: minikv.meta.v1.MomentAnswer
-	(*RestorePlanQuery)(nil),          // 233: minikv.meta.v1.RestorePlanQuery
-	(*RestorePlanAnswer)(nil),         // 234: minikv.meta.v1.RestorePlanAnswer
-	(*SettingChange)(nil),             // 235: minikv.meta.v1.SettingChange
-	(*Change)(nil),                    // 236: minikv.meta.v1.Change
-	(*RestoresQuery)(nil),             // 237: minikv.meta.v1.RestoresQuery
-	(*DeletedQuery)(nil),              // 238: minikv.meta.v1.DeletedQuery
-	(*RestoresAnswer)(nil),            // 239: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 240: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 241: minikv.meta.v1.DiffAnswer
-	(*FeedRow)(nil),                   // 242: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),                 // 243: minikv.meta.v1.ChangeRow
-	(*Client)(nil),                    // 244: minikv.meta.v1.Client
-	(*WorkerSet)(nil),                 // 245: minikv.meta.v1.WorkerSet
-	(*OpenFeed)(nil),                  // 246: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),                  // 247: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),              // 248: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),              // 249: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),             // 250: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),                // 251: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),               // 252: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),                 // 253: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),          // 254: minikv.meta.v1.ReplicationState
-	(*RuleStart)(nil),                 // 255: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),           // 256: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),                 // 257: minikv.meta.v1.ParkedRow
-	(*ReplicationRules)(nil),          // 258: minikv.meta.v1.ReplicationRules
-	(*RuleSelector)(nil),              // 259: minikv.meta.v1.RuleSelector
-	(*ReplicationProgress)(nil),       // 260: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),                // 261: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),         // 262: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),          // 263: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),         // 264: minikv.meta.v1.ReplicationAnswer
-	(*PairState)(nil),                 // 265: minikv.meta.v1.PairState
-	(*StandbyPair)(nil),               // 266: minikv.meta.v1.StandbyPair
-	(*LaneRow)(nil),                   // 267: minikv.meta.v1.LaneRow
-	(*Replica)(nil),                   // 268: minikv.meta.v1.Replica
-	(*ReplicaVersion)(nil),            // 269: minikv.meta.v1.ReplicaVersion
-	(*AmendReplica)(nil),              // 270: minikv.meta.v1.AmendReplica
-	(*LogPosition)(nil),               // 271: minikv.meta.v1.LogPosition
-	(*TimelineRow)(nil),               // 272: minikv.meta.v1.TimelineRow
-	(*PeerPosition)(nil),              // 273: minikv.meta.v1.PeerPosition
-	(*SetPair)(nil),                   // 274: minikv.meta.v1.SetPair
-	(*SaveVersions)(nil),              // 275: minikv.meta.v1.SaveVersions
-	(*VersionRef)(nil),                // 276: minikv.meta.v1.VersionRef
-	(*CreatePool)(nil),                // 277: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 278: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 279: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 280: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 281: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 282: minikv.meta.v1.SetStorage
-	nil,                               // 283: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	(*descriptorpb.FieldOptions)(nil), // 284: google.protobuf.FieldOptions
+	(*RestoreFilter)(nil),             // 214: minikv.meta.v1.RestoreFilter
+	(*LossesQuery)(nil),               // 215: minikv.meta.v1.LossesQuery
+	(*LossesAnswer)(nil),              // 216: minikv.meta.v1.LossesAnswer
+	(*RestoreCounts)(nil),             // 217: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 218: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 219: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 220: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 221: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 222: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 223: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 224: minikv.meta.v1.StartRestore
+	(*PastSettingRef)(nil),            // 225: minikv.meta.v1.PastSettingRef
+	(*PutBack)(nil),                   // 226: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 227: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 228: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 229: minikv.meta.v1.HistoryQuery
+	(*OlderQuery)(nil),                // 230: minikv.meta.v1.OlderQuery
+	(*OlderAnswer)(nil),               // 231: minikv.meta.v1.OlderAnswer
+	(*HistoryAnswer)(nil),             // 232: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 233: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 234: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 235: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 236: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 237: minikv.meta.v1.RestorePlanAnswer
+	(*SettingChange)(nil),             // 238: minikv.meta.v1.SettingChange
+	(*Change)(nil),                    // 239: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 240: minikv.meta.v1.RestoresQuery
+	(*DeletedQuery)(nil),              // 241: minikv.meta.v1.DeletedQuery
+	(*RestoresAnswer)(nil),            // 242: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 243: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 244: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 245: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 246: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 247: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 248: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 249: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 250: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 251: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 252: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 253: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 254: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 255: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 256: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),          // 257: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 258: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 259: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 260: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 261: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 262: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 263: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 264: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 265: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 266: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 267: minikv.meta.v1.ReplicationAnswer
+	(*PairState)(nil),                 // 268: minikv.meta.v1.PairState
+	(*StandbyPair)(nil),               // 269: minikv.meta.v1.StandbyPair
+	(*LaneRow)(nil),                   // 270: minikv.meta.v1.LaneRow
+	(*Replica)(nil),                   // 271: minikv.meta.v1.Replica
+	(*ReplicaVersion)(nil),            // 272: minikv.meta.v1.ReplicaVersion
+	(*AmendReplica)(nil),              // 273: minikv.meta.v1.AmendReplica
+	(*LogPosition)(nil),               // 274: minikv.meta.v1.LogPosition
+	(*TimelineRow)(nil),               // 275: minikv.meta.v1.TimelineRow
+	(*PeerPosition)(nil),              // 276: minikv.meta.v1.PeerPosition
+	(*SetPair)(nil),                   // 277: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),              // 278: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),                // 279: minikv.meta.v1.VersionRef
+	(*CreatePool)(nil),                // 280: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 281: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 282: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 283: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 284: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 285: minikv.meta.v1.SetStorage
+	nil,                               // 286: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	(*descriptorpb.FieldOptions)(nil), // 287: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	6,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	280, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	283, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	5,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	5,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	9,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
@@ -26939,8 +27257,8 @@ var file_meta_proto_depIdxs = []int32{
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	15,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
 	205, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	281, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
-	266, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	284, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	269, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
 	9,   // 12: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	10,  // 13: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
 	11,  // 14: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
@@ -26956,8 +27274,8 @@ var file_meta_proto_depIdxs = []int32{
 	18,  // 24: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	6,   // 25: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
 	5,   // 26: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	254, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
-	266, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	257, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	269, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
 	210, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
 	210, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
 	210, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
@@ -26981,14 +27299,14 @@ var file_meta_proto_depIdxs = []int32{
 	5,   // 49: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
 	210, // 50: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
 	5,   // 51: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	281, // 52: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	284, // 52: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
 	205, // 53: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
 	205, // 54: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
 	205, // 55: minikv.meta.v1.ClusterRow.settings_since:type_name -> minikv.meta.v1.Moment
 	54,  // 56: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
 	55,  // 57: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	244, // 58: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	268, // 59: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
+	247, // 58: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	271, // 59: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
 	76,  // 60: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
 	77,  // 61: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
 	78,  // 62: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
@@ -27034,30 +27352,30 @@ var file_meta_proto_depIdxs = []int32{
 	119, // 102: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
 	120, // 103: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
 	117, // 104: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	277, // 105: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	278, // 106: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	280, // 105: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	281, // 106: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
 	121, // 107: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
 	109, // 108: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	282, // 109: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	285, // 109: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
 	80,  // 110: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
 	122, // 111: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
 	123, // 112: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
 	124, // 113: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	246, // 114: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	247, // 115: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	248, // 116: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	216, // 117: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	217, // 118: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	219, // 119: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	220, // 120: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	221, // 121: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	223, // 122: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	225, // 123: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	261, // 124: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	262, // 125: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	274, // 126: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
-	270, // 127: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	275, // 128: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	249, // 114: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	250, // 115: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	251, // 116: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	219, // 117: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	220, // 118: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	222, // 119: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	223, // 120: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	224, // 121: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	226, // 122: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	228, // 123: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	264, // 124: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	265, // 125: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	277, // 126: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	273, // 127: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	278, // 128: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
 	33,  // 129: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
 	37,  // 130: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
 	60,  // 131: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
@@ -27080,13 +27398,13 @@ var file_meta_proto_depIdxs = []int32{
 	47,  // 148: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
 	48,  // 149: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
 	45,  // 150: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	277, // 151: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	280, // 151: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
 	82,  // 152: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
 	9,   // 153: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
 	71,  // 154: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
 	9,   // 155: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	245, // 156: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	258, // 157: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	248, // 156: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	261, // 157: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
 	71,  // 158: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
 	10,  // 159: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
 	11,  // 160: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
@@ -27154,7 +27472,7 @@ var file_meta_proto_depIdxs = []int32{
 	72,  // 222: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
 	46,  // 223: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
 	46,  // 224: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	260, // 225: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	263, // 225: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
 	123, // 226: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
 	125, // 227: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
 	72,  // 228: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
@@ -27174,9 +27492,9 @@ var file_meta_proto_depIdxs = []int32{
 	47,  // 242: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
 	27,  // 243: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
 	127, // 244: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	218, // 245: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	221, // 245: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
 	212, // 246: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	215, // 247: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	218, // 247: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
 	10,  // 248: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
 	0,   // 249: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
 	8,   // 250: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
@@ -27210,219 +27528,223 @@ var file_meta_proto_depIdxs = []int32{
 	170, // 278: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
 	149, // 279: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
 	161, // 280: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	249, // 281: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	251, // 282: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	252, // 281: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	254, // 282: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
 	163, // 283: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
 	156, // 284: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
 	103, // 285: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	226, // 286: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	231, // 287: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	233, // 288: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	237, // 289: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	240, // 290: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	263, // 291: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	238, // 292: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	135, // 293: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	55,  // 294: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	16,  // 295: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	152, // 296: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	154, // 297: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	167, // 298: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	174, // 299: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	176, // 300: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	178, // 301: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	181, // 302: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	184, // 303: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	186, // 304: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	189, // 305: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	193, // 306: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	195, // 307: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	200, // 308: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	197, // 309: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	202, // 310: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	24,  // 311: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	139, // 312: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	141, // 313: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	143, // 314: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	148, // 315: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	145, // 316: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	171, // 317: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	150, // 318: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	162, // 319: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	250, // 320: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	252, // 321: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	164, // 322: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	157, // 323: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	159, // 324: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	229, // 325: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	232, // 326: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	234, // 327: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	239, // 328: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	241, // 329: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	264, // 330: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	16,  // 331: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	82,  // 332: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	37,  // 333: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	33,  // 334: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 335: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 336: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 337: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 338: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	37,  // 339: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	146, // 340: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	39,  // 341: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	16,  // 342: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	39,  // 343: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	40,  // 344: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	37,  // 345: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	42,  // 346: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	16,  // 347: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	16,  // 348: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	18,  // 349: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	31,  // 350: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	24,  // 351: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	158, // 352: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	24,  // 353: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	5,   // 354: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	16,  // 355: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	160, // 356: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	126, // 357: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	18,  // 358: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	24,  // 359: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	27,  // 360: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	165, // 361: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	24,  // 362: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 363: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	169, // 364: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	168, // 365: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	24,  // 366: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 367: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	172, // 368: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	168, // 369: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	18,  // 370: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	16,  // 371: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 372: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	32,  // 373: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	16,  // 374: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 375: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	31,  // 376: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	16,  // 377: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	179, // 378: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	29,  // 379: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 380: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	31,  // 381: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	4,   // 382: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	183, // 383: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	51,  // 384: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	47,  // 385: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	45,  // 386: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	48,  // 387: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	49,  // 388: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	45,  // 389: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	44,  // 390: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	188, // 391: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	192, // 392: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
-	20,  // 393: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	27,  // 394: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	27,  // 395: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	279, // 396: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	191, // 397: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	16,  // 398: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
-	46,  // 399: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	46,  // 400: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	46,  // 401: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 402: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	199, // 403: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	203, // 404: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	204, // 405: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 406: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 407: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 408: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	9,   // 409: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
-	0,   // 410: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 411: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
-	281, // 412: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
-	207, // 413: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
-	245, // 414: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
-	210, // 415: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
-	205, // 416: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 417: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	205, // 418: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	39,  // 419: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	205, // 420: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	213, // 421: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	214, // 422: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	213, // 423: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	222, // 424: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
-	224, // 425: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	227, // 426: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
-	230, // 427: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	228, // 428: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
-	16,  // 429: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	205, // 430: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	39,  // 431: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	212, // 432: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 433: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	205, // 434: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	82,  // 435: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	213, // 436: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	223, // 437: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	214, // 438: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	236, // 439: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	283, // 440: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	235, // 441: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
-	207, // 442: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
-	215, // 443: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	236, // 444: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 445: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 446: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 447: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	244, // 448: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	71,  // 449: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	242, // 450: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 451: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	243, // 452: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 453: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	82,  // 454: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	253, // 455: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	242, // 456: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	255, // 457: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	256, // 458: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	271, // 459: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
-	259, // 460: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	271, // 461: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
-	257, // 462: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	271, // 463: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
-	257, // 464: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	271, // 465: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
-	27,  // 466: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	257, // 467: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	271, // 468: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
-	2,   // 469: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	265, // 470: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	269, // 471: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	271, // 472: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
-	10,  // 473: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 474: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 475: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	71,  // 476: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	271, // 477: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
-	271, // 478: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
-	71,  // 479: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 480: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	265, // 481: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	273, // 482: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
-	71,  // 483: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	71,  // 484: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	276, // 485: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	281, // 486: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	284, // 487: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	284, // 488: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	489, // [489:489] is the sub-list for method output_type
-	489, // [489:489] is the sub-list for method input_type
-	489, // [489:489] is the sub-list for extension type_name
-	487, // [487:489] is the sub-list for extension extendee
-	0,   // [0:487] is the sub-list for field type_name
+	229, // 286: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	234, // 287: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	236, // 288: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	240, // 289: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	243, // 290: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	266, // 291: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	241, // 292: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	215, // 293: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
+	135, // 294: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	55,  // 295: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	16,  // 296: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	152, // 297: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	154, // 298: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	167, // 299: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	174, // 300: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	176, // 301: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	178, // 302: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	181, // 303: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	184, // 304: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	186, // 305: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	189, // 306: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	193, // 307: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	195, // 308: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	200, // 309: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	197, // 310: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	202, // 311: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	24,  // 312: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	139, // 313: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	141, // 314: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	143, // 315: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	148, // 316: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	145, // 317: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	171, // 318: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	150, // 319: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	162, // 320: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	253, // 321: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	255, // 322: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	164, // 323: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	157, // 324: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	159, // 325: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	232, // 326: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	235, // 327: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	237, // 328: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	242, // 329: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	244, // 330: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	216, // 331: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
+	267, // 332: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	16,  // 333: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	82,  // 334: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	37,  // 335: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	33,  // 336: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 337: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 338: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 339: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 340: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 341: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	146, // 342: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	39,  // 343: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	16,  // 344: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	39,  // 345: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	40,  // 346: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	37,  // 347: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	42,  // 348: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	16,  // 349: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	16,  // 350: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	18,  // 351: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	31,  // 352: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	24,  // 353: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	158, // 354: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	24,  // 355: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	5,   // 356: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	16,  // 357: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	160, // 358: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	126, // 359: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	18,  // 360: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	24,  // 361: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	27,  // 362: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	165, // 363: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	24,  // 364: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 365: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	169, // 366: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	168, // 367: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	24,  // 368: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 369: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	172, // 370: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	168, // 371: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	18,  // 372: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	16,  // 373: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 374: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	32,  // 375: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	16,  // 376: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 377: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	31,  // 378: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	16,  // 379: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	179, // 380: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	29,  // 381: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 382: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	31,  // 383: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	4,   // 384: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	183, // 385: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	51,  // 386: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	47,  // 387: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	45,  // 388: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	48,  // 389: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	49,  // 390: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	45,  // 391: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	44,  // 392: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	188, // 393: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	192, // 394: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
+	20,  // 395: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 396: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 397: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	282, // 398: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	191, // 399: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	16,  // 400: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
+	46,  // 401: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	46,  // 402: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 403: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 404: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	199, // 405: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	203, // 406: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	204, // 407: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 408: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 409: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 410: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	9,   // 411: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
+	0,   // 412: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 413: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
+	284, // 414: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
+	207, // 415: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
+	248, // 416: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
+	210, // 417: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	205, // 418: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 419: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	205, // 420: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	39,  // 421: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	205, // 422: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	214, // 423: minikv.meta.v1.RestoreSpec.filter:type_name -> minikv.meta.v1.RestoreFilter
+	239, // 424: minikv.meta.v1.LossesAnswer.changes:type_name -> minikv.meta.v1.Change
+	213, // 425: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	217, // 426: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	213, // 427: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	225, // 428: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
+	227, // 429: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	230, // 430: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
+	233, // 431: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	231, // 432: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
+	16,  // 433: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	205, // 434: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	39,  // 435: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	212, // 436: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 437: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	205, // 438: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	82,  // 439: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	213, // 440: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	226, // 441: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	217, // 442: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	239, // 443: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	286, // 444: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	238, // 445: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
+	207, // 446: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
+	218, // 447: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	239, // 448: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 449: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 450: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 451: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	247, // 452: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	71,  // 453: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	245, // 454: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 455: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	246, // 456: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 457: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	82,  // 458: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	256, // 459: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	245, // 460: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	258, // 461: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	259, // 462: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	274, // 463: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
+	262, // 464: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	274, // 465: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
+	260, // 466: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	274, // 467: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
+	260, // 468: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	274, // 469: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
+	27,  // 470: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	260, // 471: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	274, // 472: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
+	2,   // 473: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	268, // 474: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	272, // 475: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	274, // 476: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
+	10,  // 477: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 478: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 479: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	71,  // 480: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	274, // 481: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
+	274, // 482: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
+	71,  // 483: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 484: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	268, // 485: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	276, // 486: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
+	71,  // 487: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	71,  // 488: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	279, // 489: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	284, // 490: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	287, // 491: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	287, // 492: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	493, // [493:493] is the sub-list for method output_type
+	493, // [493:493] is the sub-list for method input_type
+	493, // [493:493] is the sub-list for extension type_name
+	491, // [491:493] is the sub-list for extension extendee
+	0,   // [0:491] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -27574,6 +27896,7 @@ func file_meta_proto_init() {
 		(*Query_Diff)(nil),
 		(*Query_Replication)(nil),
 		(*Query_Deleted)(nil),
+		(*Query_Losses)(nil),
 	}
 	file_meta_proto_msgTypes[132].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
@@ -27611,20 +27934,21 @@ func file_meta_proto_init() {
 		(*Answer_RestorePlan)(nil),
 		(*Answer_Restores)(nil),
 		(*Answer_Diff)(nil),
+		(*Answer_Losses)(nil),
 		(*Answer_Replication)(nil),
 	}
 	file_meta_proto_msgTypes[138].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[203].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[212].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[245].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[277].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[215].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[248].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[280].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   280,
+			NumMessages:   283,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

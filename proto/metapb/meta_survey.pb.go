@@ -2277,6 +2277,10 @@ func (s *Survey) inRestoreSpec(x *RestoreSpec) {
 	if x.Exact {
 		s.needs(12)
 	}
+	if x.Filter != nil {
+		s.needs(17)
+		s.inRestoreFilter(x.Filter)
+	}
 }
 
 func (s *Survey) inPastSettingRef(x *PastSettingRef) {
@@ -2555,6 +2559,31 @@ func (s *Survey) inLdapEntry(x *LdapEntry) {
 		s.needs(17)
 	}
 	if len(x.SessionNonce) > 0 {
+		s.needs(17)
+	}
+}
+
+func (s *Survey) inRestoreFilter(x *RestoreFilter) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Keys) > 0 {
+		s.needs(17)
+	}
+	if len(x.Prefixes) > 0 {
+		s.needs(17)
+	}
+	if x.OneActor {
+		s.needs(17)
+	}
+	if len(x.Actor) > 0 {
+		s.needs(17)
+	}
+	if x.KeepNew {
+		s.needs(17)
+	}
+	if len(x.StartedBy) > 0 {
 		s.needs(17)
 	}
 }

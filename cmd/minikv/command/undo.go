@@ -50,7 +50,7 @@ func newUndo(e *env) *cobra.Command {
 	runCall(e, status, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
 		return undoStatus(ctx, cl, argAt(args, 0))
 	}, func(a *ops.UndoStatusAnswer) error { return printUndoStatus(e, a) })
-	c.AddCommand(status, newUndoList(e), newUndoRestore(e), newUndoJobs(e), newUndoCancel(e), newUndoSet(e), newUndoPurge(e))
+	c.AddCommand(status, newUndoList(e), newUndoChanges(e), newUndoRestore(e), newUndoJobs(e), newUndoCancel(e), newUndoSet(e), newUndoPurge(e))
 	return c
 }
 

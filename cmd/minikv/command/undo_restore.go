@@ -57,6 +57,7 @@ func newUndoRestore(e *env) *cobra.Command {
 	}
 	c.Flags().StringVar(&q.To, "to", "", "the `moment` to return to")
 	c.Flags().StringVar(&q.Until, "until", "", "keep the changes from this `moment` on")
+	c.Flags().StringVar(&q.Group, "group", "", "instead of --to, revert only the group with this `id` from minikv undo changes")
 	c.Flags().BoolVar(&q.Partial, "partial", false, "if the moment is no longer kept, restore the oldest one and delete nothing")
 	runRestore(e, c, q)
 	return c
@@ -77,7 +78,7 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 	c.Flags().BoolVar(&detach, "no-wait", false, "with --yes, start the job without waiting for it")
 	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		// Reject empty values, so that an unset shell variable cannot widen the restore.
-		for _, name := range []string{"to", "since", "until", "key", "user"} {
+		for _, name := range []string{"to", "since", "until", "key", "user", "group"} {
 			if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 				return usagef("--%s is empty", name)
 			}
@@ -85,8 +86,8 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
 			return err
 		}
-		if q.To == "" && !q.Undelete || detach && !yes {
-			return usagef("a restore needs --to MOMENT, and --no-wait needs --yes")
+		if q.To == "" && q.Group == "" && !q.Undelete || detach && !yes {
+			return usagef("a restore needs --to MOMENT or --group ID, and --no-wait needs --yes")
 		}
 		cl, err := conn.open()
 		if err != nil {

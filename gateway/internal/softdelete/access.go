@@ -2,10 +2,12 @@ package softdelete
 
 import (
 	"cmp"
+	"slices"
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
@@ -25,9 +27,49 @@ func (u undo) errDenied(bucket string) error {
 // is set, on those keys.
 func (u undo) may(b *metapb.BucketRow) bool {
 	if u.keys != nil {
-		return u.caller().MayUseKeys(b.Name, b.Owner, *u.keys)
+		return !slices.ContainsFunc(u.keySets(), func(keys iam.Keys) bool { return !u.caller().MayUseKeys(b.Name, b.Owner, keys) })
 	}
 	return u.caller().MayUse(b.Name, b.Owner)
+}
+
+// keySets returns the keys that the request affects. u.keys must be set.
+func (u undo) keySets() (all []iam.Keys) {
+	for _, key := range u.filter.GetKeys() {
+		all = append(all, iam.Keys{Prefix: key, Exact: true})
+	}
+	for _, prefix := range u.filter.GetPrefixes() {
+		all = append(all, iam.Keys{Prefix: prefix})
+	}
+	if all == nil {
+		all = append(all, *u.keys)
+	}
+	return all
+}
+
+// authorize authorizes w on all keys that the request affects.
+func (u undo) authorize(w iam.Work) error {
+	for _, w.Keys = range u.keySets() {
+		if err := u.caller().Authorize(w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayList reports whether no policy denies the caller the names of some past keys. It leaves no
+// audit record, because it does not decide the request.
+func (u undo) mayList(b *iam.Bucket, keys iam.Keys) bool {
+	if u.caller() == nil {
+		return true
+	}
+	reader := *u.caller()
+	reader.Right, reader.Heard = ops.RightUndoRead, nil
+	return reader.Authorize(iam.Work{Bucket: b, Keys: keys, Effects: []iam.Action{iam.ListBucket}}) == nil
+}
+
+// visibleKeys returns mayList as a function of one key.
+func (u undo) visibleKeys(b *iam.Bucket) func(key string) bool {
+	return func(key string) bool { return u.mayList(b, iam.Keys{Prefix: key, Exact: true}) }
 }
 
 // mayName is like may for a bucket that has not been read yet. It assumes that the caller's account
@@ -63,15 +105,21 @@ func withRules(b *metapb.BucketRow, set documents.Set) *iam.Bucket {
 // also checks that no policy denies the caller listing them.
 func (u undo) findToList(bucket, prefix, moment string) (*metapb.MomentAnswer, error) {
 	u.keys = &iam.Keys{Prefix: prefix}
+	m, b, err := u.findWithRules(bucket, moment)
+	if err != nil {
+		return nil, err
+	}
+	return m, u.authorizeListing(b)
+}
+
+// findWithRules is like findMoment, and also returns the bucket with its effective rules.
+func (u undo) findWithRules(bucket, moment string) (*metapb.MomentAnswer, *iam.Bucket, error) {
 	m, err := u.findMoment(bucket, moment)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	set, err := documentsOf(m)
-	if err != nil {
-		return nil, err
-	}
-	return m, u.authorizeListing(u.effectiveRules(withRules(m.Bucket, set), m.Deleted))
+	return m, u.effectiveRules(withRules(m.Bucket, set), m.Deleted), err
 }
 
 // effectiveRules returns b with the policy and ACL that apply to the caller. For a deleted bucket,
@@ -86,7 +134,7 @@ func (u undo) effectiveRules(b *iam.Bucket, deleted bool) *iam.Bucket {
 
 // authorizeListing returns an error if the caller must not see the names of the request's keys.
 func (u undo) authorizeListing(b *iam.Bucket) error {
-	return u.caller().Authorize(iam.Work{Bucket: b, Keys: *u.keys, Effects: []iam.Action{iam.ListBucket}})
+	return u.authorize(iam.Work{Bucket: b, Effects: []iam.Action{iam.ListBucket}})
 }
 
 // authorizeRestore returns an error if the restore could write or delete something that a policy
@@ -97,7 +145,7 @@ func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
 		return u.fail(errs.AccessDenied, "the bucket %s belongs to another account: add --all-accounts, or use credentials of that account", b.Name)
 	}
 	effects := []iam.Action{iam.PutObject}
-	if !t.spec.Undelete && !t.spec.Partial {
+	if !t.spec.Undelete && !t.spec.Partial && !t.spec.Filter.GetKeepNew() {
 		effects = append(effects, iam.DeleteObject)
 	}
 	if t.Deleted {
@@ -106,7 +154,7 @@ func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
 		}
 		effects = append(effects, iam.CreateBucket)
 	}
-	return caller.Authorize(iam.Work{Bucket: u.effectiveRules(b, t.Deleted), Keys: *u.keys, Effects: effects, OtherAccounts: q.AllAccounts})
+	return u.authorize(iam.Work{Bucket: u.effectiveRules(b, t.Deleted), Effects: effects, OtherAccounts: q.AllAccounts})
 }
 
 // authorizeErasure authorizes a change that can erase the history of a bucket or of the request's
@@ -118,8 +166,12 @@ func (u undo) authorizeErasure(b *metapb.BucketRow) error {
 }
 
 // mayUseJob reports whether the caller may perform the operation on all keys of a restore job. b is
-// nil if the job's bucket no longer exists.
+// nil if the job's bucket no longer exists. A job with a filter may have a wider prefix than its
+// starter is allowed, so the starter needs no permission to watch or cancel it.
 func (u undo) mayUseJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
+	if by := spec.GetFilter().GetStartedBy(); b != nil && by != "" && by == object.ActorOf(u.ctx) {
+		return true
+	}
 	u.keys = &iam.Keys{Prefix: spec.GetPrefix(), Exact: spec.GetExact()}
 	return b != nil && u.may(b) && u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, Keys: *u.keys}) == nil
 }
@@ -127,13 +179,13 @@ func (u undo) mayUseJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
 // mayListJob reports whether the caller may see the names of a restore job's keys.
 func (u undo) mayListJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
 	u.keys = &iam.Keys{Prefix: spec.GetPrefix(), Exact: spec.GetExact()}
-	return u.authorizeListing(&iam.Bucket{Name: b.Name, Owner: b.Owner}) == nil
+	return u.may(b) && u.authorizeListing(&iam.Bucket{Name: b.Name, Owner: b.Owner}) == nil
 }
 
 // mayRestorePublicACLs reports whether a restore may bring back public object ACLs, which is the
 // case unless a policy denies the caller s3:PutObjectAcl.
 func (u undo) mayRestorePublicACLs(b *iam.Bucket, deleted bool) bool {
-	return u.caller().Authorize(iam.Work{Bucket: u.effectiveRules(b, deleted), Keys: *u.keys, Effects: []iam.Action{iam.PutObjectACL}, OtherAccounts: true}) == nil
+	return u.authorize(iam.Work{Bucket: u.effectiveRules(b, deleted), Effects: []iam.Action{iam.PutObjectACL}, OtherAccounts: true}) == nil
 }
 
 // mayConfigure reports whether the caller may change a bucket's configuration through a restore.

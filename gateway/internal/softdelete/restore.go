@@ -177,13 +177,13 @@ func (u undo) resolveTarget(q *ops.RestoreRequest, sameName []*metapb.BucketHist
 	if t.MomentAnswer, err = u.findMoment(bucket, to); err != nil {
 		return t, err
 	}
-	spec := &metapb.RestoreSpec{Prefix: q.Prefix, To: t.At.Stamp, AccessKey: q.AccessKey, User: q.User, Undelete: q.Undelete, Exact: q.Exact}
+	spec := &metapb.RestoreSpec{Prefix: q.Prefix, To: t.At.Stamp, AccessKey: q.AccessKey, User: q.User, Undelete: q.Undelete, Exact: q.Exact, Filter: u.filter}
 	if q.Lifecycle {
 		spec.User = object.LifecycleUser
 	}
 	filtered, alreadyDeleted := q.Filtered(), t.Deleted && t.NotKept != "" && deletedBefore(sameName, t)
 	switch {
-	case t.Snapshot && (filtered || q.Undelete || until != ""):
+	case t.Snapshot && (filtered || q.Own || q.KeepNew || q.Undelete || until != ""):
 		return t, u.fail(errs.Invalid, "a snapshot is restored as a whole, for all keys and users and up to now: give a time instead")
 	case t.Off && !t.Snapshot:
 		return t, u.errOff(bucket)
@@ -306,7 +306,9 @@ func addCounts(to *ops.RestoreCounts, n *metapb.RestoreCounts) {
 
 func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 	a, left := &ops.RestorePlan{Buckets: []ops.BucketPlan{}}, planTotalMax
-	u.keys = &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
+	if err := u.narrow(q); err != nil {
+		return nil, err
+	}
 	out, err := u.eachTarget(q, func(t target) error {
 		changesMax := min(left, planChangesMax)
 		if u.authorizeListing(u.effectiveRules(t.bucket, t.Deleted)) != nil { // without permission to list the keys, return only counts
@@ -323,7 +325,10 @@ func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 }
 
 func (u undo) restore(q *ops.RestoreRequest) (a *ops.RestoreJobs, err error) {
-	a, u.keys = &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}, &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
+	if err := u.narrow(q); err != nil {
+		return nil, err
+	}
+	a = &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}
 	out, err := u.eachTarget(q, func(t target) error {
 		op := &metapb.StartRestore{Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec, Settings: t.settings.reverted}
 		if len(op.Settings) > 0 {
@@ -342,7 +347,7 @@ func (u undo) restore(q *ops.RestoreRequest) (a *ops.RestoreJobs, err error) {
 func jobOf(row *metapb.RestoreRow) ops.RestoreJob {
 	job := ops.RestoreJob{
 		ID: hex.EncodeToString(row.Id), Bucket: row.Bucket, Prefix: row.Spec.GetPrefix(), Error: row.Error, Conflicts: row.Conflicts,
-		Incomplete: row.Incomplete, StartedMs: row.StartedMs, EndedMs: row.EndedMs,
+		Incomplete: row.Incomplete, StartedMs: row.StartedMs, EndedMs: row.EndedMs, Narrowed: row.Spec.GetFilter() != nil,
 	}
 	addCounts(&job.Counts, row.Counts)
 	switch {

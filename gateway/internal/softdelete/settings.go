@@ -30,9 +30,10 @@ type settings struct {
 }
 
 // revertsSettings reports whether a restore also reverts the bucket's configuration. It does so if
-// it reverts the changes of one caller, or returns a deleted bucket to a moment.
+// it reverts the changes of one caller, or returns a deleted bucket to a moment. A narrowed
+// restore is only about objects.
 func revertsSettings(q *ops.RestoreRequest, t target) bool {
-	return q.AccessKey != "" || q.User != "" || t.Deleted && !q.Undelete
+	return !q.Narrowed() && (q.AccessKey != "" || q.User != "" || t.Deleted && !q.Undelete)
 }
 
 // policyFirst sorts setting changes by name, with the bucket policy first, because the restored

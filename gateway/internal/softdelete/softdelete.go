@@ -2,7 +2,8 @@
 // diffs, point-in-time restores and purges. It authorizes access to each bucket and key itself.
 //
 // Begin with [Operations], which maps each operation to a method of the per-request type undo.
-// restore.go plans and starts restores, and access.go has the authorization checks.
+// restore.go plans and starts restores, changes.go lists recent changes in groups, and access.go
+// has the authorization checks.
 package softdelete
 
 import (
@@ -31,6 +32,8 @@ type undo struct {
 	now  time.Time
 	spec ops.Spec
 	keys *iam.Keys // the keys that the request affects, or nil for whole buckets
+	// filter, if not nil, narrows a restore. Its keys and prefixes are authorized instead of keys.
+	filter *metapb.RestoreFilter
 }
 
 func handle[Q, A any](s store, op ops.Op[Q, A], f func(undo, *Q) (*A, error)) ops.Handler {
@@ -53,6 +56,7 @@ func Operations(meta metadata.Store, now func() time.Time) []ops.Handler {
 		handle(s, ops.UndoDiff, undo.diff), handle(s, ops.SnapshotAdd, undo.addSnapshot), handle(s, ops.SnapshotRemove, undo.removeSnapshot),
 		handle(s, ops.UndoPlan, undo.plan), handle(s, ops.UndoRestore, undo.restore), handle(s, ops.UndoJobs, undo.jobs),
 		handle(s, ops.UndoCancel, undo.cancel), handle(s, ops.UndoDeleted, undo.deleted), handle(s, ops.SnapshotList, undo.snapshots),
+		handle(s, ops.UndoChanges, undo.changes), handle(s, ops.UndoMark, undo.mark),
 	}
 }
 

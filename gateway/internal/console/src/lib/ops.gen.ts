@@ -76,10 +76,12 @@ export interface Operations {
   "top": { request: TopRequest; response: None };
   "trace": { request: TraceRequest; response: None };
   "undo/cancel": { request: RestoreJobsRequest; response: RestoreJobs };
+  "undo/changes": { request: ChangeGroupsRequest; response: ChangeGroupsAnswer };
   "undo/deleted": { request: DeletedRequest; response: DeletedAnswer };
   "undo/diff": { request: DiffRequest; response: DiffAnswer };
   "undo/erase": { request: UndoEraseRequest; response: UndoEraseAnswer };
   "undo/jobs": { request: RestoreJobsRequest; response: RestoreJobs };
+  "undo/mark": { request: UndoMarkRequest; response: UndoMarkAnswer };
   "undo/plan": { request: RestoreRequest; response: RestorePlan };
   "undo/purge": { request: UndoPurgeRequest; response: UndoPurgeAnswer };
   "undo/restore": { request: RestoreRequest; response: RestoreJobs };
@@ -140,6 +142,36 @@ export type Change = {
   access_key?: string;
   user?: string;
   lifecycle?: boolean;
+};
+
+export type ChangeGroup = {
+  id: string;
+  before: string;
+  first_ms: number;
+  last_ms: number;
+  access_key?: string;
+  user?: string;
+  lifecycle?: boolean;
+  deleted: number;
+  overwritten: number;
+  versions: number;
+  amended: number;
+  bytes: number;
+  prefix?: string;
+  keys: Array<string>;
+  partial?: boolean;
+};
+
+export type ChangeGroupsAnswer = {
+  groups: Array<ChangeGroup>;
+  hidden?: boolean;
+  next?: string;
+};
+
+export type ChangeGroupsRequest = {
+  bucket: string;
+  prefix?: string;
+  token?: string;
 };
 
 export type ChangingCaller = {
@@ -1077,6 +1109,7 @@ export type RestoreJob = {
   conflicts?: Array<string>;
   started_ms: number;
   ended_ms?: number;
+  narrowed?: boolean;
 };
 
 export type RestoreJobs = {
@@ -1113,6 +1146,11 @@ export type RestoreRequest = {
   partial?: boolean;
   lifecycle?: boolean;
   all_accounts?: boolean;
+  group?: string;
+  keys?: Array<string>;
+  prefixes?: Array<string>;
+  own?: boolean;
+  keep_new?: boolean;
 };
 
 export type ResumeAnswer = {
@@ -1573,6 +1611,18 @@ export type UndoErased = {
   buckets: number;
   objects: number;
   bytes: number;
+};
+
+export type UndoMarkAnswer = {
+  moment: string;
+  seconds: number;
+};
+
+export type UndoMarkRequest = {
+  bucket: string;
+  keys?: Array<string>;
+  prefixes?: Array<string>;
+  keep_new?: boolean;
 };
 
 export type UndoPurgeAnswer = {

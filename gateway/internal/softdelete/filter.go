@@ -1,0 +1,119 @@
+package softdelete
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"strings"
+
+	"minikv/gateway/iam"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// This file narrows a restore to a selection of keys, to the caller's own changes, or to a group.
+
+// narrow sets u.keys and u.filter for a restore. It replaces a group in q with the group's moments,
+// and q.Prefix with the longest prefix that the selected keys share.
+func (u *undo) narrow(q *ops.RestoreRequest) error {
+	u.keys = &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
+	if !q.Narrowed() {
+		return nil
+	}
+	f := &metapb.RestoreFilter{Keys: slices.Sorted(slices.Values(q.Keys)), KeepNew: q.KeepNew, StartedBy: object.ActorOf(u.ctx)}
+	for _, prefix := range slices.Sorted(slices.Values(q.Prefixes)) {
+		if n := len(f.Prefixes); n == 0 || !strings.HasPrefix(prefix, f.Prefixes[n-1]) {
+			f.Prefixes = append(f.Prefixes, prefix)
+		}
+	}
+	if q.Own {
+		f.OneActor, f.Actor = true, f.StartedBy
+	}
+	if q.Group != "" {
+		if err := u.selectGroup(q, f); err != nil {
+			return err
+		}
+	}
+	if names := slices.Concat(f.Keys, f.Prefixes); len(names) > 0 {
+		q.Prefix = sharedPrefix(slices.Min(names), slices.Max(names))
+	}
+	u.keys.Prefix, u.filter = q.Prefix, f
+	if !u.mayName(q.Bucket) {
+		return u.errDenied(q.Bucket)
+	}
+	// A leader of an older release would ignore the filter in a plan.
+	if err := u.meta.RefreshLayout(u.ctx); err != nil || u.meta.Layout().GetCluster().GetLevel() >= object.LevelRestoreFilters {
+		return err
+	}
+	return u.fail(errs.Conflict, "restoring a group of changes or a selection of keys needs format level %d: run minikv format raise",
+		object.LevelRestoreFilters)
+}
+
+// selectGroup makes q and f select the changes that the caller sees in the group q.Group. It names
+// their keys if they fit into a filter, so that a Deny on other keys does not refuse the restore.
+func (u undo) selectGroup(q *ops.RestoreRequest, f *metapb.RestoreFilter) error {
+	first, last, ok := parseGroupID(q.Bucket, q.Prefix, q.Group)
+	if !ok {
+		return u.fail(errs.Invalid, "%q is not a group of %s/%s: name the same bucket and prefix as for minikv undo changes", q.Group, q.Bucket, q.Prefix)
+	}
+	q.To, q.Until = hex.EncodeToString(first), hex.EncodeToString(afterCommand(last))
+	r, err := u.openLosses(q.Bucket, q.Prefix, q.To)
+	if err != nil {
+		return err
+	}
+	r.query.From, r.query.Until = first, afterCommand(last)
+	keys, hidden := map[string]bool{}, false
+	next, err := r.each(func(c *metapb.Change) bool {
+		if bytes.Equal(c.Before, last) {
+			f.OneActor, f.Actor = true, c.By
+		}
+		switch {
+		case !f.OneActor || c.By != f.Actor:
+		case !r.visible(c.Key):
+			hidden = true
+		case len(keys) == 0:
+			keys[c.Key], q.Prefix = true, c.Key
+		default:
+			q.Prefix = sharedPrefix(q.Prefix, c.Key)
+			if len(keys) <= object.RestoreNamesMax {
+				keys[c.Key] = true
+			}
+		}
+		return f.OneActor
+	})
+	if err != nil || len(keys) == 0 || next != nil {
+		return cmp.Or(err, u.fail(errs.Conflict, "the changes of group %s are no longer kept; minikv undo changes lists those that are", q.Group))
+	}
+	f.KeepNew = true
+	if names := slices.Sorted(maps.Keys(keys)); object.RestoreNamesFit(names, nil) {
+		f.Keys = names
+	} else if hidden {
+		return u.fail(errs.AccessDenied, "a policy denies a part of this large group: list and revert the changes of a prefix that it does not cover")
+	}
+	return nil
+}
+
+// mark returns the present as a moment, if the caller could start a restore of the
+// request's keys to it.
+func (u undo) mark(q *ops.UndoMarkRequest) (*ops.UndoMarkAnswer, error) {
+	restore := q.Restore()
+	if err := u.narrow(restore); err != nil {
+		return nil, err
+	}
+	m, b, err := u.findWithRules(q.Bucket, "")
+	if err != nil {
+		return nil, err
+	}
+	if err := u.authorizeRestore(target{MomentAnswer: m, bucket: b, spec: &metapb.RestoreSpec{Filter: u.filter}}, restore); err != nil {
+		return nil, err
+	}
+	if m.Off {
+		return nil, u.errOff(q.Bucket)
+	}
+	a, err := u.readLosses(&metapb.LossesQuery{Bucket: q.Bucket, BucketId: m.Bucket.Id})
+	return &ops.UndoMarkAnswer{Moment: hex.EncodeToString(a.GetNow()), Seconds: a.GetKeepS()}, err
+}
