@@ -1,5 +1,6 @@
 import type { Page } from "@playwright/test";
 import {
+  allow,
   button,
   choose,
   createBucket,
@@ -7,35 +8,15 @@ import {
   downloaded,
   keysOf,
   objectsRoute,
+  restore,
   row,
   rowAction,
+  userWith,
 } from "./harness/objects";
-import type { Credentials, Store } from "./harness/store";
 import { expect, fullTest, shownCommand, signIn, test } from "./harness/test";
 
 const tab = (page: Page, name: string) =>
   page.getByRole("navigation", { name: "Bucket" }).getByRole("link", { name }).click();
-
-/** Checks the preview, starts the restore, and waits for its end. */
-async function restore(page: Page, submit: string, preview: string): Promise<void> {
-  await expect(dialog(page).getByRole("heading", { name: "Preview" })).toHaveText(`Preview: ${preview}`);
-  await button(dialog(page), submit).click();
-  const job = page.getByRole("dialog", { name: "Restore job" });
-  await expect(job).toContainText(new RegExp(`Finished.*${preview}`));
-  await button(job, "Done").click();
-}
-
-async function userWith(store: Store, UserName: string, Action: string[]): Promise<Credentials> {
-  const PolicyDocument = JSON.stringify({
-    Version: "2012-10-17",
-    Statement: [{ Effect: "Allow", Action, Resource: "*" }],
-  });
-  await store.admin("iam/CreateUser", { UserName });
-  await store.admin("iam/PutUserPolicy", { UserName, PolicyName: "own", PolicyDocument });
-  type Answer = { AccessKey: { AccessKeyId: string; SecretAccessKey: string } };
-  const { AccessKey: key } = await store.admin<Answer>("iam/CreateAccessKey", { UserName });
-  return { accessKey: key.AccessKeyId, secretKey: key.SecretAccessKey };
-}
 
 test("undelete an object, browse a snapshot, and restore it", async ({ page, store }) => {
   await createBucket(store, "albums");
@@ -49,7 +30,7 @@ test("undelete an object, browse a snapshot, and restore it", async ({ page, sto
   await button(page, "Show deleted").click();
   await choose(button(page, `Actions for ${odd}`), "Undelete");
   await restore(page, "Undelete", "1 undeleted");
-  await expect(button(page, `Actions for ${odd}`)).toBeHidden();
+  await expect(page.getByText("1 deleted")).toBeVisible();
   expect(await keysOf(store, "albums")).toEqual([odd, "pets/dog", "pets/note"]);
 
   await button(page, "As of").click();
@@ -67,7 +48,7 @@ test("undelete an object, browse a snapshot, and restore it", async ({ page, sto
 fullTest("restore what one user did since a time, and undo that", async ({ page, store }) => {
   await createBucket(store, "albums");
   await store.s3("PUT", "albums", "cat", { body: "a cat" });
-  const script = await userWith(store, "script", ["s3:*"]);
+  const script = await userWith(store, "script", allow(["s3:*"]));
   const then = Math.ceil(Date.now() / 1000 + 1) * 1000;
   await expect.poll(Date.now).toBeGreaterThan(then);
   await store.s3("DELETE", "albums", "cat", { as: script });
@@ -149,14 +130,13 @@ fullTest("without soft delete, a restore of a snapshot asks for the bucket's nam
   expect(await keysOf(store, "albums")).toEqual([]);
 });
 
-fullTest("deleted objects come in pages, and a folder is undeleted at once", async ({ page, store }) => {
+fullTest("a folder is undeleted at once", async ({ page, store }) => {
   await createBucket(store, "logs");
   const keys = Array.from({ length: 210 }, (_, i) => `day/${1000 + i}`);
   for (const method of ["PUT", "DELETE"]) await Promise.all(keys.map((key) => store.s3(method, "logs", key)));
   await signIn(page, store.first.consoleURL + objectsRoute("logs", { kept: "1" }));
   await page.getByRole("link", { name: "day/" }).click();
-  await button(page, "Next").click();
-  await expect(page.getByRole("table", { name: "Deleted objects" }).getByRole("row")).toHaveCount(11);
+  await expect(page.getByText("210 deleted")).toBeVisible();
   await button(page, "Undelete all").click();
   await restore(page, "Undelete", "210 undeleted");
   await expect(page.getByText("No deleted objects here")).toBeVisible();
@@ -165,9 +145,10 @@ fullTest("deleted objects come in pages, and a folder is undeleted at once", asy
 
 fullTest("s3:* does not open the past, and the pages name the permission", async ({ page, store }) => {
   await createBucket(store, "albums");
-  await signIn(page, store.first.consoleURL + objectsRoute("albums"), await userWith(store, "app", ["s3:*"]));
-  await expect(button(page, "Show deleted")).toHaveAttribute("title", /undo:Read/);
-  await tab(page, "History");
+  await signIn(page, store.first.consoleURL + objectsRoute("albums"), await userWith(store, "app", allow(["s3:*"])));
+  await expect(page.getByText("This bucket is empty")).toBeVisible();
+  await expect(button(page, "Show deleted")).toBeHidden();
+  await page.goto(`${store.first.consoleURL}#/buckets/albums/history`);
   await expect(page.locator(".empty")).toContainText(/do not have permission.*undo:Read/);
   await tab(page, "Replication");
   await expect(page.locator(".empty")).toContainText(/do not have permission.*admin:GetBucketTarget/);

@@ -120,7 +120,6 @@ for (const byCommand of full ? [false, true] : [false]) {
 
     await selectAll("in/", "Delete");
     await page.getByLabel("Delete all versions").check();
-    await page.getByLabel(`Type ${bucket} to confirm`).fill(bucket);
     await finish(page, store, byCommand, "Delete versions", `Deleted ${keys.length} versions`);
     expect(await store.s3("GET", bucket, "", { query: "versions&prefix=in/" })).not.toContain("<Key>");
   });
@@ -205,7 +204,6 @@ fullTest("odd names in new folders, uploads, the path and searches", async ({ pa
   await open(page, store, bucket, { search: "1", name: "%2f" });
   await expect(grid(page).getByRole("link")).toHaveText(["..//%2F"]);
   await rowAction(page, "..//%2F", "Delete");
-  await page.getByLabel("Type %2F to confirm").fill("%2F");
   await button(dialog(page), "Delete").click();
   await expect(page.getByText("Nothing matches the search")).toBeVisible();
 });

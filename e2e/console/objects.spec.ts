@@ -134,7 +134,6 @@ fullTest("the keyboard selects and deletes, and a bucket can be emptied", async 
 
   await page.getByRole("navigation", { name: "Bucket" }).getByRole("link", { name: "Settings" }).click();
   await button(page, "Empty").click();
-  await page.getByLabel("Type letters to confirm").fill("letters");
   await button(page, "Delete versions").click();
   await expect(toast(page, "Deleted 8 versions")).toBeVisible();
   await store.s3("DELETE", "letters");
@@ -257,7 +256,6 @@ for (const byCommand of full ? [false, true] : [false]) {
     await expect(drawer(page)).toContainText(/Governance mode until.*On: this version/);
     await choose(button(drawer(page), "More"), "Delete");
     await page.getByLabel("Delete all versions").check();
-    await page.getByLabel(`Type ${key} to confirm`).fill(key);
     await button(page, "Delete versions").click();
     await expect(dialog(page)).toContainText(/Deleted 2 versions, 1 failed.*object lock/);
   });

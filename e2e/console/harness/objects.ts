@@ -1,6 +1,6 @@
 // What the tests of the object pages share: finding rows, and looking at the store.
-import type { Locator, Page } from "@playwright/test";
-import type { Store } from "./store";
+import { expect, type Locator, type Page } from "@playwright/test";
+import type { Credentials, Store } from "./store";
 
 export const grid = (page: Page): Locator => page.getByRole("grid", { name: "Objects" });
 export const row = (page: Page, name: string): Locator => grid(page).getByRole("link", { name, exact: true });
@@ -64,4 +64,38 @@ export async function downloaded(page: Page, action: () => Promise<unknown>): Pr
     name: download.suggestedFilename(),
     bytes: Buffer.concat(await (await download.createReadStream()).toArray()),
   };
+}
+
+/** Checks the preview, starts the restore, and waits for its end. */
+export async function restore(page: Page, submit: string, preview: string): Promise<void> {
+  await expect(dialog(page).getByRole("heading", { name: "Preview" })).toHaveText(`Preview: ${preview}`);
+  await button(dialog(page), submit).click();
+  const job = page.getByRole("dialog", { name: "Restore job" });
+  await expect(job).toContainText(new RegExp(`Finished.*${preview}`));
+  await button(job, "Done").click();
+}
+
+export async function userWith(store: Store, UserName: string, ...Statement: object[]): Promise<Credentials> {
+  const PolicyDocument = JSON.stringify({
+    Version: "2012-10-17",
+    Statement,
+  });
+  await store.admin("iam/CreateUser", { UserName });
+  await store.admin("iam/PutUserPolicy", { UserName, PolicyName: "own", PolicyDocument });
+  type Answer = { AccessKey: { AccessKeyId: string; SecretAccessKey: string } };
+  const { AccessKey: key } = await store.admin<Answer>("iam/CreateAccessKey", { UserName });
+  return { accessKey: key.AccessKeyId, secretKey: key.SecretAccessKey };
+}
+
+export const allow = (Action: string[], resource?: string) => ({
+  Effect: "Allow",
+  Action,
+  Resource: resource ? `arn:aws:s3:::${resource}` : "*",
+});
+
+/** Writes objects with the body "text of KEY". */
+export async function putAll(store: Store, bucket: string, keys: string[]): Promise<void> {
+  for (let i = 0; i < keys.length; i += 50) {
+    await Promise.all(keys.slice(i, i + 50).map((key) => store.s3("PUT", bucket, key, { body: `text of ${key}` })));
+  }
 }

@@ -171,6 +171,20 @@ export const objects: Views = {
       extra: true,
     },
     list("objects-move", bulk("Move")),
+    list("objects-copy-public", async (page) => {
+      await bulk("Copy")(page);
+      await page.getByLabel("To bucket").fill("website");
+      await expect(dialog(page)).toContainText("will be public");
+    }),
+    list("objects-export", bulk("Export as CSV")),
+    list("objects-gallery", async (page) => {
+      await button(page, "Gallery").click();
+      await expect(button(page, "campaign-banner.png").locator("img")).toHaveJSProperty("naturalWidth", 1024);
+    }),
+    list("objects-undelete-markers", async (page) => {
+      await button(page, "Show deleted").click();
+      await rowAction(page, "rejected/", "Undelete");
+    }),
     list("objects-tag", bulk("Tag")),
     list("objects-size", bulk("Calculate size")),
     list("objects-rename", (page) => rowAction(page, "lookbook/", "Rename")),
@@ -178,6 +192,7 @@ export const objects: Views = {
     list("objects-delete", async (page) => {
       await bulk("Delete")(page);
       await page.getByLabel("Delete all versions").check();
+      await expect(dialog(page)).toContainText("Soft delete keeps");
     }),
     list("objects-progress", async (page) => {
       await page.route(/x-key=archive.*alpine/, (route) =>

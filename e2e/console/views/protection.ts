@@ -1,6 +1,6 @@
 // Soft delete, disks and pools, notifications and replication.
 import type { Page } from "@playwright/test";
-import { choose, createBucket, dialog } from "../harness/objects";
+import { allow, button, choose, createBucket, dialog, rowAction, userWith } from "../harness/objects";
 import { root, type Store } from "../harness/store";
 import { expect } from "../harness/test";
 import type { View, Views } from "./view";
@@ -8,8 +8,8 @@ import type { View, Views } from "./view";
 const named = (page: Page, name: string) => page.getByRole("button", { name }).first();
 
 /** Opens a dialog with a button or an item of its menu, and waits for a text in it. */
-const opens = (button: string, item: string, shows: string) => async (page: Page) => {
-  await (item ? choose(named(page, button), item) : named(page, button).click());
+const opens = (label: string, item: string, shows: string) => async (page: Page) => {
+  await (item ? choose(named(page, label), item) : named(page, label).click());
   await expect(dialog(page)).toContainText(shows);
 };
 
@@ -24,11 +24,20 @@ const patched = (operation: string, list: string, change: object) => (page: Page
 const bucket = "contracts";
 
 async function seed(store: Store): Promise<void> {
-  const keys = ["2026/acme.pdf", "2026/globex.pdf", "index.csv", "price-list.xlsx", "template.docx"];
+  const keys = [
+    "2026/acme.pdf",
+    "2026/globex.pdf",
+    "index.csv",
+    "price-list.xlsx",
+    "template.docx",
+    `minutes-${"of-the-meeting-".repeat(19)}.txt`,
+  ];
   for (const name of [bucket, "old-exports"]) await createBucket(store, name);
   for (const key of keys) await store.s3("PUT", bucket, key, { body: key.repeat(900) });
   await store.admin("snapshot/add", { bucket, name: "before-import" });
-  for (const key of keys.slice(1)) await store.s3("DELETE", bucket, key);
+  await store.s3("PUT", bucket, "index.csv", { body: "customer,signed\nAcme,2026-03-02\nGlobex,2026-07-19" });
+  const as = await userWith(store, "nightly-import", allow(["s3:*"]));
+  for (const key of keys.slice(1)) await store.s3("DELETE", bucket, key, { as });
   await store.s3("PUT", bucket, "import.log", { body: "imported" });
   await store.admin("undo/restore", { bucket, prefix: "template.docx", undelete: true });
   await store.s3("DELETE", "old-exports");
@@ -64,6 +73,32 @@ const views: View[] = [
   { name: "history-moment", ...history, open: opens("Choose a moment", "", "before-import") },
   { name: "history-job", ...history, open: opens("Actions for restore job", "Details", "Finished") },
   { name: "objects-soft-deleted", route: at("?kept=1"), shows: "price-list.xlsx" },
+  { name: "history-empty", route: at("/history?prefix=2025/"), shows: "No recent deletions" },
+  {
+    name: "history-incomplete",
+    ...history,
+    before: (page) =>
+      page.route("**/api/undo/changes", async (route) => {
+        const json = await (await route.fetch()).json();
+        json.groups.at(-1).partial = true;
+        await route.fulfill({ json: { ...json, hidden: true, next: "0" } });
+      }),
+  },
+  { name: "history-revert", ...history, open: opens("Revert", "", "Preview:") },
+  { name: "object-soft-deleted", route: at("?deleted=1&key=index.csv"), shows: "Globex" },
+  { name: "object-as-of", route: at("?at=before-import&key=template.docx"), shows: "Preview" },
+  { name: "undelete-preview", route: at("?kept=1"), shows: "index.csv", open: opens("Undelete all", "", "Preview:") },
+  {
+    name: "objects-undo",
+    route: at(""),
+    shows: "import.log",
+    open: async (page) => {
+      await rowAction(page, "import.log", "Rename");
+      await page.getByLabel("New name").fill("first-import.log");
+      await button(dialog(page), "Rename").click();
+      await button(page, "Undo").focus();
+    },
+  },
   { name: "objects-as-of", ...snapshot },
   { name: "restore-preview", ...snapshot, open: opens("Restore this bucket", "", "Preview:") },
   { name: "buckets-deleted", route: "#/buckets?filter=o", shows: "old-exports" },

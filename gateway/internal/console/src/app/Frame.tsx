@@ -8,8 +8,9 @@ import { StoreStatus, serverInfo } from "../lib/health";
 import { ApiError, messageOf } from "../lib/http";
 import { useRefusal } from "../lib/permissions";
 import { useQuery } from "../lib/query";
-import { navigate, route } from "../lib/router";
+import { route } from "../lib/router";
 import { session } from "../lib/session";
+import { openLandingPage } from "../pages/objects/landing";
 import { Button, LinkButton } from "../ui/Button";
 import { Icon } from "../ui/Icon";
 import { crumbs, Page } from "../ui/Page";
@@ -71,7 +72,7 @@ export function Frame() {
   useShortcuts();
   useEffect(() => setMenuOpen(false), [route.value]);
   useEffect(() => {
-    if (path.length === 0 && refusal) navigate("#/buckets", { replace: true });
+    if (path.length === 0 && refusal) void openLandingPage();
   }, [path.length, refusal]);
   return (
     <StoreStatus.Provider value={status}>

@@ -4,7 +4,15 @@ import { admin } from "./admin";
 import { user } from "./session";
 
 /** "root" for the operations of the store's root user, or an IAM action with its resource. */
-export type Permission = "root" | { action: string; resource?: string; context?: Record<string, string[]> };
+export type Permission =
+  | "root"
+  | {
+      action: string;
+      resource?: string;
+      context?: Record<string, string[]>;
+      /** Another resource on which the action is enough. */
+      or?: string;
+    };
 
 interface Entry {
   refusal: Signal<string | undefined>;
@@ -34,6 +42,8 @@ async function ask(): Promise<void> {
 export function useRefusal(permission: Permission | undefined): string | undefined {
   if (!permission || user().root) return "";
   if (permission === "root") return "Only the store's root user can do this.";
+  const { or, ...first } = permission;
+  if (or) return useRefusal(first) && useRefusal({ ...first, resource: or });
   const key = JSON.stringify(permission);
   const entry = entries.get(key) ?? { refusal: signal<string | undefined>(undefined), asked: 0 };
   entries.set(key, entry);

@@ -11,6 +11,7 @@ const icons = { good: CircleCheck, info: Info, bad: CircleAlert };
 interface Message {
   text: string;
   tone: keyof typeof icons;
+  undo?: () => void;
 }
 
 const shown = signal<Message[]>([]);
@@ -25,12 +26,18 @@ function dismiss(message: Message): void {
   shown.value = shown.value.filter((m) => m !== message);
 }
 
-/** Shows a message. Errors stay until the user dismisses them. */
-export function toast(text: string, tone: Message["tone"] = "good"): void {
-  const message = { text, tone };
+/** Dismisses a message after a while, but not from under the pointer or the focus. */
+function expire(message: Message, ms: number): void {
+  const inUse = () => message.undo && document.querySelector(".toast:is(:hover, :focus-within)");
+  setTimeout(() => (inUse() ? expire(message, 2000) : dismiss(message)), ms);
+}
+
+/** Shows a message, with the button Undo if `undo` is given. Errors stay until the user dismisses them. */
+export function toast(text: string, tone: Message["tone"] = "good", undo?: () => void): void {
+  const message = { text, tone, undo };
   shown.value = [...shown.value.filter((m) => m.text !== text).slice(-2), message];
-  announce(text);
-  if (tone !== "bad") setTimeout(() => dismiss(message), 5000);
+  announce(undo ? `${text}. Undo is available.` : text);
+  if (tone !== "bad") expire(message, undo ? 20_000 : 5000);
 }
 
 export function toastError(error: unknown): void {
@@ -60,6 +67,18 @@ export function Toasts() {
           <div class={`toast ${message.tone}`} key={message.text}>
             <Icon icon={icons[message.tone]} />
             <span>{message.text}</span>
+            {message.undo && (
+              <button
+                type="button"
+                class="button plain"
+                onClick={() => {
+                  dismiss(message);
+                  message.undo?.();
+                }}
+              >
+                Undo
+              </button>
+            )}
             <button type="button" class="button quiet square" aria-label="Dismiss" onClick={() => dismiss(message)}>
               <Icon icon={X} />
             </button>

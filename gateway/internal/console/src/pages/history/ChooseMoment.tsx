@@ -1,16 +1,45 @@
 import { useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { aws } from "../../lib/command";
-import { exactTime, visible } from "../../lib/format";
+import { exactTime, inputTime, visible, zoneName } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { href, navigate } from "../../lib/router";
-import { FormDialog } from "../../ui/Dialog";
+import { Button } from "../../ui/Button";
+import { FormDialog, useCloseDialog } from "../../ui/Dialog";
 import { Field, Input, Select } from "../../ui/Field";
 import { ErrorNotice, Notice } from "../../ui/States";
+import { Time } from "../../ui/Values";
+import { beforeHref, GroupTitle, timelineHref } from "./groups";
 import { aliasOf, isOn, momentOf, useSoftDelete } from "./state";
+import "./history.css";
 
-/** The value of a datetime-local input, which is in the user's time zone. */
-const localText = (ms: number) => new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+const shortcuts = { "1 minute": 60_000, "10 minutes": 600_000, "1 hour": 3_600_000, "12 hours": 43_200_000 };
+
+function RecentChanges({ bucket, folder }: { bucket: string; folder: string }) {
+  const close = useCloseDialog();
+  const { data, error } = useQuery((signal) => op("undo/changes", { bucket, prefix: folder }, signal), []);
+  if (!data?.groups.length) return <ErrorNotice error={error} />;
+  return (
+    <div class="stack tight">
+      <div class="row">
+        <h3 class="grow">Or just before a change</h3>
+        <a class="small" href={timelineHref(bucket, folder)} onClick={close}>
+          All changes
+        </a>
+      </div>
+      <ul class="moments">
+        {data.groups.slice(0, 4).map((group) => (
+          <li key={group.id}>
+            <a href={beforeHref(bucket, folder, group)} onClick={close}>
+              <GroupTitle group={group} />
+              <Time value={group.first_ms} />
+            </a>
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}
 
 /** Asks for a time or a snapshot, and opens a folder as it was then. */
 export function ChooseMoment({ bucket, folder = "" }: { bucket: string; folder?: string }) {
@@ -21,7 +50,8 @@ export function ChooseMoment({ bucket, folder = "" }: { bucket: string; folder?:
   const [typed, setTyped] = useState<string>();
   const [snapshot, setSnapshot] = useState("");
   const oldest = state?.oldest_ms && Math.ceil(state.oldest_ms / 1000) * 1000;
-  const time = typed ?? localText(Math.min(opened, Math.max(opened - 3_600_000, oldest ?? 0)));
+  const reachable = Object.entries(shortcuts).filter(([, ms]) => opened - ms >= (oldest ?? 0));
+  const time = typed ?? inputTime(opened - (reachable.slice(0, 2).at(-1)?.[1] ?? 0));
   const moment = () => snapshot || momentOf(new Date(time));
   return (
     <FormDialog
@@ -48,10 +78,20 @@ export function ChooseMoment({ bucket, folder = "" }: { bucket: string; folder?:
         </Field>
       )}
       {!snapshot && (
-        <Field label="Time" hint={`In your time zone.${oldest ? ` The oldest is ${exactTime(oldest)}.` : ""}`}>
+        <Field label="Time" hint={`In ${zoneName()}.${oldest ? ` The oldest is ${exactTime(oldest)}.` : ""}`}>
           <Input type="datetime-local" step={1} required value={time} onChange={setTyped} />
         </Field>
       )}
+      {!snapshot && reachable.length > 0 && (
+        <div class="row wrap">
+          {reachable.map(([label, ms]) => (
+            <Button key={label} onClick={() => setTyped(inputTime(Date.now() - ms))}>
+              {label} ago
+            </Button>
+          ))}
+        </div>
+      )}
+      {state && isOn(state) && <RecentChanges bucket={bucket} folder={folder} />}
     </FormDialog>
   );
 }

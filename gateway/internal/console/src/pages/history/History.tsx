@@ -1,12 +1,14 @@
-// A bucket's soft delete settings, snapshots and restore jobs.
+// A bucket's recent changes, soft delete settings, snapshots and restore jobs.
 import { Camera, Clock, Eraser, FolderOpen, Info, Pencil, Plus, RotateCcw, Trash2, Undo2, X } from "lucide";
 import { useState } from "preact/hooks";
 import { op } from "../../lib/admin";
+import { findBucket } from "../../lib/buckets";
 import { minikv } from "../../lib/command";
 import { bytes, exactTime, plural } from "../../lib/format";
 import type { BucketState, RestoreJob, Snapshot } from "../../lib/ops.gen";
+import { useRefusal } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
-import { href, navigate } from "../../lib/router";
+import { href, navigate, param } from "../../lib/router";
 import { Button, LinkButton } from "../../ui/Button";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Field, Input } from "../../ui/Field";
@@ -20,8 +22,9 @@ import { Off, Row } from "../buckets/Editor";
 import { SettingsTab } from "../buckets/SettingsTab";
 import { ChooseMoment } from "./ChooseMoment";
 import { EditPeriod } from "./Period";
-import { cancelJob, countsText, isActive, JobState, openRestore, Progress } from "./Restore";
-import { periodText, undoRight } from "./state";
+import { cancelJob, countsText, isActive, JobState, objectsText, openRestore, Progress, undoJob } from "./Restore";
+import { isOn, periodText, targetOf, undoRight } from "./state";
+import { Timeline } from "./Timeline";
 
 const keptText = (s: BucketState) => `${plural(s.objects, "object")}, ${bytes(s.bytes + s.metadata_bytes)}`;
 
@@ -208,7 +211,7 @@ function Jobs({ bucket }: { bucket: string }) {
               label: "Undo this restore",
               icon: Undo2,
               needs,
-              run: () => openRestore("Undo a restore", { bucket, to: job.id, access_key: `restore-${job.id}` }),
+              run: () => undoJob(job),
             },
       ]}
     />
@@ -222,7 +225,14 @@ function Jobs({ bucket }: { bucket: string }) {
             rows={jobs}
             rowKey={(job) => job.id}
             columns={[
-              { title: "Objects", cell: (job) => (job.prefix ? <Name value={job.prefix} /> : "The whole bucket") },
+              {
+                title: "Objects",
+                cell: (job) => (
+                  <span class="planned">
+                    <Name value={objectsText(job)} />
+                  </span>
+                ),
+              },
               { title: "State", cell: (job) => <JobState job={job} /> },
               { title: "Result", cell: (job) => countsText(job.counts) },
               { title: "Started", cell: (job) => <Time value={job.started_ms} /> },
@@ -236,17 +246,30 @@ function Jobs({ bucket }: { bucket: string }) {
 }
 
 export function History({ name: bucket }: { name: string }) {
-  const query = useQuery((signal) => op("undo/status", { bucket }, signal), [bucket], { poll: 10_000 });
+  const prefix = param("prefix");
+  const refusal = useRefusal(undoRight("Read", bucket));
+  const load = async (signal: AbortSignal) => (refusal === "" ? op("undo/status", { bucket }, signal) : undefined);
+  const query = useQuery(load, [bucket, refusal], { poll: 10_000 });
   const state = query.data?.buckets.find((b) => !b.deleted_ms);
+  // A user who has the right only in a folder gets the changes of that folder, without the settings.
+  const own = useQuery(async (signal) => (refusal ? findBucket(bucket, signal) : undefined), [bucket, refusal]);
+  const commands = [minikv(["undo", "changes", targetOf(bucket, prefix)]), minikv(["undo", "status", bucket])];
   return (
-    <SettingsTab name={bucket} command={minikv(["undo", "status", bucket])}>
+    <SettingsTab name={bucket} command={commands}>
+      {refusal && (
+        <Loaded query={own}>
+          {(found) => <Timeline bucket={bucket} prefix={prefix || (found?.Prefixes?.[0]?.Prefix ?? "")} />}
+        </Loaded>
+      )}
       <Loaded query={query}>
-        {({ default_seconds }) =>
+        {(answer) =>
+          answer &&
           state && (
             <>
-              <SoftDelete state={state} defaultSeconds={default_seconds} />
-              <Snapshots state={state} />
+              {isOn(state) && <Timeline bucket={bucket} prefix={prefix} />}
               <Jobs bucket={bucket} />
+              <SoftDelete state={state} defaultSeconds={answer.default_seconds} />
+              <Snapshots state={state} />
             </>
           )
         }

@@ -1,4 +1,5 @@
 // Undelete and point-in-time restore: the preview, and the progress of the job.
+import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
@@ -19,10 +20,13 @@ import { Checkbox, Field, Input, Select } from "../../ui/Field";
 import { Loaded, Notice, type Tone } from "../../ui/States";
 import { Table } from "../../ui/Table";
 import { runAction } from "../../ui/Toast";
-import { Facts, Meter, Name, Size, Status } from "../../ui/Values";
+import { Facts, Meter, Name, Size, Status, Time } from "../../ui/Values";
 import { useDebounced } from "../access/useDebounced";
 import { sentence } from "../cluster/Health";
-import { isOn, momentText, periodText, targetOf, undoRight, useSoftDelete } from "./state";
+import { useDeletedSince } from "./DeletedSince";
+import { callerName } from "./groups";
+import { isOn, momentOf, momentText, periodText, targetOf, undoRight, useSoftDelete } from "./state";
+import "./history.css";
 
 type Request = RestoreRequest & { bucket: string };
 
@@ -66,8 +70,18 @@ export const isActive = (job: RestoreJob): boolean => job.state === "running" ||
 export const cancelJob = (id: string): Promise<void> =>
   runAction(() => op("undo/cancel", { ids: [id] }), "The restore is canceled");
 
+export const objectsText = (job: RestoreJob): string =>
+  `${job.narrowed ? "Part of " : ""}${targetOf(job.bucket, job.prefix)}`;
+
+export const undoJob = ({ bucket, prefix, id }: RestoreJob): Promise<void> =>
+  openRestore(
+    "Undo a restore",
+    { bucket, prefix, to: id, access_key: `restore-${id}` },
+    { about: <p>This reverts what the restore job did. All other changes stay.</p> },
+  );
+
 /** total is the number of changes in the preview. */
-export function Progress({ id, total }: { id: string; total?: number }) {
+export function Progress({ id, total, undoable }: { id: string; total?: number; undoable?: boolean }) {
   const close = useCloseDialog();
   const [ended, setEnded] = useState(false);
   const query = useQuery((signal) => op("undo/jobs", { ids: [id] }, signal), [id], { poll: ended ? 0 : 500 });
@@ -80,8 +94,18 @@ export function Progress({ id, total }: { id: string; total?: number }) {
   const footer = (
     <>
       {job && active && (
-        <Button needs={undoRight("Restore", job.bucket)} onClick={() => cancelJob(id)}>
+        <Button needs={undoRight("Restore", job.bucket, job.prefix)} onClick={() => cancelJob(id)}>
           Cancel the restore
+        </Button>
+      )}
+      {job && !active && undoable && changesOf(job.counts) > job.counts.versions && (
+        <Button
+          onClick={() => {
+            close();
+            undoJob(job);
+          }}
+        >
+          Undo
         </Button>
       )}
       <Button kind="primary" onClick={close}>
@@ -100,7 +124,7 @@ export function Progress({ id, total }: { id: string; total?: number }) {
                 <Facts
                   rows={[
                     ["State", <JobState key="state" job={job} />],
-                    ["Objects", <Name key="objects" value={targetOf(job.bucket, job.prefix)} />],
+                    ["Objects", <Name key="objects" value={objectsText(job)} />],
                     ["Keys examined", count(job.counts.examined)],
                     ["Result", countsText(job.counts)],
                   ]}
@@ -143,7 +167,7 @@ function Preview({ plan }: { plan: BucketPlan }) {
         </Notice>
       ))}
       {changes.length > 0 && (
-        <div class="card">
+        <div class="card planned">
           <Table
             label="Planned changes"
             rows={changes}
@@ -151,6 +175,8 @@ function Preview({ plan }: { plan: BucketPlan }) {
             columns={[
               { title: "Key", cell: (c) => <Name value={c.key} /> },
               { title: "Action", sort: (c) => c.kind, cell: (c) => actions[c.kind] ?? c.kind },
+              { title: "Changed", sort: (c) => c.time_ms ?? 0, cell: (c) => c.time_ms && <Time value={c.time_ms} /> },
+              { title: "By", optional: true, cell: (c) => c.time_ms && callerName(c) },
               { title: "Size", numeric: true, cell: (c) => <Size value={c.size} /> },
             ]}
           />
@@ -161,14 +187,11 @@ function Preview({ plan }: { plan: BucketPlan }) {
   );
 }
 
-function callerText({ access_key: key, user, lifecycle }: ChangingCaller): string {
-  if (lifecycle) return "Lifecycle rules";
-  if (!key) return "Anonymous or not recorded";
-  return visible(user ? `${key} of ${user}` : key);
-}
+const callerText = (caller: ChangingCaller): string =>
+  callerName(caller) + (caller.access_key ? ` (${visible(caller.access_key)})` : "");
 
 /** Shows what becomes of the bucket's configuration, and who made changes if the filter matches none. */
-function Report({ plan }: { plan: RestorePlan }) {
+function Report({ plan, onPick }: { plan: RestorePlan; onPick: (caller: ChangingCaller) => void }) {
   return (
     <>
       {plan.settings?.map(({ setting, remains }) => (
@@ -178,71 +201,104 @@ function Report({ plan }: { plan: RestorePlan }) {
       ))}
       {plan.unmatched && (
         <Notice tone="warn" title="No change in that time matches">
-          {plan.callers?.map((caller) => (
-            <p key={callerText(caller)}>
-              {callerText(caller)}: {plural(caller.changes, "change")}
-            </p>
-          ))}
+          <p>
+            {plan.callers
+              ? "Check the name, or choose one of the callers who made changes:"
+              : "No other caller is known to have made one."}
+          </p>
+          <div class="row wrap">
+            {plan.callers?.map((caller) => (
+              <Button
+                key={callerText(caller)}
+                class="caller"
+                disabled={!caller.access_key && !caller.lifecycle}
+                onClick={() => onPick(caller)}
+              >
+                {callerText(caller)}: {plural(caller.changes, "change")}
+              </Button>
+            ))}
+          </div>
         </Notice>
       )}
     </>
   );
 }
 
-function commandOf({
-  bucket,
-  prefix,
-  exact,
-  to,
-  access_key: key,
-  user,
-  lifecycle,
-  partial,
-  undelete,
-}: Request): string {
-  const target = targetOf(bucket, prefix);
-  if (undelete) return minikv(["undelete", target], { since: to, exact, yes: true });
-  return minikv(["undo", "restore", target], { to, key, user, lifecycle, exact, partial, yes: true });
+function commandOf(request: Request): string[] {
+  const { bucket, keys, prefixes = [], to, group, access_key: key, user, lifecycle, partial } = request;
+  const command = (prefix?: string, exact?: boolean) => {
+    const target = targetOf(bucket, prefix);
+    if (request.undelete) return minikv(["undelete", target], { since: to, exact, yes: true });
+    return minikv(["undo", "restore", target], { to, group, key, user, lifecycle, exact, partial, yes: true });
+  };
+  if (!keys) return [command(request.prefix, request.exact)];
+  return [...keys.map((name) => command(name, true)), ...prefixes.map((prefix) => command(prefix))];
 }
 
-function Restore({ title, base }: { title: string; base: Request }) {
+interface Options {
+  /** Replaces the sentence that says what the restore does. */
+  about?: ComponentChildren;
+  /** Makes an undelete begin with only the last run of deletions. */
+  latest?: boolean;
+  onStart?: () => void;
+}
+
+function Restore({ title, base, about, latest = false, onStart }: Options & { title: string; base: Request }) {
+  const whole = useQuery((signal) => op("undo/plan", base, signal), [], { manual: true });
+  const all = whole.data?.buckets[0];
+  const listed = all && all.changes.length >= all.counts.undeleted ? all.changes : undefined;
+  const choosesSince = !!base.undelete && !base.to && !base.exact;
+  const deleted = useDeletedSince(
+    listed?.map((c) => c.time_ms ?? 0),
+    latest && choosesSince,
+  );
   const [by, setBy] = useState<"" | "access_key" | "user" | "lifecycle">("");
   const [who, setWho] = useState("");
   const [partial, setPartial] = useState(false);
   const named = by === "access_key" || by === "user";
   const request: Request = { ...base, ...(by && { [by]: named ? who.trim() : true }), ...(partial && { partial }) };
+  if (deleted.since) request.to = momentOf(new Date(deleted.since));
   // A plan reads every changed key, so it waits until the user has stopped typing.
   const wanted = named && !who.trim() ? "" : JSON.stringify(request);
-  const planned = useDebounced(wanted);
-  const query = useQuery(
-    async (signal) => (planned ? op("undo/plan", JSON.parse(planned) as Request, signal) : undefined),
-    [planned],
-    { manual: true },
-  );
+  const changed = wanted !== JSON.stringify(base);
+  const ready = useDebounced(wanted) === wanted && wanted !== "" && changed;
+  const narrower = useQuery(async (signal) => (ready ? op("undo/plan", request, signal) : undefined), [wanted, ready], {
+    manual: true,
+  });
+  const query = changed ? narrower : whole;
   const plan = query.data?.buckets[0];
   const state = useSoftDelete(base.bucket).data;
   const replaces = !!plan && plan.counts.deleted + plan.counts.reverted > 0;
   const final = replaces && !!state && !isOn(state);
   const start = async () => {
-    if (!query.data || planned !== wanted) throw new Error("The preview is not ready. Check it, and submit again.");
+    if (!query.data) throw new Error("The preview is not ready. Check it, and submit again.");
     if (query.data.unmatched)
       throw new Error("No change in that time matches. Choose one of the callers in the preview.");
+    if (plan && !plan.recreate && changesOf(plan.counts) === 0 && !query.data.settings)
+      throw new Error("There is nothing to restore.");
     const { jobs, skipped } = await op("undo/restore", request);
     if (!jobs[0]) throw new Error(sentence(skipped?.[0]?.reason ?? "There is nothing to restore"));
-    openDialog(<Progress id={jobs[0].id} total={plan && changesOf(plan.counts)} />);
+    openDialog(<Progress id={jobs[0].id} total={plan && changesOf(plan.counts)} undoable={!state || isOn(state)} />);
+    onStart?.();
   };
-  const target = <strong>{visible(targetOf(base.bucket, base.prefix))}</strong>;
+  const pick = (caller: ChangingCaller) => {
+    setBy(caller.lifecycle ? "lifecycle" : "access_key");
+    setWho(caller.access_key ?? "");
+  };
+  const target = base.keys ? "the selection" : <strong>{visible(targetOf(base.bucket, base.prefix))}</strong>;
   return (
     <FormDialog
       title={title}
-      submit={base.undelete && !plan?.recreate ? "Undelete" : "Restore"}
+      submit={base.group ? "Revert" : base.undelete && !plan?.recreate ? "Undelete" : "Restore"}
       danger={replaces}
       confirm={final ? base.bucket : undefined}
       wide
       onSubmit={start}
-      command={commandOf(request)}
+      command={() => commandOf(request)}
     >
-      {base.undelete ? (
+      {about ? (
+        about
+      ) : base.undelete ? (
         <p>This brings back what was deleted from {target}. It replaces nothing.</p>
       ) : (
         <p>
@@ -255,7 +311,8 @@ function Restore({ title, base }: { title: string; base: Request }) {
           Soft delete is off for the bucket. Create a snapshot first to keep its present state.
         </Notice>
       )}
-      {!base.undelete && !base.access_key && (
+      {choosesSince && deleted.fields}
+      {!base.undelete && !base.access_key && !base.group && (
         <>
           <div class="columns fields">
             <Field label="Revert the changes of">
@@ -292,8 +349,8 @@ function Restore({ title, base }: { title: string; base: Request }) {
               {[...(answer.notes ?? []), ...(answer.skipped ?? []).map((s) => s.reason)].map((note) => (
                 <Notice key={note}>{sentence(note)}</Notice>
               ))}
-              <Report plan={answer} />
-              {plan ? <Preview plan={plan} /> : <h3>Preview: No changes</h3>}
+              <Report plan={answer} onPick={pick} />
+              {!answer.unmatched && (plan ? <Preview plan={plan} /> : <h3>Preview: No changes</h3>)}
             </>
           )
         }
@@ -302,5 +359,5 @@ function Restore({ title, base }: { title: string; base: Request }) {
   );
 }
 
-export const openRestore = (title: string, request: Request): Promise<void> =>
-  openDialog(<Restore title={title} base={request} />);
+export const openRestore = (title: string, request: Request, options: Options = {}): Promise<void> =>
+  openDialog(<Restore title={title} base={request} {...options} />);

@@ -4,12 +4,14 @@ import { exactTime, plural } from "../../lib/format";
 import type { BucketState } from "../../lib/ops.gen";
 import { type Permission, useRefusal } from "../../lib/permissions";
 import { type Query, useQuery } from "../../lib/query";
+import { param } from "../../lib/router";
 import { Notice } from "../../ui/States";
 
-export const undoRight = (action: "Read" | "Restore" | "Configure", bucket: string): Permission => ({
-  action: `undo:${action}`,
-  resource: bucket,
-});
+/** A right on the bucket, or with `prefix` on some of its keys. The first includes the second. */
+export function undoRight(right: "Read" | "Restore" | "Configure", bucket: string, prefix?: string): Permission {
+  const action = `undo:${right}`;
+  return prefix ? { action, resource: bucket, or: `${bucket}/${prefix}` } : { action, resource: bucket };
+}
 
 async function stateOf(bucket: string, signal: AbortSignal): Promise<BucketState | undefined> {
   const { buckets } = await op("undo/status", { bucket }, signal);
@@ -51,6 +53,8 @@ export const momentOf = (time: Date): string =>
 export function momentText(moment: string): string {
   const time = Date.parse(moment.replace(/^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d)z$/, "$1-$2-$3T$4:$5:$6Z"));
   if (/^\d{8}t\d{6}z$/.test(moment) && !Number.isNaN(time)) return exactTime(time);
+  if (moment === param("at") && /^\d{1,14}$/.test(param("before")))
+    return `the moment before the change at ${exactTime(Number(param("before")))}`;
   return /^[0-9a-f]{24}$/.test(moment) ? `the start of restore job ${moment}` : `the snapshot ${moment}`;
 }
 

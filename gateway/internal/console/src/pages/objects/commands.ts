@@ -109,13 +109,16 @@ function versionCommands({ bucket, entries, prefixes }: Selection, among: string
 export const purgeCommands = (selection: Selection, bypass: boolean): string[] =>
   versionCommands(selection, "[Versions, DeleteMarkers][]", "", { "bypass-governance-retention": bypass });
 
-export function undeleteCommands(selection: Selection): string[] {
-  const markers = selection.entries.filter((entry) => entry.kind === "marker");
+export function undeleteCommands(selection: Selection, since: number): string[] {
+  const markers = selection.entries.filter(
+    (entry) => entry.kind === "marker" && entry.versionId && entry.modified >= since,
+  );
+  const recent = since ? ` && LastModified >= ${literal(new Date(since).toISOString().slice(0, 19))}` : "";
   return [
     ...markers.map(({ key, versionId }) =>
       objectCommand("delete-object", { bucket: selection.bucket, key, versionId }),
     ),
-    ...versionCommands({ ...selection, entries: [] }, "DeleteMarkers", "IsLatest", {}),
+    ...versionCommands({ ...selection, entries: [] }, "DeleteMarkers", `IsLatest${recent}`, {}),
   ];
 }
 

@@ -12,7 +12,7 @@ export interface ObjectRef {
   versionId?: string;
 }
 
-/** A row of a listing: an object, one of its versions, a delete marker or a folder. */
+/** A row of a listing: an object, one of its versions, a folder, or a marker for a deleted object. */
 export interface Entry {
   kind: "object" | "marker" | "folder";
   key: string;
@@ -23,6 +23,9 @@ export interface Entry {
   latest?: boolean;
   /** Set for a folder that has only deleted objects. */
   emptied?: boolean;
+  /** For a deleted object: where its last content can be read, and who deleted it, if that is known. */
+  last?: ObjectRef;
+  by?: string;
 }
 
 export interface Page {
@@ -30,6 +33,8 @@ export interface Page {
   truncated: boolean;
   /** The last key or folder that the page covers; "" if there is none. */
   last: string;
+  /** Why the page lacks the objects that soft delete keeps. */
+  omitted?: unknown;
 }
 
 export interface ListRequest {
@@ -92,18 +97,6 @@ export async function listVersions(request: ListRequest, afterVersionId?: string
     "version-id-marker": afterVersionId || undefined,
   });
   return { ...page, lastVersionId: text(result, "NextVersionIdMarker") };
-}
-
-/** Lists one entry for each key: its current version, or the marker that deleted it. */
-export async function listWithDeleted(request: ListRequest): Promise<Page> {
-  const { entries, truncated, last } = await listVersions(request);
-  const folders = entries.filter((entry) => entry.kind === "folder");
-  if (folders.length > 0) {
-    // A page of current objects reaches at least as far as one of versions.
-    const current = new Set((await listCurrent(request)).entries.map((entry) => entry.key));
-    for (const folder of folders) folder.emptied = !current.has(folder.key);
-  }
-  return { entries: entries.filter((entry) => entry.latest !== false), truncated, last };
 }
 
 export interface Head {

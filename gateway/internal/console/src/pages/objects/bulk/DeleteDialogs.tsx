@@ -1,16 +1,21 @@
-// The dialogs for delete and undelete.
+// The dialog for delete, and whether a deletion can be undone.
 
 import { useState } from "preact/hooks";
 import type { Bucket } from "../../../lib/buckets";
+import { isAllowed } from "../../../lib/permissions";
+import { useQuery } from "../../../lib/query";
 import { FormDialog } from "../../../ui/Dialog";
 import { Checkbox } from "../../../ui/Field";
-import { DeletionNotice } from "../../history/state";
-import { deleteCommands, purgeCommands, undeleteCommands } from "../commands";
+import { Notice } from "../../../ui/States";
+import { isOn, periodText, useSoftDelete } from "../../history/state";
+import { deleteCommands, purgeCommands } from "../commands";
 import { useTotals } from "../find";
 import { startJob } from "./JobDialog";
-import { runDelete, runUndelete } from "./remove";
+import type { JobSpec } from "./job";
+import { removeMarkers, runDelete } from "./remove";
 import { knownTotal, onlyName, Summary } from "./Summary";
 import type { Selection } from "./selection";
+import { Changes, changedMax, scopeOf, undoPeriod, withUndo } from "./undo";
 
 interface Props {
   selection: Selection;
@@ -28,6 +33,38 @@ export function BypassCheckbox({ value, onChange }: { value: boolean; onChange: 
   return <Checkbox label="Bypass governance retention" hint={hint} value={value} onChange={onChange} />;
 }
 
+/** Finds out how this user could undo a deletion: by removing its delete markers, or for some seconds by soft delete. */
+export function useWayBack(selection: Selection, keepsVersions: boolean) {
+  const scope = scopeOf(selection);
+  const resource = `${scope.bucket}/${scope.keys[0] ?? scope.prefixes[0]}`;
+  const find = async () => {
+    const rights = ["s3:DeleteObjectVersion", "s3:ListBucketVersions"].map(
+      (action) => keepsVersions && isAllowed({ action, resource }),
+    );
+    const byMarkers = !(await Promise.all(rights)).includes(false);
+    const seconds = byMarkers ? 0 : await undoPeriod(scope);
+    return { byMarkers, seconds, final: !keepsVersions && seconds === 0 };
+  };
+  const way = useQuery(find, [keepsVersions], { manual: true }).data;
+  const state = useSoftDelete(scope.bucket).data;
+  const text = () => {
+    if (keepsVersions)
+      return `${way?.byMarkers || way?.seconds ? "You can undo this. " : ""}The bucket keeps the versions.`;
+    if (way?.seconds)
+      return `You can undo this. Soft delete keeps deleted objects for up to ${periodText(way.seconds)}.`;
+    if (!state) return "You cannot undo this. An administrator can, if soft delete is on for the bucket.";
+    if (!isOn(state)) return "Soft delete is off for the bucket, so this cannot be undone.";
+    return `You cannot undo this here. An administrator can undelete the objects for up to ${periodText(state.seconds)}.`;
+  };
+  /** Throws if the form was submitted before it could ask for the name. */
+  const confirmed = async () => {
+    const found = way ?? (await find());
+    if (!way && found.final) throw new Error("Nothing was deleted yet. Type the name to confirm.");
+    return found;
+  };
+  return { final: way?.final, confirmed, notice: way && <Notice tone={way.final ? "warn" : "info"}>{text()}</Notice> };
+}
+
 /** With `empty`, the selection is a whole bucket, and none of its versions must remain. */
 export function DeleteDialog({ selection, bucket, onSuccess, empty }: Props & { empty?: boolean }) {
   const onlyDeleted = selection.prefixes.length === 0 && selection.entries.every((entry) => entry.kind === "marker");
@@ -35,51 +72,47 @@ export function DeleteDialog({ selection, bucket, onSuccess, empty }: Props & { 
   const [permanent, setPermanent] = useState(onlyDeleted || (empty === true && !unversioned));
   const [bypass, setBypass] = useState(false);
   const totals = useTotals(selection);
-  const reversible = bucket?.Versioning === "Enabled" && !permanent;
-  const submit = async () =>
-    startJob({
+  const way = useWayBack(selection, bucket?.Versioning === "Enabled" && !permanent);
+  const submit = async () => {
+    const { seconds, byMarkers } = await way.confirmed();
+    const changes = new Changes(scopeOf(selection));
+    const markers: { key: string; versionId: string }[] = [];
+    const onDeleted = (key: string, versionId: string) => {
+      changes.add(key);
+      if (byMarkers && markers.length <= changedMax) markers.push({ key, versionId });
+    };
+    const spec: JobSpec = {
       doing: "Deleting",
       did: "Deleted",
       noun: permanent ? "version" : "object",
       total: permanent ? undefined : knownTotal(totals),
-      work: (job) => runDelete(job, selection, { permanent, bypassGovernance: permanent && bypass }),
+      work: (job) => runDelete(job, selection, { permanent, bypassGovernance: permanent && bypass, onDeleted }),
       onSuccess,
-    });
-  const loss = unversioned
-    ? "The bucket has no versions."
-    : "Objects that were written while versioning was off leave no version behind.";
+    };
+    const unmark: JobSpec = {
+      doing: "Restoring",
+      did: "Restored",
+      work: (job) => removeMarkers(job, selection.bucket, markers),
+    };
+    if (byMarkers) spec.undo = async () => (markers.length > changedMax ? undefined : unmark);
+    startJob(seconds > 0 ? withUndo(spec, [changes]) : spec);
+  };
   return (
     <FormDialog
       title={empty ? "Empty bucket" : "Delete"}
       submit={permanent ? "Delete versions" : "Delete"}
       danger
-      confirm={reversible ? undefined : confirmation(onlyName(selection), selection.bucket)}
+      confirm={!way.final ? undefined : confirmation(onlyName(selection), selection.bucket)}
       onSubmit={submit}
       command={() => (permanent ? purgeCommands(selection, bypass) : deleteCommands(selection))}
     >
       <Summary selection={selection} totals={onlyDeleted ? undefined : totals} />
-      {reversible ? (
-        <p>The bucket keeps the versions. To bring an object back, turn on Show deleted and choose Undelete.</p>
-      ) : (
-        <DeletionNotice bucket={selection.bucket} what="deleted objects">
-          {permanent ? "All versions and delete markers are removed." : loss}
-        </DeletionNotice>
-      )}
+      {permanent && <p>All versions and delete markers are removed.</p>}
+      {way.notice}
       {!unversioned && !onlyDeleted && !empty && (
         <Checkbox label="Delete all versions" value={permanent} onChange={setPermanent} />
       )}
       {permanent && bucket?.ObjectLock !== false && <BypassCheckbox value={bypass} onChange={setBypass} />}
-    </FormDialog>
-  );
-}
-
-export function UndeleteDialog({ selection, onSuccess }: Props) {
-  const submit = async () =>
-    startJob({ doing: "Undeleting", did: "Undeleted", work: (job) => runUndelete(job, selection), onSuccess });
-  return (
-    <FormDialog title="Undelete" submit="Undelete" onSubmit={submit} command={() => undeleteCommands(selection)}>
-      <Summary selection={selection} />
-      <p>This removes the delete markers, so each deleted object is back with its newest version.</p>
     </FormDialog>
   );
 }

@@ -10,20 +10,7 @@ import { ErrorNotice, Notice } from "../../../ui/States";
 import { announce, toast } from "../../../ui/Toast";
 import { Meter } from "../../../ui/Values";
 import { ExistsQuestion } from "../ExistsQuestion";
-import { Job, type Progress } from "./job";
-
-export interface JobSpec {
-  /** Such as "Copying" and "Copied". */
-  doing: string;
-  did: string;
-  /** What is counted, if not objects. */
-  noun?: string;
-  /** How many there are, if that is known. */
-  total?: number;
-  work: (job: Job) => Promise<void>;
-  /** Called if everything succeeded. */
-  onSuccess?: () => void;
-}
+import { Job, type JobSpec, type Progress } from "./job";
 
 const succeeded = ({ state, failed, skipped }: Progress) => state === "finished" && failed + skipped === 0;
 
@@ -36,16 +23,23 @@ function resultOf({ did, noun = "object" }: JobSpec, { done, skipped, failed }: 
   return parts.filter(Boolean).join(", ");
 }
 
+/** Returns the action of the button Undo for a job that has ended. */
+export async function undoOf(spec: JobSpec): Promise<(() => void) | undefined> {
+  const reverse = await spec.undo?.().catch((error) => toast(`Undo is not available. ${messageOf(error)}`, "bad"));
+  return reverse ? () => startJob(reverse) : undefined;
+}
+
 /** Runs a job. One that succeeds at once shows only a message. */
 export function startJob(spec: JobSpec): void {
   const job = new Job();
   const ask = (event: Event) => event.preventDefault();
   addEventListener("beforeunload", ask);
   setTimeout(() => succeeded(job.progress.value) || openDialog(<JobDialog job={job} spec={spec} />), 250);
-  job.run(spec.work).then((progress) => {
+  job.run(spec.work).then(async (progress) => {
+    if (progress.done > 0) job.undo.value = await undoOf(spec);
     removeEventListener("beforeunload", ask);
     if (succeeded(progress)) {
-      toast(resultOf(spec, progress), progress.done > 0 ? "good" : "info");
+      toast(resultOf(spec, progress), progress.done > 0 ? "good" : "info", job.undo.value);
       spec.onSuccess?.();
     } else {
       announce(resultOf(spec, progress));
@@ -65,10 +59,21 @@ function JobDialog({ job, spec }: { job: Job; spec: JobSpec }) {
   useEffect(() => {
     if (succeeded(progress)) close();
   }, [state]);
+  const undo = () => {
+    close();
+    job.undo.value?.();
+  };
   const footer = (
-    <Button kind={over ? "primary" : "plain"} busy={state === "stopping"} onClick={() => (over ? close() : job.stop())}>
-      {over ? "Done" : "Stop"}
-    </Button>
+    <>
+      {job.undo.value && <Button onClick={undo}>Undo</Button>}
+      <Button
+        kind={over ? "primary" : "plain"}
+        busy={state === "stopping"}
+        onClick={() => (over ? close() : job.stop())}
+      >
+        {over ? "Done" : "Stop"}
+      </Button>
+    </>
   );
   return (
     <Dialog
@@ -85,7 +90,7 @@ function JobDialog({ job, spec }: { job: Job; spec: JobSpec }) {
           </p>
         </div>
       )}
-      {question && <ExistsQuestion example={question.key} answer={question.answer} />}
+      {question && <ExistsQuestion example={question.key} number={spec.existing} answer={question.answer} />}
       {state === "stopped" && (
         <Notice tone="warn" title="Stopped before the end">
           What was done stays done. You can repeat the action for the rest.

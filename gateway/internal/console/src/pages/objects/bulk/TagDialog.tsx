@@ -8,6 +8,7 @@ import { startJob } from "./JobDialog";
 import type { Job } from "./job";
 import { knownTotal, Summary } from "./Summary";
 import { type Selection, walkObjects } from "./selection";
+import { Changes, scopeOf, undoPeriod, withUndo } from "./undo";
 
 /** Throws if the store would refuse these tags for every object. */
 export function checkTags(tags: Pair[]): void {
@@ -16,12 +17,19 @@ export function checkTags(tags: Pair[]): void {
   if (twice) throw new Error(`The tag "${twice[0]}" appears twice. Remove one of them.`);
 }
 
-async function runTagging(job: Job, selection: Selection, tags: Pair[], keepOthers: boolean): Promise<void> {
+async function runTagging(
+  job: Job,
+  selection: Selection,
+  tags: Pair[],
+  keepOthers: boolean,
+  changes: Changes,
+): Promise<void> {
   for await (const entries of walkObjects(selection, job.signal)) {
     await job.each(entries, async ({ key }) => {
       const object = { bucket: selection.bucket, key };
       const old = keepOthers ? await getTags(object) : [];
       await putTags(object, [...new Map([...old, ...tags])]);
+      changes.add(key);
       return "done";
     });
   }
@@ -34,8 +42,10 @@ export function TagDialog({ selection }: { selection: Selection }) {
   const submit = async () => {
     checkTags(tags);
     if (mode === "add" && tags.length === 0) throw new Error("Add at least one tag.");
-    const work = (job: Job) => runTagging(job, selection, tags, mode === "add");
-    startJob({ doing: "Tagging", did: "Tagged", total: knownTotal(totals), work });
+    const changes = new Changes(scopeOf(selection));
+    const work = (job: Job) => runTagging(job, selection, tags, mode === "add", changes);
+    const spec = { doing: "Tagging", did: "Tagged", total: knownTotal(totals), work };
+    startJob((await undoPeriod(changes.scope)) > 0 ? withUndo(spec, [changes]) : spec);
   };
   return (
     <FormDialog

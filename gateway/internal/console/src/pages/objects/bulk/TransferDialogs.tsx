@@ -15,10 +15,10 @@ import { transferCommands } from "../commands";
 import { useTotals } from "../find";
 import { folderOf, keyProblem, nameOf, parentOf } from "../keys";
 import { listCurrent } from "../store";
-import { startJob } from "./JobDialog";
+import { hasVersions, useTransfer } from "./Effects";
 import { knownTotal, Summary } from "./Summary";
 import type { Selection } from "./selection";
-import { runTransfer, type Transfer, transferProblem } from "./transfer";
+import type { Transfer } from "./transfer";
 
 interface Props {
   selection: Selection;
@@ -27,29 +27,20 @@ interface Props {
   onSuccess?: () => void;
 }
 
-const hasVersions = (bucket?: Bucket) => bucket?.Versioning === "Enabled" || bucket?.Versioning === "Suspended";
-
 const asks = "The console asks before it replaces an object; the command does not.";
 const versionsStay = "Older versions stay under the old name.";
 
-export function TransferDialog({ selection, bucket, move, onSuccess }: Props & { move: boolean }) {
-  const [to, setTo] = useState({ bucket: selection.bucket, folder: selection.folder });
+/** `home` is the bucket to suggest, because a selection may be in the alias of a past moment. */
+export function TransferDialog({ selection, bucket, home, move, onSuccess }: Props & { home?: string; move: boolean }) {
+  const [to, setTo] = useState({ bucket: home ?? selection.bucket, folder: selection.folder });
   const buckets = useQuery(listBuckets, []);
   const totals = useTotals(selection);
   const folder = to.folder === "" || to.folder.endsWith("/") ? to.folder : `${to.folder}/`;
   const transfer: Transfer = { move, bucket: to.bucket.trim(), from: selection.folder, to: folder };
   const keepsAll = move && transfer.bucket === selection.bucket && bucket?.Versioning === "Disabled";
-  const submit = async () => {
-    const problem = transferProblem(selection, transfer);
-    if (problem) throw new Error(problem);
-    startJob({
-      doing: move ? "Moving" : "Copying",
-      did: move ? "Moved" : "Copied",
-      total: knownTotal(totals),
-      work: (job) => runTransfer(job, selection, transfer, hasVersions(bucket)),
-      onSuccess,
-    });
-  };
+  const { start, effects } = useTransfer(selection, transfer, bucket);
+  const submit = () =>
+    start({ doing: move ? "Moving" : "Copying", did: move ? "Moved" : "Copied", total: knownTotal(totals), onSuccess });
   const verb = move ? "Move" : "Copy";
   return (
     <FormDialog title={verb} submit={verb} onSubmit={submit} command={() => transferCommands(selection, transfer)}>
@@ -71,6 +62,7 @@ export function TransferDialog({ selection, bucket, move, onSuccess }: Props & {
           />
         </Field>
       </div>
+      {effects}
       <FolderPicker
         bucket={transfer.bucket}
         folder={folderOf(to.folder)}
@@ -132,15 +124,15 @@ export function RenameDialog({ selection, bucket, onSuccess }: Props) {
   const totals = useTotals(selection);
   const to = parentOf(from) + name + (isFolder && !name.endsWith("/") ? "/" : "");
   const transfer: Transfer = { move: true, bucket: selection.bucket, from, to };
+  const { start, effects } = useTransfer(selection, transfer, bucket);
   const submit = async () => {
     const slash = !isFolder && to.endsWith("/") && "The name of an object cannot end with a slash.";
-    const problem = slash || keyProblem(to) || transferProblem(selection, transfer);
+    const problem = slash || keyProblem(to);
     if (problem) throw new Error(problem);
-    startJob({
+    await start({
       doing: "Renaming",
       did: "Renamed",
       total: knownTotal(totals),
-      work: (job) => runTransfer(job, selection, transfer, hasVersions(bucket)),
       onSuccess: () => {
         if (param("key") === from) setParams({ key: to, version: undefined });
         onSuccess?.();
@@ -153,6 +145,7 @@ export function RenameDialog({ selection, bucket, onSuccess }: Props) {
       <Field label="New name" hint={visible(`${selection.bucket}/${to}`)}>
         <Input required value={name} onChange={setName} />
       </Field>
+      {effects}
       <p class="hint">
         {hasVersions(bucket) &&
           `This bucket has versions, so a rename is a copy and a delete, which does not keep ACLs and object locks. ${versionsStay}`}{" "}

@@ -2,7 +2,23 @@
 
 import { signal } from "@preact/signals";
 import { inParallel } from "../parallel";
-import type { Entry } from "../store";
+
+export interface JobSpec {
+  /** Such as "Copying" and "Copied". */
+  doing: string;
+  did: string;
+  /** What is counted, if not objects. */
+  noun?: string;
+  /** How many there are, if that is known. */
+  total?: number;
+  work: (job: Job) => Promise<void>;
+  /** How many objects are known to exist at the destination. */
+  existing?: number;
+  /** Called when the work has ended. It returns the job that reverts what was done, if that is possible. */
+  undo?: () => Promise<JobSpec | undefined>;
+  /** Called if everything succeeded. */
+  onSuccess?: () => void;
+}
 
 export interface Progress {
   state: "running" | "stopping" | "stopped" | "finished";
@@ -25,6 +41,8 @@ export class Job {
   readonly progress = signal<Progress>({ state: "running", done: 0, skipped: 0, failed: 0, failures: [] });
   /** Set while the job waits for the user to decide about objects that exist. */
   readonly question = signal<{ key: string; answer(replace: boolean): void } | undefined>(undefined);
+  /** Set when the job has ended, if it can be undone. */
+  readonly undo = signal<(() => void) | undefined>(undefined);
   private readonly controller = new AbortController();
   private decision: Promise<boolean> | undefined;
 
@@ -49,7 +67,7 @@ export class Job {
   }
 
   /** Applies `action` to each entry. One that fails is noted, and the others continue. */
-  each(entries: Entry[], action: (entry: Entry) => Promise<"done" | "skipped">): Promise<void> {
+  each<T extends { key: string }>(entries: T[], action: (entry: T) => Promise<"done" | "skipped">): Promise<void> {
     return inParallel(entries, width, async (entry) => {
       this.signal.throwIfAborted();
       try {
@@ -61,7 +79,7 @@ export class Job {
     });
   }
 
-  count(outcome: "done" | "skipped", n: number): void {
+  count(outcome: "done" | "skipped" | "failed", n: number): void {
     this.update({ [outcome]: this.progress.peek()[outcome] + n });
   }
 

@@ -2,7 +2,7 @@
 
 import { s3, s3XML } from "../../../lib/s3";
 import { children, text, toXML } from "../../../lib/xml";
-import { bypassHeaders, type Entry, target } from "../store";
+import { bypassHeaders, type Entry, listVersions, target } from "../store";
 import type { Job } from "./job";
 import { type Selection, walkObjects, walkVersions } from "./selection";
 
@@ -10,6 +10,8 @@ export interface Removal {
   /** Deletes all versions and delete markers, instead of adding a delete marker. */
   permanent: boolean;
   bypassGovernance: boolean;
+  /** Called for each deleted key, with the ID of its delete marker if it has got one. */
+  onDeleted: (key: string, marker: string) => void;
 }
 
 /** XML cannot carry most of these. */
@@ -25,46 +27,77 @@ export async function runDelete(job: Job, selection: Selection, removal: Removal
     if (together.length > 0) {
       job.signal.throwIfAborted();
       const objects = together.map((entry) => ({ Key: entry.key, VersionId: version(entry) }));
-      const body = toXML("Delete", { Quiet: true, Object: objects });
-      const errors = children(await s3XML({ method: "POST", bucket, query: { delete: "" }, headers, body }), "Error");
+      const body = toXML("Delete", { Object: objects });
+      const result = await s3XML({ method: "POST", bucket, query: { delete: "" }, headers, body });
+      for (const one of children(result, "Deleted"))
+        removal.onDeleted(text(one, "Key"), text(one, "DeleteMarkerVersionId"));
+      const errors = children(result, "Error");
       for (const error of errors) job.fail(text(error, "Key"), new Error(text(error, "Message")));
       job.count("done", together.length - errors.length);
     }
     const alone = entries.filter((entry) => unfitForXML.test(entry.key));
     await job.each(alone, async (entry) => {
-      await s3({ method: "DELETE", ...target({ bucket, key: entry.key, versionId: version(entry) }), headers });
+      const response = await s3({
+        method: "DELETE",
+        ...target({ bucket, key: entry.key, versionId: version(entry) }),
+        headers,
+      });
+      removal.onDeleted(entry.key, response.headers.get("x-amz-version-id") ?? "");
       return "done";
     });
   }
 }
 
-/** Removes the delete markers that hide the newest version of each selected key. */
-export async function runUndelete(job: Job, selection: Selection): Promise<void> {
-  const { bucket } = selection;
+/** Removes the delete markers that a deletion has added. */
+export function removeMarkers(job: Job, bucket: string, markers: { key: string; versionId: string }[]): Promise<void> {
+  return job.each(markers, async ({ key, versionId }) => {
+    const [top, below] = (await listVersions({ bucket, prefix: key, limit: 2 })).entries;
+    if (top?.key !== key || top.versionId !== versionId) throw new Error("It was changed later, and stays as it is.");
+    if (below?.key !== key || below.kind !== "object") throw new Error("The deleted version is no longer there.");
+    await s3({ method: "DELETE", ...target({ bucket, key, versionId }) });
+    return "done";
+  });
+}
+
+/** An object behind delete markers. It has no size if none of its versions is left. */
+export interface Hidden {
+  key: string;
+  size?: number;
+  /** The time of the oldest of the markers. */
+  deleted: number;
+  markers: Entry[];
+}
+
+/** Yields the deleted objects of a selection, a page of versions at a time. */
+export async function* walkHidden(selection: Selection, signal?: AbortSignal): AsyncGenerator<Hidden[]> {
   const entries = selection.entries.filter((entry) => entry.kind === "marker");
   // The markers above the newest version of the key that is being read. They can span pages.
-  let markers: Entry[] = [];
-  const noVersion = () => {
-    if (markers[0]) job.fail(markers[0].key, new Error("No version of this object is left."));
-    markers = [];
+  const markers: Entry[] = [];
+  const take = (size?: number): Hidden[] => {
+    const oldest = markers.at(-1);
+    return oldest ? [{ key: oldest.key, size, deleted: oldest.modified, markers: markers.splice(0) }] : [];
   };
-  for await (const page of walkVersions({ ...selection, entries }, job.signal)) {
-    const hidden = new Map<Entry, Entry[]>();
+  for await (const page of walkVersions({ ...selection, entries }, signal)) {
+    const hidden: Hidden[] = [];
     for (const entry of page) {
-      if (entry.latest) noVersion();
-      if (entry.kind === "marker") {
-        if (entry.latest || markers.length > 0) markers.push(entry);
-      } else if (markers.length > 0) {
-        hidden.set(entry, markers);
-        markers = [];
-      }
+      if (entry.latest) hidden.push(...take());
+      if (entry.kind !== "marker") hidden.push(...take(entry.size));
+      else if (entry.latest || markers.length > 0) markers.push(entry);
     }
-    await job.each([...hidden.keys()], async (entry) => {
-      for (const { key, versionId } of hidden.get(entry) ?? []) {
-        await s3({ method: "DELETE", ...target({ bucket, key, versionId }) });
-      }
+    yield hidden;
+  }
+  if (markers.length > 0) yield take();
+}
+
+/** Removes the delete markers of the selected objects that were deleted at or after `since`. */
+export async function runUndelete(job: Job, selection: Selection, since: number): Promise<void> {
+  const { bucket } = selection;
+  for await (const page of walkHidden(selection, job.signal)) {
+    const recent = page.filter(({ deleted }) => deleted >= since);
+    await job.each(recent, async ({ size, markers }) => {
+      if (size === undefined) throw new Error("No version of this object is left.");
+      for (const { key, versionId } of markers) await s3({ method: "DELETE", ...target({ bucket, key, versionId }) });
       return "done";
     });
   }
-  noVersion();
 }

@@ -25,7 +25,7 @@ export function selectionOf(bucket: string, folder: string, rows: Entry[]): Sele
 export const objectsOf = ({ entries }: Selection): Entry[] => entries.filter((entry) => entry.kind === "object");
 
 /** Yields the selected objects that exist, a page at a time. */
-export async function* walkObjects(selection: Selection, signal: AbortSignal): AsyncGenerator<Entry[]> {
+export async function* walkObjects(selection: Selection, signal?: AbortSignal): AsyncGenerator<Entry[]> {
   const objects = objectsOf(selection);
   for (let i = 0; i < objects.length; i += 1000) yield objects.slice(i, i + 1000);
   for (const prefix of selection.prefixes) {
@@ -40,13 +40,13 @@ export async function* walkObjects(selection: Selection, signal: AbortSignal): A
 /** Yields all versions and delete markers of the selected keys, those of one key newest first. */
 export async function* walkVersions(
   { bucket, entries, prefixes }: Selection,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): AsyncGenerator<Entry[]> {
   for (const { key } of entries) yield* versionPages(bucket, key, true, signal);
   for (const prefix of prefixes) yield* versionPages(bucket, prefix, false, signal);
 }
 
-async function* versionPages(bucket: string, prefix: string, exact: boolean, signal: AbortSignal) {
+async function* versionPages(bucket: string, prefix: string, exact: boolean, signal?: AbortSignal) {
   const request = { bucket, prefix, signal };
   let page = await listVersions({ ...request, limit: exact ? 100 : 1000 });
   for (;;) {

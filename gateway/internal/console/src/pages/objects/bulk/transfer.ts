@@ -7,6 +7,7 @@ import { copyObject } from "../copy";
 import { type Entry, type Head, hasCode, hasStatus, headObject, type ObjectRef } from "../store";
 import type { Job } from "./job";
 import { type Selection, walkObjects } from "./selection";
+import { type Changes, type Scope, scopeOf } from "./undo";
 
 export interface Transfer {
   move: boolean;
@@ -28,7 +29,23 @@ export function transferProblem(selection: Selection, transfer: Transfer): strin
   return "";
 }
 
-export async function runTransfer(job: Job, selection: Selection, transfer: Transfer, versioned: boolean) {
+/** The keys that a transfer changes: the sources of a move, and then the destinations. */
+export function scopesOf(selection: Selection, transfer: Transfer): Scope[] {
+  const source = scopeOf(selection);
+  const moved = (names: string[]) => names.map((name) => destinationOf(transfer, name));
+  const destination = { bucket: transfer.bucket, keys: moved(source.keys), prefixes: moved(source.prefixes) };
+  return transfer.move ? [source, destination] : [destination];
+}
+
+/** `changes` has one element for each of scopesOf. */
+export async function runTransfer(
+  job: Job,
+  selection: Selection,
+  transfer: Transfer,
+  versioned: boolean,
+  changes: Changes[],
+) {
+  const [removed, written] = [changes.at(-2), changes.at(-1)];
   const sameBucket = transfer.bucket === selection.bucket;
   const selected = new Set(selection.entries.map((entry) => entry.key));
   let canRename = transfer.move && sameBucket && !versioned;
@@ -41,6 +58,8 @@ export async function runTransfer(job: Job, selection: Selection, transfer: Tran
       try {
         const headers = { ...conditions, "x-amz-rename-source": encodeURIComponent(source.key) };
         await s3({ method: "PUT", ...destination, query: { renameObject: "" }, headers });
+        removed?.add(source.key);
+        written?.add(destination.key);
         return true;
       } catch (error) {
         if (hasStatus(error, 412) && !replace) return false;
@@ -56,7 +75,9 @@ export async function runTransfer(job: Job, selection: Selection, transfer: Tran
       if (!replace && (await headSource(source)).etag === head.etag) return false;
       throw new Error("The object changed while it was being copied. Try again.");
     }
+    written?.add(destination.key);
     if (transfer.move) await deleteSource(source, head);
+    removed?.add(source.key);
     return true;
   }
 
@@ -73,6 +94,7 @@ export async function runTransfer(job: Job, selection: Selection, transfer: Tran
     if (isFolderMarker) {
       // The folders merge, and nothing is lost.
       if (transfer.move) await s3({ method: "DELETE", ...source, headers: { "x-amz-if-match-size": "0" } });
+      removed?.add(key);
       return "done";
     }
     if (!(await job.mayReplace(to))) return "skipped";

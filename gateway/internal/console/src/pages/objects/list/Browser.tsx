@@ -1,26 +1,29 @@
 // The card with a folder's objects: toolbar, rows, footer, and the states without rows.
 
-import { CloudOff, FolderOpen, Lock, ScanSearch, SearchX, Upload } from "lucide";
+import { CloudOff, FolderOpen, Lock, ScanSearch, SearchX, Trash2, Upload } from "lucide";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Bucket } from "../../../lib/buckets";
 import { exactTime, visible } from "../../../lib/format";
-import { isDenied } from "../../../lib/http";
+import { isDenied, messageOf } from "../../../lib/http";
 import { navigate, param, setParams, withParams } from "../../../lib/router";
 import { Button, LinkButton } from "../../../ui/Button";
-import { Empty, ErrorNotice, Skeleton } from "../../../ui/States";
+import { Empty, ErrorNotice, Notice, Skeleton } from "../../../ui/States";
+import { sentence } from "../../cluster/Health";
 import { actionsFor } from "../actions";
 import { selectionOf } from "../bulk/selection";
 import { uploadCommand } from "../commands";
 import { compareKeys, parentOf } from "../keys";
+import { imageOf } from "../Lightbox";
 import { type Entry, hasCode } from "../store";
 import { chooseUpload } from "../upload/choose";
 import { AccessibleFolders } from "./AccessibleFolders";
 import { FoundFooter, ListingFooter, SelectionBar } from "./Footer";
+import { Gallery } from "./Gallery";
 import { type Cursor, Grid } from "./Grid";
 import { useMarks } from "./marks";
 import type { Rows } from "./rows";
 import { closeSearch, openSearch, Toolbar } from "./Toolbar";
-import { folderHref, type View } from "./view";
+import { folderHref, sourceOf, type View } from "./view";
 
 interface Props {
   view: View;
@@ -34,7 +37,7 @@ const noRows: Entry[] = [];
 
 export function Browser(props: Props) {
   const { view, source, bucket } = props;
-  const { folder, filter, withDeleted } = view;
+  const { folder, filter } = view;
   const { listing, find, error, complete, id } = source;
   const rows = source.rows ?? noRows;
   const { window, loadedAt } = listing.state.value;
@@ -43,15 +46,16 @@ export function Browser(props: Props) {
   const [position, setPosition] = useState<{ id: string; cursor: Cursor }>();
   const setCursor = (cursor: Cursor) => setPosition({ id, cursor });
   const marks = useMarks({
-    bucket: view.bucket,
+    bucket: sourceOf(view),
+    listing,
     folder,
     rows,
     complete,
     id,
     prefix: find ? undefined : folder + filter,
   });
-  const context = { bucket, withDeleted, onGone: marks.clear };
-  const actionsOf = (row: Entry) => actionsFor(selectionOf(view.bucket, folder, [row]), context);
+  const context = { view, bucket, onGone: marks.clear };
+  const actionsOf = (row: Entry) => actionsFor(selectionOf(sourceOf(view), folder, [row]), context);
   const selected = marks.selection && actionsFor(marks.selection, context);
 
   // The element that has the focus goes when another folder opens or the selection ends.
@@ -76,6 +80,11 @@ export function Browser(props: Props) {
     if (row) setCursor({ key: row.key, top: true });
     grid()?.focus();
   };
+
+  const cursor = position?.id === id ? position.cursor : undefined;
+  const hrefOf = (row: Entry) =>
+    row.kind === "folder" ? folderHref(view, row.key) : withParams({ key: row.key, version: "" });
+  const onEdge = (edge: "start" | "end") => find || (edge === "start" ? listing.loadPrevious() : listing.loadNext());
 
   const blocked = isDenied(error) || hasCode(error, "NoSuchBucket");
   const hasRows = !blocked && rows.length > 0;
@@ -102,9 +111,27 @@ export function Browser(props: Props) {
         view={view}
         versions={bucket !== undefined && bucket.Versioning !== "Disabled"}
         loading={source.loading}
+        images={rows.some((row) => imageOf(view.bucket, row))}
       />
       {!blocked && <ErrorNotice error={error} retry={source.retry} note={age} />}
-      {hasRows ? (
+      {listing.omitted !== undefined && (isDenied(listing.omitted) || bucket?.Versioning === "Disabled") && (
+        <Notice tone="warn" title="Objects that only soft delete keeps are not shown">
+          {sentence(messageOf(listing.omitted))}
+        </Notice>
+      )}
+      {hasRows && view.gallery ? (
+        <Gallery
+          key={id}
+          bucket={sourceOf(view)}
+          folder={folder}
+          rows={rows}
+          marks={marks}
+          first={cursor?.key}
+          onFirst={(key) => setCursor({ key })}
+          hrefOf={hrefOf}
+          onEdge={onEdge}
+        />
+      ) : hasRows ? (
         <div class={error === undefined ? "loaded" : "loaded stale"}>
           <Grid
             key={id}
@@ -112,20 +139,18 @@ export function Browser(props: Props) {
             rows={rows}
             offset={find ? 0 : (window?.offset ?? null)}
             total={complete ? rows.length : null}
-            cursor={position?.id === id ? position.cursor : undefined}
+            cursor={cursor}
             onCursor={setCursor}
             marks={marks}
             openKey={param("key")}
             order={view.order}
             onOrder={(order) => setParams({ sort: order === "key" ? "" : order })}
-            hrefOf={(row) =>
-              row.kind === "folder" ? folderHref(view, row.key) : withParams({ key: row.key, version: "" })
-            }
+            hrefOf={hrefOf}
             menuOf={(row) => Object.values(actionsOf(row))}
             onDelete={(row) => (selected ?? actionsOf(row)).delete?.run()}
             onParent={() => folder && navigate(folderHref(view, parentOf(folder)))}
             onJump={jump}
-            onEdge={(edge) => find || (edge === "start" ? listing.loadPrevious() : listing.loadNext())}
+            onEdge={onEdge}
           />
         </div>
       ) : (
@@ -141,6 +166,13 @@ export function Browser(props: Props) {
 function NoRows({ view, source, bucket, uploadRefusal }: Props) {
   const { folder, filter } = view;
   const { error, rows, find, complete } = source;
+  if ((view.at || view.kept) && (isDenied(error) || hasCode(error, "NoSuchBucket"))) {
+    return (
+      <Empty icon={isDenied(error) ? Lock : SearchX} title="These objects cannot be shown">
+        {sentence(messageOf(error))}
+      </Empty>
+    );
+  }
   if (hasCode(error, "NoSuchBucket")) {
     return (
       <Empty
@@ -174,6 +206,7 @@ function NoRows({ view, source, bucket, uploadRefusal }: Props) {
       <Empty icon={SearchX} title={complete ? title : "Nothing was found before the search stopped"} action={back} />
     );
   }
+  if (view.kept) return <Empty icon={Trash2} title="No deleted objects here" />;
   if (filter) {
     const actions = (
       <>
@@ -189,6 +222,7 @@ function NoRows({ view, source, bucket, uploadRefusal }: Props) {
       </Empty>
     );
   }
+  if (view.at) return <Empty icon={FolderOpen} title="There were no objects here" />;
   const upload = (
     <Button
       kind="primary"

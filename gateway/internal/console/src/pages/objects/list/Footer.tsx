@@ -24,7 +24,8 @@ function describeFolder(rows: Entry[]): string {
   const of = (kind: Entry["kind"]) => rows.filter((row) => row.kind === kind).length;
   const parts = [
     of("folder") > 0 && plural(of("folder"), "folder"),
-    of("object") > 0 && `${plural(of("object"), "object")}, ${bytes(rows.reduce((sum, row) => sum + row.size, 0))}`,
+    of("object") > 0 &&
+      `${plural(of("object"), "object")}, ${bytes(rows.reduce((sum, row) => sum + (row.kind === "object" ? row.size : 0), 0))}`,
     of("marker") > 0 && `${count(of("marker"))} deleted`,
   ];
   return parts.filter(Boolean).join(" · ");
@@ -91,7 +92,7 @@ interface SelectionProps {
 
 export function SelectionBar({ selection, filter, actions, onClear }: SelectionProps) {
   const whole = filter ? `All that begin with "${visible(filter)}"` : "Everything in this folder";
-  const buttons = [actions.undelete, actions.download, actions.copy, actions.move, actions.delete];
+  const buttons = [actions.recover, actions.download, actions.copy, actions.move, actions.delete];
   return (
     <section class="object-footer selection-bar" aria-label="Selection">
       <Button kind="quiet" icon={X} label="Clear selection" onClick={onClear} />

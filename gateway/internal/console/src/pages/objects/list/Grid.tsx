@@ -168,6 +168,7 @@ export function Grid(props: Props) {
           <a href={props.hrefOf(row)} tabIndex={-1} draggable={false} aria-label={visible(name)}>
             <Name value={name} />
           </a>
+          {row.by && <span class="muted small deleted-by">deleted by {row.by}</span>}
         </div>
         <div role="gridcell" class="size">
           {row.kind === "object" && <Size value={row.size} />}

@@ -6,15 +6,16 @@ import {
   Clock,
   Database,
   History,
+  Images,
   Pencil,
   RotateCw,
   ScanSearch,
   SlidersHorizontal,
-  Trash2,
   X,
 } from "lucide";
 import { Fragment } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useRefusal } from "../../../lib/permissions";
 import { reloadAll } from "../../../lib/query";
 import { navigate, setParams, withParams } from "../../../lib/router";
 import { Button, CopyButton } from "../../../ui/Button";
@@ -26,7 +27,7 @@ import { ChooseMoment } from "../../history/ChooseMoment";
 import { undoRight } from "../../history/state";
 import { s3URI } from "../commands";
 import { ancestorsOf, nameOf } from "../keys";
-import { folderHref, type SearchFields, searchFields, type View } from "./view";
+import { folderHref, type SearchFields, searchFields, sourceOf, type View } from "./view";
 
 export function openSearch({ folder, filter }: View): void {
   navigate(withParams({ prefix: folder, search: "1", name: filter, filter: undefined, deleted: undefined }));
@@ -36,41 +37,55 @@ export function closeSearch(): void {
   navigate(withParams({ ...Object.fromEntries(searchFields.map((name) => [name, ""])), search: "", sort: "" }));
 }
 
-export function Toolbar({ view, versions, loading }: { view: View; versions: boolean; loading: boolean }) {
-  // A bucket with versions shows its delete markers in the list. Any other has only what soft delete keeps.
-  const markers = versions || view.withDeleted;
-  const needs = undoRight("Read", view.bucket);
-  const showKept = () => navigate(folderHref({ ...view, withDeleted: false, kept: true }, view.folder));
+interface Props {
+  view: View;
+  /** Whether the bucket may have delete markers, and whether the list has images. */
+  versions: boolean;
+  images: boolean;
+  loading: boolean;
+}
+
+export function Toolbar({ view, versions, images, loading }: Props) {
+  const { bucket, folder, gallery } = view;
+  const deleted = view.withDeleted || view.kept;
+  const mayBrowse = useRefusal(undoRight("Read", bucket)) === "";
+  const mayListKept = useRefusal(undoRight("Read", bucket, folder)) === "";
   return (
     <>
       <div class="object-toolbar">
         <Path view={view} />
+        {(images || gallery) && (
+          <Button
+            class="gallery-switch"
+            icon={Images}
+            aria-pressed={gallery}
+            onClick={() => setParams({ gallery: gallery ? "" : "1" })}
+          >
+            <span class="word">Gallery</span>
+          </Button>
+        )}
         {!view.search && (
           <div class="object-tools">
             <PrefixFilter view={view} />
-            <Button icon={ScanSearch} onClick={() => openSearch(view)}>
-              <span class="word">Find</span>
-            </Button>
-            <Button
-              icon={view.withDeleted ? Check : History}
-              aria-pressed={view.withDeleted}
-              needs={markers ? undefined : needs}
-              onClick={() => (markers ? setParams({ deleted: view.withDeleted ? "" : "1" }) : showKept())}
-            >
-              <span class="word">Show deleted</span>
-            </Button>
-            {view.withDeleted && (
-              <Button icon={Trash2} needs={needs} onClick={showKept}>
-                <span class="word">Soft-deleted</span>
+            {!view.kept && (
+              <Button icon={ScanSearch} onClick={() => openSearch(view)}>
+                <span class="word">Find</span>
               </Button>
             )}
-            <Button
-              icon={Clock}
-              needs={needs}
-              onClick={() => openDialog(<ChooseMoment bucket={view.bucket} folder={view.folder} />)}
-            >
-              <span class="word">As of</span>
-            </Button>
+            {!view.at && (versions || deleted || mayListKept) && (
+              <Button
+                icon={deleted ? Check : History}
+                aria-pressed={deleted}
+                onClick={() => setParams({ deleted: deleted ? "" : "1", kept: "" })}
+              >
+                <span class="word">Show deleted</span>
+              </Button>
+            )}
+            {mayBrowse && (
+              <Button icon={Clock} onClick={() => openDialog(<ChooseMoment bucket={bucket} folder={folder} />)}>
+                <span class="word">As of</span>
+              </Button>
+            )}
             <Button kind="quiet" icon={RotateCw} label="Refresh" class={loading ? "loading" : ""} onClick={reloadAll} />
           </div>
         )}
@@ -83,7 +98,7 @@ export function Toolbar({ view, versions, loading }: { view: View; versions: boo
 /** A folder's name without its slash, unless nothing else of it would be visible. */
 const labelOf = (folder: string) => (nameOf(folder).slice(0, -1).trim() ? nameOf(folder).slice(0, -1) : nameOf(folder));
 
-export function Path({ view }: { view: View }) {
+function Path({ view }: { view: View }) {
   const { bucket, folder } = view;
   const [draft, setDraft] = useState<string>();
   const box = useRef<HTMLDivElement>(null);
@@ -130,7 +145,7 @@ export function Path({ view }: { view: View }) {
             ))}
           </nav>
           <Button kind="quiet" icon={Pencil} label="Edit path" onClick={() => setDraft(`${bucket}/${folder}`)} />
-          <CopyButton text={s3URI(bucket, folder)} label="Copy S3 URI of the folder" />
+          <CopyButton text={s3URI(sourceOf(view), folder)} label="Copy S3 URI of the folder" />
         </>
       )}
     </div>
@@ -138,7 +153,7 @@ export function Path({ view }: { view: View }) {
 }
 
 /** Lists when the user pauses, so that typing a name is not a request for each letter. */
-export function PrefixFilter({ view }: { view: View }) {
+function PrefixFilter({ view }: { view: View }) {
   const [typed, setTyped] = useState<string>();
   useLayoutEffect(() => setTyped(undefined), [view.folder]);
   useEffect(() => {

@@ -2,11 +2,11 @@
 
 import { signal } from "@preact/signals";
 import { compareKeys } from "../keys";
-import { listCurrent, listWithDeleted } from "../store";
+import type { Entry, ListRequest, Page } from "../store";
 import { justBefore, type Lister, listBefore, pageSize, type Run } from "./backwards";
 
 /** A folder can have millions of rows, and browsers cannot scroll an element of that height. */
-const rowsMax = 20 * pageSize;
+export const rowsMax = 20 * pageSize;
 
 /** A screen needs this many rows; a search backwards can end with fewer. */
 const rowsMin = 60;
@@ -29,6 +29,8 @@ type Change = (list: Lister, old: Window) => Promise<Window>;
 
 export class Listing {
   readonly state = signal<ListingState>({ loading: false });
+  /** Why the last page lacks the objects that soft delete keeps. */
+  omitted: unknown;
   private controller = new AbortController();
   /** Where pages begin that have been seen, so that scrolling back needs one request. */
   private readonly starts = new Set<string>();
@@ -38,7 +40,7 @@ export class Listing {
   constructor(
     private readonly bucket: string,
     private readonly prefix: string,
-    private readonly withDeleted: boolean,
+    private readonly read: (request: ListRequest) => Promise<Page>,
   ) {}
 
   close(): void {
@@ -89,8 +91,28 @@ export class Listing {
     });
   }
 
+  /** Reads all rows without showing them. It returns undefined if there are more than a window holds. */
+  async all(): Promise<Entry[] | undefined> {
+    const entries: Entry[] = [];
+    for (let after = ""; entries.length < rowsMax; ) {
+      const page = await this.lister()(after, pageSize);
+      entries.push(...page.entries);
+      if (!page.truncated) return entries;
+      after = page.last;
+    }
+    return undefined;
+  }
+
   retry(): void {
     if (this.lastChange) void this.change(this.lastChange);
+  }
+
+  private lister(signal?: AbortSignal): Lister {
+    return async (after, limit) => {
+      const page = await this.read({ bucket: this.bucket, prefix: this.prefix, delimiter: "/", after, limit, signal });
+      this.omitted = page.omitted;
+      return page;
+    };
   }
 
   private async change(change: Change): Promise<void> {
@@ -98,9 +120,7 @@ export class Listing {
     this.controller = new AbortController();
     this.lastChange = change;
     const { signal } = this.controller;
-    const read = this.withDeleted ? listWithDeleted : listCurrent;
-    const list: Lister = (after, limit) =>
-      read({ bucket: this.bucket, prefix: this.prefix, delimiter: "/", after, limit, signal });
+    const list = this.lister(signal);
     const old = this.state.peek();
     this.state.value = { ...old, loading: true };
     try {

@@ -1,8 +1,11 @@
 // Which rows are selected.
 
 import { useMemo, useRef, useState } from "preact/hooks";
+import { count } from "../../../lib/format";
+import { toastError } from "../../../ui/Toast";
 import { type Selection, selectionOf } from "../bulk/selection";
 import type { Entry } from "../store";
+import { type Listing, rowsMax } from "./listing";
 
 export interface Marks {
   /** Undefined if nothing is selected. */
@@ -22,6 +25,7 @@ interface Scope {
   bucket: string;
   folder: string;
   rows: Entry[];
+  listing: Listing;
   /** What "Select all" stands for. Without it, that is the rows. */
   prefix?: string;
   /** Whether the rows are all there are. Then a selected row that is not among them is gone. */
@@ -30,11 +34,18 @@ interface Scope {
   id: string;
 }
 
+interface State {
+  id: string;
+  marked: Map<string, Entry> | "all";
+  /** The keys that were cleared after "Select all", while the rest of the folder is being read. */
+  except?: Set<string>;
+}
+
 const none = new Map<string, Entry>();
 const byKey = (rows: Entry[]) => rows.map((row) => [row.key, row] as const);
 
-export function useMarks({ bucket, folder, rows, prefix, complete, id }: Scope): Marks {
-  const [state, setState] = useState<{ id: string; marked: Map<string, Entry> | "all" }>({ id, marked: none });
+export function useMarks({ bucket, folder, rows, listing, prefix, complete, id }: Scope): Marks {
+  const [state, setState] = useState<State>({ id, marked: none });
   const range = useRef<{ id: string; key: string; before: Map<string, Entry> } | undefined>(undefined);
   if (state.id !== id) setState({ id, marked: none });
   const marked = state.id === id ? state.marked : none;
@@ -43,23 +54,44 @@ export function useMarks({ bucket, folder, rows, prefix, complete, id }: Scope):
     range.current = undefined;
     setState({ id, marked: next });
   };
+  const { except } = state;
+  /** Turns "all" into the rows of the whole folder, which may be more than are loaded. */
+  const exclude = async (key: string) => {
+    const keys = except ?? new Set<string>();
+    if (!keys.delete(key)) keys.add(key);
+    setState({ id, marked: "all", except: keys });
+    if (except) return;
+    let next = none;
+    try {
+      const all = await listing.all();
+      if (!all)
+        throw new Error(`Single rows can be cleared only from a selection of up to ${count(rowsMax)}. Use the filter.`);
+      next = new Map(byKey(all.filter((row) => !keys.has(row.key) && (row.key !== folder || row.size > 0))));
+    } catch (error) {
+      toastError(error);
+    }
+    setState((now) => (now.except === keys ? { id, marked: next } : now));
+  };
   const selection = useMemo((): Selection | undefined => {
+    if (except) return undefined;
     if (marked === "all")
       return rows.length > 0 ? { bucket, folder, entries: [], prefixes: [prefix ?? folder] } : undefined;
     const listed = new Map(marked.size > 0 ? byKey(rows) : []);
     const picked = [...marked.values()].flatMap((row) => listed.get(row.key) ?? (complete ? [] : row));
     return picked.length > 0 ? selectionOf(bucket, folder, picked) : undefined;
-  }, [marked, rows, complete]);
+  }, [marked, except, rows, complete]);
   return {
     selection,
-    all: marked === "all" || (prefix === undefined && selection?.entries.length === rows.length),
-    has: (row) => marked === "all" || marked.has(row.key),
+    all: (marked === "all" && !except) || (prefix === undefined && selection?.entries.length === rows.length),
+    has: (row) => (marked === "all" ? !except?.has(row.key) : marked.has(row.key)),
     toggle(row) {
+      if (marked === "all" && (!complete || except)) return void exclude(row.key);
       const next = explicit();
       if (!next.delete(row.key)) next.set(row.key, row);
       set(next);
     },
     extend(from, to) {
+      if (marked === "all") return;
       const start = range.current?.id === id ? range.current : { id, key: from.key, before: explicit() };
       const ends = [start.key, to.key].map((key) => rows.findIndex((row) => row.key === key));
       const between = rows.slice(Math.max(0, Math.min(...ends)), Math.max(...ends) + 1);

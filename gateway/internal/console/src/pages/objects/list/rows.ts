@@ -3,12 +3,13 @@
 
 import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 import { useQuery } from "../../../lib/query";
+import { listKept, listWithDeleted } from "../deleted";
 import { Finder, type FindRequest, orders } from "../find";
-import type { Entry } from "../store";
+import { type Entry, listCurrent } from "../store";
 import { onStored } from "../upload/queue";
 import { pageSize } from "./backwards";
 import { Listing } from "./listing";
-import { searchRequest, type View } from "./view";
+import { searchRequest, sourceOf, type View } from "./view";
 
 export interface Rows {
   /** Undefined until the first response. */
@@ -25,9 +26,12 @@ export interface Rows {
   id: string;
 }
 
-function useListing({ bucket, folder, filter, withDeleted, search }: View): Listing {
-  const key = [bucket, folder + filter, withDeleted, !search];
-  const listing = useMemo(() => new Listing(bucket, folder + filter, withDeleted), key);
+function useListing(view: View): Listing {
+  const { folder, filter, withDeleted, kept, at, search } = view;
+  const bucket = sourceOf(view);
+  const key = [bucket, folder + filter, withDeleted, kept, !search];
+  const read = at ? listCurrent : kept ? listKept : withDeleted ? listWithDeleted : listCurrent;
+  const listing = useMemo(() => new Listing(bucket, folder + filter, read), key);
   // As a query, the listing is read again after every change that the console makes.
   useQuery(async () => search || listing.refresh(), key);
   useLayoutEffect(() => {
@@ -50,7 +54,8 @@ function useListing({ bucket, folder, filter, withDeleted, search }: View): List
 }
 
 export function useRows(view: View): Rows {
-  const { bucket, folder, filter, order, search } = view;
+  const { folder, filter, order, search } = view;
+  const bucket = sourceOf(view);
   const listing = useListing(view);
   const { window, loading, error } = listing.state.value;
   const whole = window?.after === "" && window.next === null;
@@ -59,13 +64,13 @@ export function useRows(view: View): Rows {
   let request: FindRequest | undefined;
   let invalid: unknown;
   try {
-    if (search) request = searchRequest(view, search);
-    else if (order !== "key" && window && !short)
+    if (search) request = searchRequest({ ...view, bucket }, search);
+    else if (order !== "key" && window && !short && !view.kept)
       request = { bucket, prefix: folder + filter, shallow: true, sort: order };
   } catch (problem) {
     invalid = problem;
   }
-  const id = JSON.stringify([folder, filter, view.withDeleted, request]);
+  const id = JSON.stringify([bucket, folder, filter, view.kept, view.withDeleted, request]);
   const finder = useMemo(() => request && new Finder([request]), [id]);
   useQuery(async () => finder?.start(), [id]);
   useEffect(() => () => finder?.stop(), [finder]);

@@ -2,6 +2,7 @@
 
 import { parseBytes } from "../../../lib/format";
 import { href, param } from "../../../lib/router";
+import { aliasOf } from "../../history/state";
 import { type FindRequest, type Order, orders } from "../find";
 import { folderOf } from "../keys";
 
@@ -21,6 +22,8 @@ export interface View {
   kept: boolean;
   /** The past moment to show, or "". */
   at: string;
+  /** Whether to show tiles instead of rows. */
+  gallery: boolean;
   /** Set while the search form is open. */
   search?: SearchFields;
 }
@@ -36,17 +39,23 @@ export function currentView(bucket: string): View {
     withDeleted: param("deleted") !== "",
     kept: param("kept") !== "",
     at: param("at"),
+    gallery: param("gallery") !== "",
     search: param("search") ? fields : undefined,
   };
 }
 
+/** The bucket or alias that has the objects of a view. */
+export const sourceOf = ({ bucket, at }: View): string => (at ? aliasOf(bucket, at) : bucket);
+
 /** A link to another folder, which keeps whether deleted objects or a past moment are shown. */
-export function folderHref({ bucket, withDeleted, kept, at }: View, prefix: string): string {
+export function folderHref({ bucket, withDeleted, kept, at, gallery }: View, prefix: string): string {
   return href(["buckets", bucket], {
     prefix,
     deleted: withDeleted ? "1" : undefined,
     kept: kept ? "1" : undefined,
     at,
+    before: at && param("before"),
+    gallery: gallery ? "1" : undefined,
   });
 }
 

@@ -1,25 +1,32 @@
 // The details of one object, or of one of its versions.
 
 import { Download, KeyRound, Link, SearchX, Trash2, Undo2 } from "lucide";
+import { useMemo } from "preact/hooks";
 import type { Bucket } from "../../../lib/buckets";
-import { bytes, visible } from "../../../lib/format";
+import { bytes, exactTime, visible } from "../../../lib/format";
 import { ApiError } from "../../../lib/http";
 import { useQuery } from "../../../lib/query";
 import { param, setParams, withParams } from "../../../lib/router";
 import { Button, LinkButton } from "../../../ui/Button";
+import { ShowCommand } from "../../../ui/Command";
 import { openDialog } from "../../../ui/Dialog";
 import { Menu } from "../../../ui/Menu";
 import { Drawer, Tabs } from "../../../ui/Page";
 import { Empty, Loaded, Notice } from "../../../ui/States";
+import { Facts } from "../../../ui/Values";
+import { momentText } from "../../history/state";
 import { actionsFor } from "../actions";
 import { selectionOf } from "../bulk/selection";
 import { downloadCommand } from "../commands";
 import { download } from "../download";
 import { nameOf, parentOf } from "../keys";
+import { imagesOf, ListedImages } from "../Lightbox";
+import { sourceOf, type View } from "../list/view";
 import { type Entry, type Head, hasCode, hasStatus, headObject, listVersions, type ObjectRef } from "../store";
 import { Access } from "./Access";
 import { Metadata } from "./Metadata";
 import { Overview } from "./Overview";
+import { Preview } from "./Preview";
 import { ShareDialog } from "./ShareDialog";
 import { Versions } from "./Versions";
 import "./object.css";
@@ -50,7 +57,72 @@ const close = () => setParams({ key: "", version: "", tab: "" });
 
 const tabs = { "": "Overview", metadata: "Metadata", access: "Access", versions: "Versions" };
 
-export function ObjectDrawer({ name, bucket, objectKey: key }: { name: string; bucket?: Bucket; objectKey: string }) {
+interface Props {
+  view: View;
+  /** The rows of the list, once they are loaded. */
+  rows?: Entry[];
+  bucket?: Bucket;
+  objectKey: string;
+}
+
+export function ObjectDrawer(props: Props) {
+  const { view, rows, objectKey: key } = props;
+  const bucket = sourceOf(view);
+  const images = useMemo(() => imagesOf(bucket, rows), [bucket, rows]);
+  const row = rows?.find((entry) => entry.key === key);
+  const kept = row?.kind === "marker" && !row.versionId ? row.last : undefined;
+  const past = view.at ? { bucket, key } : kept;
+  return (
+    <ListedImages.Provider value={param("version") ? [] : images}>
+      {past ? <PastDetails {...props} object={past} row={row} /> : <Details {...props} row={row} />}
+    </ListedImages.Provider>
+  );
+}
+
+/** The preview and the facts of an object that is deleted, or is read at a past moment. */
+function PastContent({ object, row }: { object: ObjectRef; row?: Entry }) {
+  const query = useQuery((signal) => headObject(object, signal), [object]);
+  return (
+    <Loaded query={query}>
+      {(head) => (
+        <>
+          <Preview object={object} head={head} readOnly />
+          <Facts
+            rows={[
+              ["Size", bytes(head.size)],
+              ["Modified", exactTime(head.modified)],
+              row?.kind === "marker" && ["Deleted", `${exactTime(row.modified)}${row.by ? ` by ${row.by}` : ""}`],
+            ]}
+          />
+          <ShowCommand command={downloadCommand(object)} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function PastDetails({ view, bucket, object, row }: Props & { object: ObjectRef; row?: Entry }) {
+  const { key } = object;
+  const entry = row ?? { kind: "object", key, size: 0, modified: 0 };
+  const { recover } = actionsFor(selectionOf(object.bucket, parentOf(key), [entry]), { view, bucket });
+  const subtitle = view.at ? `As of ${momentText(view.at)}` : `Deleted from ${view.bucket}/${parentOf(key)}`;
+  return (
+    <Drawer title={visible(nameOf(key))} subtitle={visible(subtitle)} onClose={close}>
+      <div class="row wrap">
+        <Button kind="primary" icon={recover?.icon} needs={recover?.needs} onClick={recover?.run}>
+          {recover?.label}
+        </Button>
+        <Button icon={Download} onClick={() => download(object)}>
+          Download
+        </Button>
+      </div>
+      <PastContent object={object} row={row} />
+    </Drawer>
+  );
+}
+
+function Details({ view, bucket, objectKey: key, row }: Props & { row?: Entry }) {
+  const name = view.bucket;
   const versionId = param("version") || undefined;
   const object: ObjectRef = { bucket: name, key, versionId };
   const found = useQuery((signal) => lookUp(object, signal), [object]);
@@ -60,7 +132,11 @@ export function ObjectDrawer({ name, bucket, objectKey: key }: { name: string; b
   const entry: Entry =
     found.data?.state === "deleted" ? found.data.marker : { kind: "object", key, size: head?.size ?? 0, modified: 0 };
   const onGone = () => param("key") === key && entry.kind === "object" && close();
-  const actions = actionsFor(selectionOf(name, parentOf(key), [entry]), { bucket, onGone });
+  const actions = actionsFor(selectionOf(name, parentOf(key), [entry]), {
+    view: { ...view, kept: false },
+    bucket,
+    onGone,
+  });
   const save = { label: "Download", icon: Download, command: downloadCommand(object), run: () => download(object) };
 
   const content = (data: Found) => {
@@ -72,12 +148,21 @@ export function ObjectDrawer({ name, bucket, objectKey: key }: { name: string; b
       case "deleted": {
         const buttons = (
           <>
-            <Button kind="primary" icon={Undo2} onClick={actions.undelete?.run}>
+            <Button kind="primary" icon={Undo2} onClick={actions.recover?.run}>
               Undelete
             </Button>
             <LinkButton href={withParams({ tab: "versions" })}>Show versions</LinkButton>
           </>
         );
+        if (row?.last) {
+          return (
+            <>
+              <Notice title="This object was deleted">A delete marker hides its versions. This is the last one.</Notice>
+              <div class="row wrap">{buttons}</div>
+              <PastContent object={row.last} row={row} />
+            </>
+          );
+        }
         return (
           <Empty icon={Trash2} title="This object was deleted" action={buttons}>
             A delete marker hides its versions.

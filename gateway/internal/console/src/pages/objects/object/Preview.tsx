@@ -1,5 +1,5 @@
 import { Maximize2, Pencil } from "lucide";
-import { useMemo, useState } from "preact/hooks";
+import { useContext, useMemo, useState } from "preact/hooks";
 import { bytes, visible } from "../../../lib/format";
 import { useQuery } from "../../../lib/query";
 import { Button } from "../../../ui/Button";
@@ -7,6 +7,7 @@ import { Dialog, openDialog } from "../../../ui/Dialog";
 import { Segmented, Select } from "../../../ui/Field";
 import { Loaded } from "../../../ui/States";
 import { extensionOf, nameOf } from "../keys";
+import { Lightbox, ListedImages } from "../Lightbox";
 import type { Head, ObjectRef } from "../store";
 import { type Content, hexDump, readContent, type TextContent, typeOf } from "./content";
 import { detectSeparator, parseCSV, separators } from "./csv";
@@ -31,7 +32,8 @@ function textNotes({ text, encoding, gzip, size, whole }: TextContent, separator
   ];
 }
 
-export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
+export function Preview({ object, head, readOnly }: { object: ObjectRef; head: Head; readOnly?: boolean }) {
+  const images = useContext(ListedImages);
   const [unplayable, setUnplayable] = useState("");
   const [mode, setMode] = useState<"table" | "text">("table");
   const media = unplayable !== head.etag;
@@ -56,9 +58,13 @@ export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
     );
     const enlarge = () =>
       openDialog(
-        <Dialog title={name} class="preview-dialog">
-          {body(true)}
-        </Dialog>,
+        content.kind === "media" && images.some(({ key }) => key === object.key) ? (
+          <Lightbox images={images} first={object.key} />
+        ) : (
+          <Dialog title={name} class="preview-dialog">
+            {body(true)}
+          </Dialog>
+        ),
       );
     const notes = [
       !media && "The browser cannot show this as media",
@@ -81,7 +87,7 @@ export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
             />
           )}
           <p class="muted small grow">{notes.filter(Boolean).join(" · ") || (separator ? "" : "Preview")}</p>
-          {content.kind === "text" && content.whole && !object.versionId && (
+          {content.kind === "text" && content.whole && !object.versionId && !readOnly && (
             <Button
               kind="quiet"
               icon={Pencil}

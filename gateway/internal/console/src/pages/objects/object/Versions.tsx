@@ -13,9 +13,13 @@ import { ShowCommand } from "../../../ui/Command";
 import { FormDialog, openDialog } from "../../../ui/Dialog";
 import { Menu } from "../../../ui/Menu";
 import { Empty, Loaded, Notice } from "../../../ui/States";
+import { toast } from "../../../ui/Toast";
 import { Badge } from "../../../ui/Values";
-import { DeletionNotice } from "../../history/state";
-import { BypassCheckbox, confirmation } from "../bulk/DeleteDialogs";
+import { BypassCheckbox, confirmation, useWayBack } from "../bulk/DeleteDialogs";
+import { undoOf } from "../bulk/JobDialog";
+import { Job, type JobSpec } from "../bulk/job";
+import { selectionOf } from "../bulk/selection";
+import { Changes, scopeOf, withUndo } from "../bulk/undo";
 import { copyCommand, downloadCommand, objectCommand } from "../commands";
 import { copyObject } from "../copy";
 import { download } from "../download";
@@ -151,17 +155,29 @@ function RestoreDialog({ entry, object, bucket }: Props) {
 function DeleteVersionDialog({ entry, object, bucket }: Props) {
   const [bypass, setBypass] = useState(false);
   const isMarker = entry.kind === "marker";
-  const remove = async () => {
+  const selection = selectionOf(object.bucket, "", [entry]);
+  const way = useWayBack(selection, false);
+  const send = async () => {
     await s3({ method: "DELETE", ...target(object), headers: bypassHeaders(bypass) });
     if (param("version") === object.versionId) setParams({ version: "" });
+  };
+  const remove = async () => {
+    if (isMarker) return send();
+    const changes = new Changes(scopeOf(selection));
+    changes.add(object.key);
+    const plain: JobSpec = { doing: "Deleting", did: "Deleted", noun: "version", work: send };
+    const spec = (await way.confirmed()).seconds > 0 ? withUndo(plain, [changes]) : plain;
+    // The work runs within the form, so that a refusal by an object lock is shown beside the bypass.
+    await spec.work(new Job());
+    toast("Version deleted", "good", await undoOf(spec));
   };
   return (
     <FormDialog
       title={isMarker ? "Remove delete marker" : "Delete version"}
       submit={isMarker ? "Remove" : "Delete version"}
-      done={isMarker ? "Delete marker removed" : "Version deleted"}
+      done={isMarker ? "Delete marker removed" : undefined}
       danger={!isMarker}
-      confirm={isMarker ? undefined : confirmation(nameOf(object.key), object.bucket)}
+      confirm={isMarker || !way.final ? undefined : confirmation(nameOf(object.key), object.bucket)}
       onSubmit={remove}
       command={objectCommand("delete-object", object, { "bypass-governance-retention": bypass })}
     >
@@ -170,7 +186,7 @@ function DeleteVersionDialog({ entry, object, bucket }: Props) {
         from <strong>{visible(nameOf(object.key))}</strong>.
         {entry.latest && " The one before it becomes current, if there is one."}
       </p>
-      {!isMarker && <DeletionNotice bucket={object.bucket} what="the version" />}
+      {!isMarker && way.notice}
       {!isMarker && bucket?.ObjectLock !== false && <BypassCheckbox value={bypass} onChange={setBypass} />}
     </FormDialog>
   );

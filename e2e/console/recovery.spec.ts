@@ -1,0 +1,229 @@
+// The timeline, Undo, and past and deleted objects in the list.
+import type { Page } from "@playwright/test";
+import {
+  allow,
+  button,
+  choose,
+  createBucket,
+  dialog,
+  downloaded,
+  drawer,
+  grid,
+  keysOf,
+  objectsRoute,
+  putAll,
+  restore,
+  row,
+  rowAction,
+  toast,
+  userWith,
+  zipNames,
+} from "./harness/objects";
+import type { Store } from "./harness/store";
+import { expect, fullTest, shownCommand, signIn, test } from "./harness/test";
+
+const shop = (store: Store, query = {}) => store.first.consoleURL + objectsRoute("shop", query);
+const groups = (page: Page) => page.getByRole("region", { name: "Recent changes" }).getByRole("listitem");
+
+async function undo(page: Page, message: string): Promise<void> {
+  await button(page.locator(".toast", { hasText: message }), "Undo").click();
+}
+
+test("the timeline opens the moment before a group, and reverts only that group", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  await putAll(store, "shop", ["a", "b", "c", "d"]);
+  const as = await userWith(store, "ci", allow(["s3:*"]));
+  await store.s3("DELETE", "shop", "a", { as });
+  await store.s3("DELETE", "shop", "b");
+  for (const key of ["new", "c"]) await store.s3("PUT", "shop", key, { as, body: "garbage" });
+  await store.s3("DELETE", "shop", "d", { as });
+
+  await signIn(page, `${store.first.consoleURL}#/buckets/shop/history`);
+  await expect(groups(page)).toContainText(["2 objects deleted, 1 overwritten by ci", "1 object deleted by root"]);
+  await groups(page).first().getByRole("link", { name: "Browse before" }).click();
+  await expect(grid(page).getByRole("link")).toHaveText(["a", "b", "c", "d"]);
+  await page.goBack();
+  await button(groups(page).first(), "Revert").click();
+  const command = await shownCommand(dialog(page));
+  expect(await store.run(command.replace(" --yes", ""))).toContain("2 undeleted, 1 reverted, 0 deleted");
+  expect(await store.run("minikv undo changes s3://shop")).toContain(/--group (\S+)/.exec(command)?.[1]);
+  await restore(page, "Revert", "2 undeleted, 1 reverted");
+  expect(await keysOf(store, "shop")).toEqual(["a", "c", "d", "new"]);
+  expect(await store.s3("GET", "shop", "c")).toBe("text of c");
+});
+
+fullTest("the timeline shows one folder, or says that a Deny hides keys", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  await putAll(store, "shop", ["hr/pay", "team/a"]);
+  for (const key of ["hr/pay", "team/a"]) await store.s3("DELETE", "shop", key);
+  const all = ["s3:*", "undo:*"];
+  const notHR = await userWith(store, "not-hr", allow(all), { ...allow(all, "shop/hr/*"), Effect: "Deny" });
+  const history = `${store.first.consoleURL}#/buckets/shop/history`;
+  await signIn(page, history, notHR);
+  await expect(groups(page)).toContainText(["1 object deleted"]);
+  await expect(page.getByText("A policy denies you some keys")).toBeVisible();
+  expect(await store.run("minikv undo changes shop 2>&1", notHR)).toContain("a policy denies");
+
+  await page.context().clearCookies();
+  await page.goto("about:blank");
+  const listing = { ...allow(["s3:ListBucket"], "shop"), Condition: { StringLike: { "s3:prefix": "team/*" } } };
+  await signIn(page, store.first.consoleURL, await userWith(store, "team", allow(all, "shop/team/*"), listing));
+  await choose(button(page, "Actions for this folder"), "Recent changes");
+  await button(groups(page), "Revert").click();
+  await restore(page, "Revert", "1 undeleted");
+  expect(await keysOf(store, "shop")).toEqual(["team/a"]);
+});
+
+for (const mode of ["unversioned", "versioned", "all versions"]) {
+  (mode === "unversioned" ? test : fullTest)(
+    `Undo restores only what the deletion did: ${mode}`,
+    async ({ page, store }) => {
+      await createBucket(store, "shop", mode !== "unversioned");
+      await putAll(store, "shop", ["trip/a", "trip/b", "trip/blurred", "during", "after"]);
+      await store.s3("DELETE", "shop", "trip/blurred");
+      await page.route(/\?delete=/, async (route) => {
+        await store.s3("DELETE", "shop", "during");
+        await route.fallback();
+      });
+      await signIn(page, shop(store));
+      await rowAction(page, "trip/", "Delete");
+      if (mode === "all versions") await page.getByLabel("Delete all versions").check();
+      await expect(dialog(page)).toContainText("You can undo this");
+      await button(dialog(page), mode === "all versions" ? "Delete versions" : "Delete").click();
+      await expect(row(page, "trip/")).toBeHidden();
+      await store.s3("DELETE", "shop", "after");
+      await undo(page, "Deleted");
+      await expect(page.locator(".toast")).toContainText("Restored");
+      expect(await keysOf(store, "shop")).toEqual(["trip/a", "trip/b"]);
+    },
+  );
+}
+
+test("a user who cannot undo a deletion types the name", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  await putAll(store, "shop", ["a"]);
+  await signIn(page, shop(store), await userWith(store, "app", allow(["s3:*", "undo:Read"])));
+  await rowAction(page, "a", "Delete");
+  await expect(dialog(page)).toContainText("You cannot undo this");
+  await page.getByLabel("Type a to confirm").fill("a");
+  await button(dialog(page), "Delete").click();
+  await expect(toast(page, "Deleted 1 object")).toBeVisible();
+  await expect(button(page, "Undo")).toBeHidden();
+});
+
+fullTest("a move names what it would replace, and Undo returns both sides", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  const keys = ["in/a", "in/b", "out/in/b"];
+  await putAll(store, "shop", keys);
+  await signIn(page, shop(store));
+  const move = async () => {
+    await rowAction(page, "in/", "Move");
+    await page.getByLabel("To folder").fill("out");
+    await expect(dialog(page)).toContainText(/1 object already exists.*out\/in\/b/);
+    await button(dialog(page), "Move").click();
+    await button(page, "Replace existing").click();
+    await expect(toast(page, "Moved 2 objects")).toBeVisible();
+  };
+  await move();
+  await undo(page, "Moved 2 objects");
+  await expect(toast(page, "Restored 2 objects")).toBeVisible();
+  expect(await keysOf(store, "shop")).toEqual(keys);
+  for (const key of keys) expect(await store.s3("GET", "shop", key)).toBe(`text of ${key}`);
+
+  // An object that cannot return keeps its copy.
+  await move();
+  await store.s3("PUT", "shop", "in/a", { body: "newer" });
+  await undo(page, "Moved 2 objects");
+  await expect(dialog(page)).toContainText(/in\/a.*changed later/);
+  expect(await store.s3("GET", "shop", "in/a")).toBe("newer");
+  expect(await store.s3("GET", "shop", "out/in/a")).toBe("text of in/a");
+});
+
+fullTest("undeleting a folder leaves earlier deletions alone", async ({ page, store }) => {
+  const buckets = ["plain", "versioned"];
+  for (const bucket of buckets) {
+    await createBucket(store, bucket, bucket === "versioned");
+    await putAll(store, bucket, ["trip/a", "trip/b", "trip/blurred"]);
+    await store.s3("DELETE", bucket, "trip/blurred");
+  }
+  const nextGroup = Date.now() + 11_000;
+  await signIn(page, store.first.consoleURL);
+  await expect.poll(Date.now).toBeGreaterThan(nextGroup);
+  for (const bucket of buckets) {
+    for (const key of ["trip/a", "trip/b"]) await store.s3("DELETE", bucket, key);
+    await page.goto(store.first.consoleURL + objectsRoute(bucket, { deleted: "1" }));
+    await rowAction(page, "trip/", "Undelete");
+    await expect(dialog(page)).toContainText("1 object that was deleted earlier stays deleted");
+    await expect(dialog(page).locator("table time")).toHaveCount(2);
+    if (bucket === "plain") await restore(page, "Undelete", "2 undeleted");
+    else {
+      await button(dialog(page), "Undelete").click();
+      await expect(toast(page, "Undeleted 2 objects")).toBeVisible();
+    }
+    expect(await keysOf(store, bucket)).toEqual(["trip/a", "trip/b"]);
+  }
+});
+
+for (const versioned of [false, true]) {
+  fullTest(`deleted objects are listed, previewed and selected: versioned ${versioned}`, async ({ page, store }) => {
+    await createBucket(store, "shop", versioned);
+    const deleted = ["a", "a.bak", "b", "old/x"];
+    await putAll(store, "shop", [...deleted, "live"]);
+    for (const key of deleted) await store.s3("DELETE", "shop", key);
+    await signIn(page, shop(store));
+    await button(page, "Show deleted").click();
+    await expect(grid(page).getByRole("link")).toHaveText(["old/", "a", "a.bak", "b", "live"]);
+    await expect(grid(page).getByText("Deleted", { exact: true })).toHaveCount(4);
+    await row(page, "a").click();
+    await expect(drawer(page).getByLabel("Preview of a")).toHaveText("text of a");
+    await expect(button(page, "Edit text")).toBeHidden();
+    await button(page, "Close details").click();
+    for (const name of ["a", "old/"]) await grid(page).getByLabel(`Select ${name}`, { exact: true }).check();
+    await button(page, "Undelete").click();
+    await expect(dialog(page)).toContainText("2 undeleted");
+    await button(dialog(page), "Undelete").click();
+    await expect.poll(() => keysOf(store, "shop")).toEqual(["a", "live", "old/x"]);
+  });
+}
+
+test("a past moment is browsed like the present, also with a long key", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  const long = "x".repeat(300);
+  await putAll(store, "shop", ["a", "b", long, "z/c"]);
+  await store.admin("snapshot/add", { bucket: "shop", name: "good" });
+  for (const key of ["a", "b", "z/c"]) await store.s3("PUT", "shop", key, { body: "garbage" });
+  await signIn(page, shop(store, { at: "good" }));
+  await expect(button(page, "Actions for a")).toBeInViewport();
+  await expect(grid(page).getByRole("link")).toHaveText(["z/", "a", "b", long]);
+  await row(page, "a").click();
+  await expect(drawer(page).getByLabel("Preview of a")).toHaveText("text of a");
+  await button(page, "Close details").click();
+  for (const name of ["a", "z/"]) await grid(page).getByLabel(`Select ${name}`, { exact: true }).check();
+  const zip = await downloaded(page, () => button(page, "Download as zip").click());
+  expect(zipNames(zip.bytes)).toEqual(["a", "z/c"]);
+  await button(page, "Restore").click();
+  await restore(page, "Restore", "2 reverted");
+  expect(await store.s3("GET", "shop", "b")).toBe("garbage");
+
+  await rowAction(page, "b", "Copy");
+  await page.getByLabel("To folder").fill("saved");
+  await button(dialog(page), "Copy").click();
+  await expect(toast(page, "Copied 1 object")).toBeVisible();
+  expect(await store.s3("GET", "shop", "saved/b")).toBe("text of b");
+});
+
+fullTest("a restore for an unknown caller offers the callers who made changes", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  await putAll(store, "shop", ["a"]);
+  await store.s3("DELETE", "shop", "a");
+  await signIn(page, shop(store));
+  await button(page, "As of").click();
+  await dialog(page).getByRole("link", { name: "1 object deleted by root" }).click();
+  await button(page, "Restore this bucket").click();
+  await dialog(page).getByLabel("Revert the changes of").selectOption("user");
+  await dialog(page).getByLabel("User or role", { exact: true }).fill("nosuch");
+  await expect(dialog(page)).toContainText("No change in that time matches");
+  await expect(dialog(page)).not.toContainText("No changes");
+  await dialog(page).getByRole("button", { name: "1 change" }).click();
+  await restore(page, "Restore", "1 undeleted");
+});

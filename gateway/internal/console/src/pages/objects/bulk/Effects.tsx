@@ -1,0 +1,74 @@
+// Shows what a copy, move or rename affects, and starts it only after the user could see that.
+
+import type { Bucket } from "../../../lib/buckets";
+import { count, plural } from "../../../lib/format";
+import { useQuery } from "../../../lib/query";
+import { Notice } from "../../../ui/States";
+import { Name } from "../../../ui/Values";
+import { useDebounced } from "../../access/useDebounced";
+import { startJob } from "./JobDialog";
+import type { Job, JobSpec } from "./job";
+import type { Selection } from "./selection";
+import { type Survey, surveyTransfer } from "./survey";
+import { runTransfer, scopesOf, type Transfer, transferProblem } from "./transfer";
+import { Changes, withUndo } from "./undo";
+
+export const hasVersions = (bucket?: Bucket) => bucket?.Versioning === "Enabled" || bucket?.Versioning === "Suspended";
+
+const namesMax = 3;
+
+function Affected({ keys, one, many, children }: { keys: string[]; one: string; many: string; children: string }) {
+  if (keys.length === 0) return null;
+  return (
+    <Notice tone="warn" title={plural(keys.length, one, many)}>
+      <p>{children}</p>
+      <ul class="affected mono small">
+        {keys.slice(0, namesMax).map((key) => (
+          <li key={key}>
+            <Name value={key} />
+          </li>
+        ))}
+        {keys.length > namesMax && <li>and {count(keys.length - namesMax)} more</li>}
+      </ul>
+    </Notice>
+  );
+}
+
+function Effects({ survey }: { survey: Survey }) {
+  return (
+    <>
+      <Affected keys={survey.exposed} one="object will be public" many="objects will be public">
+        The bucket policy lets anyone download from the destination without credentials.
+      </Affected>
+      <Affected keys={survey.stillPublic} one="object stays public" many="objects stay public">
+        An object keeps its ACL, which lets anyone download it under its new name.
+      </Affected>
+      <Affected keys={survey.existing} one="object already exists" many="objects already exist">
+        {`You will be asked whether to replace or skip. ${survey.undoable ? "You can undo a replacement." : "There is no Undo for a replacement."}`}
+      </Affected>
+      {survey.gaps.length > 0 && <p class="hint">{survey.gaps.join(" ")}</p>}
+    </>
+  );
+}
+
+export function useTransfer(selection: Selection, transfer: Transfer, bucket?: Bucket) {
+  const problem = transferProblem(selection, transfer);
+  const keepsACLs = transfer.move && transfer.bucket === selection.bucket && !hasVersions(bucket);
+  const wanted = JSON.stringify(transfer);
+  const settled = useDebounced(wanted) === wanted && !problem;
+  const look = (signal?: AbortSignal) => surveyTransfer(selection, transfer, keepsACLs, signal);
+  const shown = useQuery(async (signal) => (settled ? look(signal) : undefined), [wanted, settled]).data;
+
+  const start = async (spec: Omit<JobSpec, "work">) => {
+    if (problem) throw new Error(problem);
+    const { exposed, stillPublic, existing, undoable } = shown ?? (await look());
+    if (!shown && (exposed.length + stillPublic.length > 0 || (existing.length > 0 && !undoable))) {
+      throw new Error("Nothing was changed yet. Read the warning above, and submit again.");
+    }
+    const changes = scopesOf(selection, transfer).map((scope) => new Changes(scope));
+    const work = (job: Job) => runTransfer(job, selection, transfer, hasVersions(bucket), changes);
+    const job = { ...spec, work, existing: existing.length };
+    startJob(undoable ? withUndo(job, changes) : job);
+  };
+  return { start, effects: shown && <Effects survey={shown} /> };
+}
