@@ -60,7 +60,7 @@ test("make a bucket public and add a lifecycle rule", async ({ page, store }) =>
   await apply(page, store, "exhibit", {
     tab: "access",
     button: "Make public",
-    fill: type("Only keys", "it's public/"),
+    fill: type("Folder", "it's public/"),
     query: "policy",
     has: "s3:GetObject",
   });

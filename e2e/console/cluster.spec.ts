@@ -15,13 +15,13 @@ test("add and drain a node, see a dead one, and sign in without a quorum", async
   await expect(dialog).toContainText(store.first.rpc);
   await page.keyboard.press("Escape");
   await store.addNode();
-  await expect(row(page, "Volumes", "node-4").locator("[data-title=Shards]")).toHaveText(/^[1-9]/, { timeout: 90_000 });
+  await expect(row(page, "Nodes", "node-4").locator("[data-title=Shards]")).toHaveText(/^[1-9]/, { timeout: 90_000 });
 
   await page.getByRole("button", { name: "Actions for node-4" }).click();
   await page.getByRole("menuitem", { name: "Drain" }).click();
   const drain = await shownCommand(dialog);
   await dialog.getByRole("button", { name: "Drain" }).click();
-  await expect(row(page, "Volumes", "node-4")).toContainText("Drained", { timeout: 90_000 });
+  await expect(row(page, "Nodes", "node-4")).toContainText("Drained", { timeout: 90_000 });
   await store.run(drain);
 
   await page.getByRole("link", { name: "Maintenance" }).click();
@@ -68,7 +68,8 @@ fullTest("a single process says how to grow, and offers no cluster actions", asy
   await signIn(page, `${store.first.consoleURL}#/nodes`);
   await expect(page.getByText("This store is a single process")).toBeVisible();
   await expect(page.getByRole("button", { name: /Add node|Add coordinator|Actions for/ })).toHaveCount(0);
-  await page.getByRole("link", { name: "Rebalancing" }).click();
+  await expect(page.getByRole("link", { name: "Rebalancing" })).toBeHidden();
+  await page.goto(`${store.first.consoleURL}#/rebalance`);
   await expect(page.getByText("In a cluster, shards move")).toBeVisible();
   await expect(page.getByText("This store is a single process")).toBeVisible();
 });

@@ -8,6 +8,7 @@ import { Webhook } from "./harness/webhook";
 import { access } from "./views/access";
 import { buckets } from "./views/buckets";
 import { cluster } from "./views/cluster";
+import { consequences } from "./views/consequences";
 import { live } from "./views/live";
 import { objects } from "./views/objects";
 import { protection } from "./views/protection";
@@ -66,7 +67,7 @@ const overflowing = () =>
       .map((e) => `${e.localName}.${e.className}`),
   );
 
-for (const { seed, views } of [buckets, objects, access, live, protection, cluster]) {
+for (const { seed, views } of [buckets, objects, access, live, protection, consequences, cluster]) {
   let seeded: Promise<unknown> | undefined;
   for (const view of views.filter(({ extra }) => !extra || full || pictures)) {
     test(view.name, async () => {

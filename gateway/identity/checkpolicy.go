@@ -228,7 +228,9 @@ func (d *Draft) tryDraft(p *policy.Policy, kind, principal string, c *Check) (Ch
 	}
 	federated := kind == trustPolicy && strings.Contains(principal, ":oidc-provider/")
 	who := iam.Anonymous
-	if !federated {
+	if kind == bucketPolicy && principal == iam.LogService.Principal().Service {
+		who = iam.LogService
+	} else if !federated {
 		who = iam.Simulated(cmp.Or(principal, "anonymous"), owner)
 	}
 	if who == nil || kind == identityPolicy && who.Rights() == nil {

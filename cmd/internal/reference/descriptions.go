@@ -82,7 +82,8 @@ var verbSections = []struct {
 		{"iam/CheckPolicy", "Validates `PolicyDocument` without storing it, and decides `Checks` by that policy alone. `Kind` is " +
 			"`identity` (the default), `bucket` or `trust`. `Bucket` is the bucket that a bucket policy is meant for. `Principal` " +
 			"sends the tested requests: the ARN of a user or role, and for a bucket or trust policy also `anonymous` (the " +
-			"default), `owner` or an account ID. With `PolicySourceArn` instead of a document, it decides `Checks` for that " +
+			"default), `owner` or an account ID. A bucket policy can also be tested as `logging.s3.amazonaws.com`. " +
+			"With `PolicySourceArn` instead of a document, it decides `Checks` for that " +
 			"existing user, group or role, which requires `iam:SimulatePrincipalPolicy`; nothing else requires a permission. " +
 			"`Vocabulary` adds the known actions, condition keys and operators." + extension},
 		{"iam/SimulatePrincipalPolicy", "Returns the decision that requests of a user, group or role would get. Unlike on AWS, the bucket's " +

@@ -27,8 +27,8 @@ export const cluster: Views = {
   seed,
   views: [
     { name: "overview", route: "#/", shows: "Largest buckets" },
-    { name: "nodes", route: "#/nodes", shows: "In service" },
-    { name: "node-add", route: "#/nodes", shows: "In service", open: click("Add node"), extra: true },
+    { name: "nodes", route: "#/nodes", shows: "Follower" },
+    { name: "node-add", route: "#/nodes", shows: "Follower", open: click("Add node"), extra: true },
     { name: "rebalance", route: "#/rebalance", shows: "Balance of the volumes" },
     { name: "maintenance", route: "#/maintenance", shows: "Objects checked" },
     {

@@ -68,6 +68,7 @@ func (r *Request) monitorEnd() {
 		Origin: r.running.Origin, Subject: r.subject(),
 		Status: r.Status, Code: r.Code, Aborted: r.Broken, Took: r.Took, FirstByte: r.FirstByte, In: r.In, Out: r.Out, TraceID: r.TraceID,
 	}
+	e.Probe = e.Probe || isConsoleLookup(&e)
 	action, d, refused := r.Trail.Refusal(r.Status == http.StatusForbidden)
 	if denied, ok := errors.AsType[*objects.Denied](r.Cause); ok {
 		action, d, refused = denied.Action, denied.Decision, denied.Action != ""
@@ -76,4 +77,13 @@ func (r *Request) monitorEnd() {
 		e.Denial = monitor.Denial{Refused: true, Explicit: d.Denied, Action: string(action), By: string(d.By), Policy: d.Policy, Sid: d.Sid, Position: d.Denying}
 	}
 	m.End(&r.running, &e)
+}
+
+// isConsoleLookup reports whether the console has asked for an object or a setting of a bucket only
+// to learn that there is none. S3 responds to that with 404, but nothing has failed.
+func isConsoleLookup(e *monitor.Ended) bool {
+	if e.Status != http.StatusNotFound || e.API != string(Console) || e.Bucket == "" {
+		return false
+	}
+	return e.Method == http.MethodHead || e.Method == http.MethodGet && e.Key == "" && e.Code != "NoSuchBucket"
 }

@@ -1,6 +1,7 @@
-import { Check, Keyboard, LogOut, Monitor, Moon, Sun } from "lucide";
+import { Check, ChevronRight, Keyboard, LogOut, Monitor, Moon, Sun } from "lucide";
+import type { ComponentChildren } from "preact";
 import { healthOf, useStatus } from "../lib/health";
-import { isDenied } from "../lib/http";
+import { isDenied, storageKey } from "../lib/http";
 import { href, route } from "../lib/router";
 import { session, signOut, user } from "../lib/session";
 import { type Theme, theme } from "../lib/theme";
@@ -11,13 +12,32 @@ import { Logo } from "./Logo";
 import { useMenu } from "./menu";
 import { showShortcuts } from "./Shortcuts";
 
-const sections = ["", "Storage", "Access", "Cluster", "Monitoring"];
+const sections = ["", "Access", "Cluster", "Monitoring"];
 
 function themeItem(value: Theme, label: string, icon: MenuItem["icon"]): MenuItem {
   const run = () => {
     theme.value = value;
   };
   return { label, icon: theme.value === value ? Check : icon, run };
+}
+
+/** A group of entries. The browser remembers whether the user has folded it. */
+function Section({ name, children }: { name: string; children: ComponentChildren }) {
+  if (!name) return <div class="section">{children}</div>;
+  const key = storageKey(`section:${name}`);
+  return (
+    <details
+      class="section"
+      open={localStorage.getItem(key) !== "closed"}
+      onToggle={(event) => localStorage.setItem(key, event.newState)}
+    >
+      <summary>
+        {name}
+        <Icon icon={ChevronRight} size={12} />
+      </summary>
+      {children}
+    </details>
+  );
 }
 
 export function Sidebar() {
@@ -36,8 +56,7 @@ export function Sidebar() {
           const shown = entries.filter((entry) => entry.section === section);
           return (
             shown.length > 0 && (
-              <div key={section} class="section">
-                {section && <p>{section}</p>}
+              <Section key={section} name={section}>
                 {shown.map(({ label, icon, path }) => (
                   <a
                     key={path}
@@ -48,7 +67,7 @@ export function Sidebar() {
                     {label}
                   </a>
                 ))}
-              </div>
+              </Section>
             )
           );
         })}

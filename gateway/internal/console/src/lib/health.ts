@@ -19,3 +19,5 @@ export function healthOf({ data, error }: Query<StatusAnswer>): { tone: "good" |
   if (data.health === "healthy") return { tone: "good", word: "Healthy" };
   return data.health === "degraded" ? { tone: "warn", word: "Degraded" } : { tone: "bad", word: "Unavailable" };
 }
+
+export const canRebalance = (status: StatusAnswer): boolean => isCluster(status) || status.volumes.length > 1;

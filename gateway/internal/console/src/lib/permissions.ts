@@ -21,11 +21,13 @@ interface Entry {
 
 const maxAge = 30_000;
 const entries = new Map<string, Entry>();
-let batch: [Exclude<Permission, "root">, Entry][] = [];
+/** The server's limit for one request. */
+const checksMax = 1000;
+const batch: [Exclude<Permission, "root">, Entry][] = [];
 
 async function ask(): Promise<void> {
-  const asked = batch;
-  batch = [];
+  const asked = batch.splice(0, checksMax);
+  if (batch.length > 0) setTimeout(ask);
   const Checks = asked.map(([p]) => ({ Action: p.action, Resource: p.resource, Context: p.context }));
   const answer = await admin<{ Results: { Allowed: boolean }[] }>("iam/CheckPermissions", { Checks }).catch(() => {});
   asked.forEach(([{ action, resource }, entry], i) => {
@@ -55,15 +57,24 @@ export function useRefusal(permission: Permission | undefined): string | undefin
 }
 
 /** Asks before an optional request, so that it does not appear as a denial in the audit log. */
-export function isAllowed(permission: Permission): Promise<boolean> {
+export function refusalOf(permission: Permission): Promise<string> {
   return new Promise((resolve) => {
     const stop = effect(() => {
       const refusal = useRefusal(permission);
       if (refusal === undefined) return;
-      resolve(refusal === "");
+      resolve(refusal);
       queueMicrotask(() => stop());
     });
   });
+}
+
+export const isAllowed = async (permission: Permission): Promise<boolean> => (await refusalOf(permission)) === "";
+
+/** Whether the user has any of the permissions, or none is needed. It is undefined until the server has answered. */
+export function useAnyAllowed(permissions: Permission[] = []): boolean | undefined {
+  const refusals = permissions.map(useRefusal);
+  if (refusals.length === 0 || refusals.includes("")) return true;
+  return refusals.includes(undefined) ? undefined : false;
 }
 
 /**

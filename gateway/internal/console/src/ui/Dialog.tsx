@@ -47,12 +47,14 @@ interface DialogProps {
   /** Prevents closing, for example while a request is running. */
   locked?: boolean;
   class?: string;
+  /** Stays visible above the buttons while the body scrolls. */
+  impact?: ComponentChildren;
   footer?: ComponentChildren;
   onSubmit?: (event: Event) => void;
   children: ComponentChildren;
 }
 
-export function Dialog({ title, wide, locked, footer, onSubmit, children, class: name = "" }: DialogProps) {
+export function Dialog({ title, wide, locked, impact, footer, onSubmit, children, class: name = "" }: DialogProps) {
   const close = useCloseDialog();
   const ref = useRef<HTMLDialogElement>(null);
   const id = useId();
@@ -80,6 +82,7 @@ export function Dialog({ title, wide, locked, footer, onSubmit, children, class:
           {!locked && <Button kind="quiet" icon={X} label="Close" onClick={close} />}
         </header>
         <div class="dialog-body stack">{children}</div>
+        {impact}
         {footer && <footer>{footer}</footer>}
       </Content>
     </dialog>
@@ -95,11 +98,25 @@ interface FormDialogProps extends Submit {
   danger?: boolean;
   /** For what cannot be undone: the name that the user must type. */
   confirm?: string;
+  /** An Impact, for a change that exposes or deletes data. */
+  impact?: ComponentChildren;
   children: ComponentChildren;
 }
 
+const reveal = (element: HTMLElement | null) => void element?.scrollIntoView({ block: "nearest" });
+
 /** A form in a dialog. It stays open, with the error, if onSubmit throws. */
-export function FormDialog({ title, submit, command, wide, danger, confirm, children, ...action }: FormDialogProps) {
+export function FormDialog({
+  title,
+  submit,
+  command,
+  wide,
+  danger,
+  confirm,
+  impact,
+  children,
+  ...action
+}: FormDialogProps) {
   const close = useCloseDialog();
   const [typed, setTyped] = useState("");
   const form = useSubmit(action, close);
@@ -108,6 +125,7 @@ export function FormDialog({ title, submit, command, wide, danger, confirm, chil
     <Dialog
       title={title}
       wide={wide}
+      impact={impact}
       locked={form.busy}
       onSubmit={(event) => (unconfirmed ? event.preventDefault() : form.submit(event))}
       footer={
@@ -127,7 +145,11 @@ export function FormDialog({ title, submit, command, wide, danger, confirm, chil
           <Input value={typed} onChange={setTyped} mono />
         </Field>
       )}
-      <ErrorNotice error={form.error} />
+      {form.error !== undefined && (
+        <div ref={reveal}>
+          <ErrorNotice error={form.error} />
+        </div>
+      )}
       <ShowCommand command={command} />
     </Dialog>
   );

@@ -77,8 +77,14 @@ export interface Tab {
 
 /** Tabs are links, so the URL holds the current one. */
 export function Tabs({ label, tabs }: { label: string; tabs: Tab[] }) {
+  const ref = useRef<HTMLElement>(null);
+  // On a phone the tabs scroll sideways, and the current one must be among those in view.
+  useLayoutEffect(() => {
+    const [nav, current] = [ref.current, ref.current?.querySelector<HTMLElement>("[aria-current]")];
+    if (nav && current) nav.scrollLeft = current.offsetLeft + (current.offsetWidth - nav.clientWidth) / 2;
+  }, [tabs.length, tabs.findIndex((tab) => tab.current)]);
   return (
-    <nav class="tabs" aria-label={label}>
+    <nav ref={ref} class="tabs" aria-label={label}>
       {tabs.map((tab) => (
         <a key={tab.label} href={tab.href} aria-current={tab.current ? "page" : undefined}>
           {tab.label}

@@ -2,6 +2,7 @@
 import { CircleAlert, CircleCheck, type IconNode, Info, Lock, RotateCw, SearchX, TriangleAlert } from "lucide";
 import type { ComponentChildren } from "preact";
 import { exactTime } from "../lib/format";
+import { useStatus } from "../lib/health";
 import { ApiError, isDenied, messageOf } from "../lib/http";
 import type { Query } from "../lib/query";
 import { Button } from "./Button";
@@ -37,6 +38,18 @@ export function Notice({ tone = "info", title, action, children }: NoticeProps) 
   );
 }
 
+/** S3's message for 503 names no cause. The status has it, for the users who may read that. */
+function Outage() {
+  const status = useStatus().data;
+  if (!status) return <p>Too few of the store's nodes or disks may be up. If this lasts, tell its operator.</p>;
+  const cause = status.problems.find((problem) => problem.health === "unavailable");
+  return cause ? (
+    <p>
+      The store is unavailable: {cause.message}. Go to <a href="#/nodes">Nodes</a>.
+    </p>
+  ) : null;
+}
+
 /** Shows an error with its code and request ID, or nothing if there is none. */
 export function ErrorNotice({ error, retry, note }: { error: unknown; retry?: () => void; note?: string }) {
   if (error === undefined) return null;
@@ -50,6 +63,7 @@ export function ErrorNotice({ error, retry, note }: { error: unknown; retry?: ()
     <Notice tone="bad" action={action}>
       <p>{messageOf(error)}</p>
       {api?.code === "IndeterminateResult" && <p>The change may have taken effect. Check before you repeat it.</p>}
+      {api?.code === "ServiceUnavailable" && <Outage />}
       {note && <p>{note}</p>}
       {api && (
         <p class="mono small muted">

@@ -1,13 +1,24 @@
 import { Plus, X } from "lucide";
+import { attempt, parseAddress } from "../../lib/address";
 import { listBuckets } from "../../lib/buckets";
+import { visible } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { Button } from "../../ui/Button";
 import { Checkbox, Field, Input } from "../../ui/Field";
-import { type Grant, newGrant, rights } from "./grants";
+import { type Grant, newGrant, normalized, rights } from "./grants";
 import "./access.css";
 
 const labels = { read: "Read", write: "Write", delete: "Delete" };
 const hints = { read: "List and download", write: "Upload and overwrite", delete: "Objects and versions" };
+
+function Scope({ grant: { bucket, folder } }: { grant: Grant }) {
+  if (/[*?]/.test(folder)) return <span class="warn">* and ? are not wildcards here, but part of the name.</span>;
+  if (folder.startsWith(`${bucket}/`))
+    return (
+      <span class="warn">This is {visible(`${bucket}/${folder}`)}. The folder does not need the bucket's name.</span>
+    );
+  return <span class="wraps">Everything in {bucket === "*" ? "all buckets" : visible(`${bucket}/${folder}`)}</span>;
+}
 
 /** Edits what may be done in which buckets and folders. */
 export function Builder({ value, onChange }: { value: Grant[]; onChange: (value: Grant[]) => void }) {
@@ -16,20 +27,28 @@ export function Builder({ value, onChange }: { value: Grant[]; onChange: (value:
     <div class="stack tight">
       {value.map((grant, i) => {
         const change = (fields: Partial<Grant>) => onChange(value.with(i, { ...grant, ...fields }));
+        const { value: meant, error } = attempt(() => normalized(grant));
+        const { bucket } = parseAddress(grant.bucket);
+        const unknown = bucket && bucket !== "*" && buckets.data?.every((b) => b.Name !== bucket);
         return (
           <fieldset class="access-grant" key={i} aria-label={`Rule ${i + 1}`}>
             <div class="stack grow">
               <div class="columns fields">
-                <Field label="Bucket">
+                <Field
+                  label="Bucket"
+                  hint={
+                    unknown && <span class="warn">You have no bucket named {visible(bucket)}. Check the spelling.</span>
+                  }
+                >
                   <Input
                     value={grant.bucket}
-                    onChange={(bucket) => change({ bucket: bucket.trim() })}
+                    onChange={(bucket) => change({ bucket: bucket.includes("/") ? bucket : bucket.trim() })}
                     placeholder="Name, or * for all"
                     suggestions={buckets.data?.map((b) => b.Name)}
                     required
                   />
                 </Field>
-                <Field label="Folder">
+                <Field label="Folder" error={error} hint={meant?.bucket && <Scope grant={meant} />}>
                   <Input value={grant.folder} onChange={(folder) => change({ folder })} placeholder="Whole bucket" />
                 </Field>
               </div>

@@ -1,4 +1,6 @@
 // The policy builder's model: what may be done in which folders, and the policy that says so.
+
+import { attempt, isS3URI, parseAddress, parseFolder } from "../../lib/address";
 import { documentOf, many, type Statement, statementsOf } from "./policy";
 
 export interface Grant {
@@ -29,6 +31,13 @@ function pattern(folder: string): string {
   return `${literal}${literal === "" || literal.endsWith("/") ? "" : "/"}*`;
 }
 
+/** Reads the bucket and folder as they were typed. It throws if they contradict each other. */
+export function normalized(grant: Grant): Grant {
+  const { bucket, key } = parseAddress(grant.bucket);
+  const parent = isS3URI(grant.folder) ? "" : parseFolder(bucket, `s3://${bucket}/${key}`);
+  return { ...grant, bucket, folder: parent + parseFolder(bucket, grant.folder) };
+}
+
 const capitalized = (text: string): string =>
   text.replace(
     /[^a-z\d]*([a-z\d])([a-z\d]*)[^a-z\d]*/gi,
@@ -37,7 +46,8 @@ const capitalized = (text: string): string =>
 
 export function statementsFor(grants: Grant[]): Statement[] {
   const taken = new Set<string>();
-  return grants.flatMap((grant) => {
+  return grants.flatMap((typed) => {
+    const grant = attempt(() => normalized(typed)).value ?? typed;
     const place = capitalized(`${grant.bucket === "*" ? "all" : grant.bucket} ${grant.folder}`).slice(0, 60);
     let name = place;
     for (let n = 2; taken.has(name); n++) name = place + n;
@@ -71,7 +81,7 @@ export function statementsFor(grants: Grant[]): Statement[] {
 
 /** Like statementsFor, but throws if a grant is incomplete. */
 export function checkedStatements(grants: Grant[]): Statement[] {
-  for (const grant of grants) {
+  for (const grant of grants.map(normalized)) {
     if (!/^([\w.-]+|\*)$/.test(grant.bucket)) throw new Error("Enter the name of a bucket, or * for all buckets.");
     if (grant.bucket === "*" && grant.folder) {
       throw new Error("A folder needs the name of its bucket. With *, it would also match inside all other folders.");

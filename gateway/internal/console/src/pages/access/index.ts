@@ -40,16 +40,18 @@ export const access: Area = {
       label: "Access keys",
       icon: KeyRound,
       path: "keys",
+      keywords: "service accounts credentials secret tokens",
       get needs() {
         return may("ListAccessKeys", user().arn);
       },
     },
-    { section, label: "Accounts", icon: Building2, path: "accounts", needs: "root" },
+    { section, label: "Accounts", icon: Building2, path: "accounts", keywords: "tenants", needs: "root" },
     {
       section,
       label: "Encryption",
       icon: LockKeyhole,
       path: "encryption",
+      keywords: "kms key ring sse",
       get needs() {
         return { action: "kms:ListKeys", resource: anyKMSKey() };
       },

@@ -108,3 +108,15 @@ export async function checkAnonymous(
   const Checks = checks.map((check) => ({ ...check, Context: { ...transport, ...check.Context } }));
   return (await checkPolicy({ PolicyDocument, Kind: "bucket", Checks }, signal)).Results ?? [];
 }
+
+/** Escapes the characters that are wildcards and variables in a policy, so that they match only themselves. */
+export function literal(text: string, version: string | undefined): string {
+  const escaped = text.replace(/[*?$]/g, (c) => `\${${c}}`);
+  if (escaped !== text && version !== "2012-10-17") throw new Error("This policy's version cannot express * ? or $.");
+  return escaped;
+}
+
+/** Reads a stored policy, or begins a new one. */
+export function parsePolicy(text: string | undefined): { Version?: string; Statement: Statement[] } {
+  return text ? { ...JSON.parse(text), Statement: statementsOf(text) } : { Version: "2012-10-17", Statement: [] };
+}

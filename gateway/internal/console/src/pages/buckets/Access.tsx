@@ -1,7 +1,9 @@
 import { Globe, Lock, Pencil, Plus, ScrollText, X } from "lucide";
 import { useState } from "preact/hooks";
+import { attempt, parseFolder } from "../../lib/address";
 import { findBucket } from "../../lib/buckets";
 import { plural } from "../../lib/format";
+import { useRefusal } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { session, user } from "../../lib/session";
 import { Button } from "../../ui/Button";
@@ -9,41 +11,34 @@ import { CodeBlock } from "../../ui/Command";
 import { openDialog } from "../../ui/Dialog";
 import { Checkbox, Choice, Field, Input, Select } from "../../ui/Field";
 import { Card } from "../../ui/Page";
-import { Empty, Loaded, Notice } from "../../ui/States";
+import { Empty, Loaded } from "../../ui/States";
 import { Badge, Status } from "../../ui/Values";
 import { PolicyEditor } from "../access/PolicyEditor";
 import { TestFold } from "../access/PolicyTester";
-import { documentOf } from "../access/policy";
+import { documentOf, literal, parsePolicy } from "../access/policy";
 import * as docs from "./documents";
 import { type Current, EditDialog, Off, Row, RowValue, SettingRow, useSetting } from "./Editor";
+import {
+  type AccessRules,
+  allowsEveryone,
+  isWrite,
+  loadAccessRules,
+  openingsOf,
+  openingsText,
+  widened,
+} from "./openings";
+import { PublicImpact } from "./PublicImpact";
 import { SettingsTab } from "./SettingsTab";
-
-interface Statement {
-  Effect?: string;
-  Principal?: unknown;
-  NotPrincipal?: unknown;
-}
-
-function parsePolicy(text: string | undefined): { Version?: string; Statement: Statement[] } {
-  if (!text) return { Version: "2012-10-17", Statement: [] };
-  const policy = JSON.parse(text) as { Statement: Statement | Statement[] };
-  return { ...policy, Statement: [policy.Statement].flat() };
-}
 
 const pretty = (text: string): string => JSON.stringify(JSON.parse(text), null, 2);
 
-const allowsEveryone = (s: Statement): boolean =>
-  s.Effect === "Allow" && (!!s.NotPrincipal || JSON.stringify(s.Principal ?? "").includes('"*"'));
-
 function MakePublic({ current }: { current: Current<string> }) {
-  const [prefix, setPrefix] = useState("");
+  const [folder, setFolder] = useState("");
   const [listing, setListing] = useState(false);
   const next = () => {
     const policy = parsePolicy(current.value);
-    // These characters are wildcards and variables in a policy, and must match only themselves here.
-    const pattern = `${prefix.replace(/[*?$]/g, (c) => `\${${c}}`)}*`;
-    if (pattern !== `${prefix}*` && policy.Version !== "2012-10-17")
-      throw new Error("This policy's version cannot express * ? or $.");
+    const prefix = parseFolder(current.bucket, folder);
+    const pattern = `${literal(prefix, policy.Version)}*`;
     const [everyone, arn] = [{ Effect: "Allow", Principal: "*" }, `arn:aws:s3:::${current.bucket}`];
     const Condition = prefix ? { StringLike: { "s3:prefix": pattern } } : undefined;
     const added = [
@@ -52,13 +47,18 @@ function MakePublic({ current }: { current: Current<string> }) {
     ];
     return JSON.stringify({ ...policy, Statement: [...policy.Statement, ...added.slice(0, listing ? 2 : 1)] }, null, 2);
   };
+  const { value: policy, error } = attempt(next);
+  const impact = (
+    <PublicImpact explicit bucket={current.bucket} openings={widened({ policy: current.value }, { policy })} />
+  );
   return (
-    <EditDialog title="Make public" submit="Make public" current={current} next={next}>
-      <Notice tone="warn">
-        Anyone who can reach {session().s3_url} can then download these objects without credentials.
-      </Notice>
-      <Field label="Only keys that start with" hint="Leave it empty for the whole bucket. End a folder with a slash.">
-        <Input value={prefix} onChange={setPrefix} placeholder="public/" />
+    <EditDialog title="Make public" submit="Make public" current={current} next={next} impact={impact}>
+      <p>
+        Anyone who can reach {session().s3_url} can then download the objects without credentials, including those that
+        are added later.
+      </p>
+      <Field label="Folder" hint="Leave it empty for the whole bucket." error={error}>
+        <Input value={folder} onChange={setFolder} placeholder="Whole bucket" />
       </Field>
       <Checkbox label="Also let anyone list the keys" value={listing} onChange={setListing} />
     </EditDialog>
@@ -94,7 +94,13 @@ function EditPolicy({ current }: { current: Current<string> }) {
     return text.trim();
   };
   return (
-    <EditDialog title="Bucket policy" wide current={current} next={next}>
+    <EditDialog
+      title="Bucket policy"
+      wide
+      current={current}
+      next={next}
+      impact={<PublicImpact bucket={current.bucket} openings={widened({ policy: current.value }, { policy: text })} />}
+    >
       <PolicyEditor value={text} onChange={setText} kind="bucket" bucket={current.bucket} />
       <TestFold document={text} kind="bucket" bucket={current.bucket} />
     </EditDialog>
@@ -123,11 +129,22 @@ const blocks = {
   RestrictPublicBuckets: "Limit a public bucket policy to this account",
 };
 
+const useAccessRules = (bucket: string) => useQuery((signal) => loadAccessRules(bucket, signal), [bucket]);
+
 function EditBlock({ current }: { current: Current<Record<string, boolean>> }) {
   const [on, setOn] = useState(current.value ?? {});
   const next = () => Object.fromEntries(Object.keys(blocks).map((name) => [name, !!on[name]]));
+  const { bucket, value: before } = current;
+  const rules = useAccessRules(bucket).data;
+  const impact = (
+    <PublicImpact
+      bucket={bucket}
+      openings={widened({ ...rules, block: before }, { ...rules, block: on })}
+      objectACLs={before?.IgnorePublicAcls && !on.IgnorePublicAcls}
+    />
+  );
   return (
-    <EditDialog title="Block Public Access" current={current} next={next}>
+    <EditDialog title="Block Public Access" impact={impact} current={current} next={next}>
       {Object.entries(blocks).map(([name, label]) => (
         <Checkbox
           key={name}
@@ -160,9 +177,12 @@ const owners = [
 
 function EditOwnership({ current }: { current: Current<{ Rules: { ObjectOwnership: string }[] }> }) {
   const [owner, setOwner] = useState(current.value?.Rules[0]?.ObjectOwnership ?? "");
+  const enablesACLs =
+    current.value?.Rules[0]?.ObjectOwnership === "BucketOwnerEnforced" && owner !== "BucketOwnerEnforced";
   return (
     <EditDialog
       title="Object ownership"
+      impact={<PublicImpact bucket={current.bucket} openings={[]} objectACLs={enablesACLs} />}
       current={current}
       next={() => (owner ? { Rules: [{ ObjectOwnership: owner }] } : undefined)}
     >
@@ -192,8 +212,10 @@ const permissions = {
 function EditACL({ current }: { current: Current<docs.ACL> }) {
   const acl = current.value as docs.ACL;
   const [grants, setGrants] = useState(acl.AccessControlList);
+  const next = { ...acl, AccessControlList: grants };
+  const impact = <PublicImpact bucket={current.bucket} openings={widened({ acl }, { acl: next })} />;
   return (
-    <EditDialog title="Access control list" wide current={current} next={() => ({ ...acl, AccessControlList: grants })}>
+    <EditDialog title="Access control list" wide current={current} next={() => next} impact={impact}>
       {grants.map((grant, i) => {
         const change = (to: Partial<docs.Grant>) => setGrants(grants.with(i, { ...grant, ...to }));
         const { URI, ID = "" } = grant.Grantee;
@@ -256,7 +278,20 @@ function Policy({ bucket }: { bucket: string }) {
   const needs = { action: docs.policy.action, resource: bucket };
   const open = (Edit: typeof EditPolicy) => () => current && openDialog(<Edit current={current} />);
   const byPolicy = parsePolicy(current?.value).Statement.some(allowsEveryone);
-  const state = () => {
+  const rules = useAccessRules(bucket);
+  const readable = useRefusal(docs.mayRead(docs.policy, bucket)) === "";
+  const state = (all: AccessRules) => {
+    const openings = info.data?.Public === false ? [] : openingsOf(all);
+    if (openings.length > 0) {
+      return (
+        <>
+          <Status tone={openings.some(isWrite) ? "bad" : "warn"}>{openingsText(openings)}</Status>
+          <span class="muted">Public by its {[...new Set(openings.map((o) => o.by))].join(" and ")}</span>
+        </>
+      );
+    }
+    if (widened(all, { ...all, block: undefined }).length > 0)
+      return <Status tone="good">Blocked by Block Public Access</Status>;
     if (info.data?.Public)
       return <Status tone="warn">{byPolicy ? "Public by its policy" : "Public by its ACL"}</Status>;
     return byPolicy ? (
@@ -268,20 +303,22 @@ function Policy({ bucket }: { bucket: string }) {
   return (
     <>
       <Card title="Who can use this bucket" flush>
-        <Row
-          title="Public access"
-          about="Lets anyone download objects without credentials."
-          value={<RowValue query={query}>{state}</RowValue>}
-        >
-          <Button
-            icon={byPolicy ? Lock : Globe}
-            needs={needs}
-            disabled={!current}
-            onClick={open(byPolicy ? MakePrivate : MakePublic)}
+        {readable && (
+          <Row
+            title="Public access"
+            about="What anyone can do without credentials."
+            value={<RowValue query={rules}>{state}</RowValue>}
           >
-            {byPolicy ? "Make private" : "Make public"}
-          </Button>
-        </Row>
+            <Button
+              icon={byPolicy ? Lock : Globe}
+              needs={needs}
+              disabled={!current}
+              onClick={open(byPolicy ? MakePrivate : MakePublic)}
+            >
+              {byPolicy ? "Make private" : "Make public"}
+            </Button>
+          </Row>
+        )}
         <SettingRow
           bucket={bucket}
           setting={docs.accessBlock}
@@ -307,46 +344,48 @@ function Policy({ bucket }: { bucket: string }) {
           summary={aclSummary}
         />
       </Card>
-      <Card
-        title="Bucket policy"
-        description="Allows or denies requests by user, account, key prefix and condition."
-        actions={
-          current?.value && (
-            <>
-              <Button icon={Pencil} needs={needs} onClick={open(EditPolicy)}>
-                Edit and test
-              </Button>
-              <Button
-                class="bad"
-                needs={{ action: "s3:DeleteBucketPolicy", resource: bucket }}
-                onClick={open(DeletePolicy)}
-              >
-                Delete
-              </Button>
-            </>
-          )
-        }
-      >
-        <Loaded query={query} rows={3}>
-          {({ value }) =>
-            value ? (
-              <CodeBlock text={pretty(value)} label="Copy policy" />
-            ) : (
-              <Empty
-                icon={ScrollText}
-                title="No bucket policy"
-                action={
-                  <Button icon={Plus} needs={needs} onClick={open(EditPolicy)}>
-                    Write a policy
-                  </Button>
-                }
-              >
-                The policies of this account's users and the ACLs decide every request.
-              </Empty>
+      {readable && (
+        <Card
+          title="Bucket policy"
+          description="Allows or denies requests by user, account, key prefix and condition."
+          actions={
+            current?.value && (
+              <>
+                <Button icon={Pencil} needs={needs} onClick={open(EditPolicy)}>
+                  Edit and test
+                </Button>
+                <Button
+                  class="bad"
+                  needs={{ action: "s3:DeleteBucketPolicy", resource: bucket }}
+                  onClick={open(DeletePolicy)}
+                >
+                  Delete
+                </Button>
+              </>
             )
           }
-        </Loaded>
-      </Card>
+        >
+          <Loaded query={query} rows={3}>
+            {({ value }) =>
+              value ? (
+                <CodeBlock text={pretty(value)} label="Copy policy" />
+              ) : (
+                <Empty
+                  icon={ScrollText}
+                  title="No bucket policy"
+                  action={
+                    <Button icon={Plus} needs={needs} onClick={open(EditPolicy)}>
+                      Write a policy
+                    </Button>
+                  }
+                >
+                  The policies of this account's users and the ACLs decide every request.
+                </Empty>
+              )
+            }
+          </Loaded>
+        </Card>
+      )}
     </>
   );
 }

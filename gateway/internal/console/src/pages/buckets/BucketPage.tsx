@@ -3,19 +3,28 @@ import { Globe, History, Lock, ShieldCheck } from "lucide";
 import type { ComponentChildren } from "preact";
 import type { Bucket } from "../../lib/buckets";
 import { bytes, plural } from "../../lib/format";
+import { useAnyAllowed } from "../../lib/permissions";
+import { useQuery } from "../../lib/query";
 import { href, route } from "../../lib/router";
 import type { Commands } from "../../ui/Command";
 import { Page, Tabs } from "../../ui/Page";
 import { Badge } from "../../ui/Values";
+import { isWrite, loadAccessRules, openingsOf } from "./openings";
+import { bucketTabs } from "./tabs";
+
+function PublicBadge({ name }: { name: string }) {
+  const writable = openingsOf(useQuery((signal) => loadAccessRules(name, signal), [name]).data ?? {}).some(isWrite);
+  return (
+    <Badge tone={writable ? "bad" : "warn"} icon={Globe}>
+      {writable ? "Public write" : "Public"}
+    </Badge>
+  );
+}
 
 export function BucketBadges({ bucket }: { bucket?: Bucket }) {
   return (
     <>
-      {bucket?.Public && (
-        <Badge tone="warn" icon={Globe}>
-          Public
-        </Badge>
-      )}
+      {bucket?.Public && <PublicBadge name={bucket.Name} />}
       {bucket?.Versioning === "Enabled" && <Badge icon={History}>Versioned</Badge>}
       {bucket?.Versioning === "Suspended" && <Badge icon={History}>Versioning suspended</Badge>}
       {bucket?.ObjectLock && <Badge icon={Lock}>Object lock</Badge>}
@@ -23,18 +32,6 @@ export function BucketBadges({ bucket }: { bucket?: Bucket }) {
     </>
   );
 }
-
-const tabs = {
-  "": "Objects",
-  history: "History",
-  settings: "Settings",
-  access: "Access",
-  lifecycle: "Lifecycle",
-  notifications: "Notifications",
-  replication: "Replication",
-  web: "Web",
-  uploads: "Uploads",
-};
 
 interface Props {
   name: string;
@@ -47,6 +44,7 @@ interface Props {
 }
 
 export function BucketPage({ name, bucket, children, ...rest }: Props) {
+  const tabs = bucketTabs(name, bucket).filter((tab) => useAnyAllowed(tab.needsAny));
   const usage = bucket?.Usage;
   const current = route.value.path[2] ?? "";
   return (
@@ -67,7 +65,7 @@ export function BucketPage({ name, bucket, children, ...rest }: Props) {
     >
       <Tabs
         label="Bucket"
-        tabs={Object.entries(tabs).map(([tab, label]) => ({
+        tabs={tabs.map(({ path: tab, label }) => ({
           label,
           href: href(tab ? ["buckets", name, tab] : ["buckets", name]),
           current: tab === current,

@@ -1,9 +1,10 @@
 import { Database, Folder, FolderOpen, Plus, Settings } from "lucide";
 import { useState } from "preact/hooks";
+import { parseAddress } from "../../lib/address";
 import { type Bucket, listBuckets } from "../../lib/buckets";
 import { aws, minikv } from "../../lib/command";
 import { bytes, count, plural } from "../../lib/format";
-import { useCreatePermission } from "../../lib/permissions";
+import { useAnyAllowed, useCreatePermission } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { href, navigate, param, setParams } from "../../lib/router";
 import { Button } from "../../ui/Button";
@@ -18,20 +19,18 @@ import { Meter, Name, Size, Time } from "../../ui/Values";
 import { DeletedBuckets } from "../history/DeletedBuckets";
 import { BucketBadges } from "./BucketPage";
 import { createBucket } from "./CreateBucket";
+import { bucketTabs } from "./tabs";
 import "./buckets.css";
 
 function OpenByName() {
   const [path, setPath] = useState("");
-  const [name = "", ...folder] = path
-    .trim()
-    .replace(/^s3:\/\//, "")
-    .split("/");
+  const { bucket: name, key: prefix } = parseAddress(path.trim());
   return (
     <FormDialog
       title="Open a bucket by name"
       submit="Open"
-      command={aws(["s3", "ls", `s3://${name}/${folder.join("/")}`])}
-      onSubmit={async () => navigate(href(["buckets", name], { prefix: folder.join("/") }))}
+      command={aws(["s3", "ls", `s3://${name}/${prefix}`])}
+      onSubmit={async () => navigate(href(["buckets", name], { prefix }))}
     >
       <Field label="Bucket or folder" hint="For a bucket that is not in the list, such as one of another account.">
         <Input value={path} onChange={setPath} placeholder="bucket/folder/" required />
@@ -78,6 +77,24 @@ function Quota({ bucket: { Name: name, Usage: usage } }: { bucket: Bucket }) {
   );
 }
 
+function BucketMenu({ name }: { name: string }) {
+  const settings = useAnyAllowed(bucketTabs(name).find((tab) => tab.path === "settings")?.needsAny);
+  return (
+    <Menu
+      label={`Actions for ${name}`}
+      items={[
+        {
+          label: "Browse objects",
+          icon: FolderOpen,
+          run: () => navigate(href(["buckets", name])),
+          command: aws(["s3", "ls", `s3://${name}/`]),
+        },
+        settings && { label: "Settings", icon: Settings, run: () => navigate(href(["buckets", name, "settings"])) },
+      ]}
+    />
+  );
+}
+
 const columns: Column<Bucket>[] = [
   { title: "Name", sort: (b) => b.Name, cell: (b) => <BucketName bucket={b} /> },
   {
@@ -109,20 +126,7 @@ const columns: Column<Bucket>[] = [
   },
   {
     title: "",
-    cell: ({ Name: name }) => (
-      <Menu
-        label={`Actions for ${name}`}
-        items={[
-          {
-            label: "Browse objects",
-            icon: FolderOpen,
-            run: () => navigate(href(["buckets", name])),
-            command: aws(["s3", "ls", `s3://${name}/`]),
-          },
-          { label: "Settings", icon: Settings, run: () => navigate(href(["buckets", name, "settings"])) },
-        ]}
-      />
-    ),
+    cell: (b) => <BucketMenu name={b.Name} />,
   },
 ];
 
@@ -153,7 +157,7 @@ export function Buckets() {
             <Table
               label="Buckets"
               columns={columns}
-              rows={all.filter((b) => b.Name.includes(filter.trim().toLowerCase()))}
+              rows={all.filter((b) => b.Name.includes(parseAddress(filter).bucket.toLowerCase()))}
               rowKey={(b) => b.Name}
               empty={
                 all.length > 0 ? (
@@ -173,7 +177,9 @@ export function Buckets() {
           )}
         </Loaded>
       </Card>
-      {query.data && <DeletedBuckets filter={filter.trim().toLowerCase()} existing={query.data.map((b) => b.Name)} />}
+      {query.data && (
+        <DeletedBuckets filter={parseAddress(filter).bucket.toLowerCase()} existing={query.data.map((b) => b.Name)} />
+      )}
     </Page>
   );
 }

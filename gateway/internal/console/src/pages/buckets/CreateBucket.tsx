@@ -1,4 +1,5 @@
 import { useRef, useState } from "preact/hooks";
+import { attempt, parseBucket } from "../../lib/address";
 import { findBucket } from "../../lib/buckets";
 import { aws } from "../../lib/command";
 import { parseBytes } from "../../lib/format";
@@ -34,7 +35,7 @@ function CreateBucket() {
   const [encrypted, setEncrypted] = useState(false);
   const [limit, setLimit] = useState("");
   const created = useRef("");
-  const bucket = name.trim();
+  const { value: bucket = "", error } = attempt(() => parseBucket(name));
 
   const step = <T,>(setting: Setting<T>, value: T) => ({
     run: () => setting.save(bucket, value),
@@ -48,6 +49,7 @@ function CreateBucket() {
     ].filter((s) => !!s);
 
   const create = async () => {
+    if (!bucket) throw new Error(error ?? "Enter the name of the bucket.");
     const steps = settings();
     if (created.current !== bucket) {
       // S3 answers 200 for a bucket that the caller already owns, and its settings must not be replaced.
@@ -73,7 +75,11 @@ function CreateBucket() {
         ...settings().map((s) => s.command),
       ]}
     >
-      <Field label="Name" hint="3 to 63 lowercase letters, digits, dots and hyphens." error={nameProblem(bucket)}>
+      <Field
+        label="Name"
+        hint="3 to 63 lowercase letters, digits, dots and hyphens."
+        error={error ?? nameProblem(bucket)}
+      >
         <Input value={name} onChange={setName} required />
       </Field>
       <Checkbox

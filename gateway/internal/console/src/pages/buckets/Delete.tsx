@@ -1,6 +1,7 @@
 import { Eraser, Trash2 } from "lucide";
 import { findBucket } from "../../lib/buckets";
 import { aws } from "../../lib/command";
+import { useRefusal } from "../../lib/permissions";
 import { href, navigate } from "../../lib/router";
 import { s3 } from "../../lib/s3";
 import { Button } from "../../ui/Button";
@@ -41,28 +42,24 @@ async function emptyBucket(name: string): Promise<void> {
 }
 
 export function DeleteRows({ bucket }: { bucket: string }) {
+  const mayEmpty = useRefusal({ action: "s3:DeleteObject", resource: `${bucket}/*` }) === "";
+  const mayDelete = useRefusal({ action: "s3:DeleteBucket", resource: bucket }) === "";
   return (
     <>
-      <Row title="Empty the bucket" about="Deletes all objects, with all their versions.">
-        <Button
-          icon={Eraser}
-          class="bad"
-          needs={{ action: "s3:DeleteObject", resource: bucket }}
-          onClick={() => emptyBucket(bucket)}
-        >
-          Empty
-        </Button>
-      </Row>
-      <Row title="Delete the bucket" about="Deletes the empty bucket and its settings.">
-        <Button
-          icon={Trash2}
-          class="bad"
-          needs={{ action: "s3:DeleteBucket", resource: bucket }}
-          onClick={() => openDialog(<DeleteBucket bucket={bucket} />)}
-        >
-          Delete
-        </Button>
-      </Row>
+      {mayEmpty && (
+        <Row title="Empty the bucket" about="Deletes all objects, with all their versions.">
+          <Button icon={Eraser} class="bad" onClick={() => emptyBucket(bucket)}>
+            Empty
+          </Button>
+        </Row>
+      )}
+      {mayDelete && (
+        <Row title="Delete the bucket" about="Deletes the empty bucket and its settings.">
+          <Button icon={Trash2} class="bad" onClick={() => openDialog(<DeleteBucket bucket={bucket} />)}>
+            Delete
+          </Button>
+        </Row>
+      )}
     </>
   );
 }

@@ -2,14 +2,15 @@
 import { Pencil } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
-import { isDenied, messageOf } from "../../lib/http";
+import { ApiError, isDenied, messageOf } from "../../lib/http";
+import { refusalOf, useRefusal } from "../../lib/permissions";
 import { type Query, useQuery } from "../../lib/query";
 import { Button } from "../../ui/Button";
 import { CodeBlock } from "../../ui/Command";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Field, Input } from "../../ui/Field";
 import { Loaded } from "../../ui/States";
-import type { Setting } from "./documents";
+import { mayRead, type Setting } from "./documents";
 
 /** A setting of one bucket, with the value that the user has seen. */
 export interface Current<T> {
@@ -18,8 +19,17 @@ export interface Current<T> {
   value: T | undefined;
 }
 
-export const useSetting = <T,>(bucket: string, setting: Setting<T>): Query<Current<T>> =>
-  useQuery(async (signal) => ({ bucket, setting, value: await setting.load(bucket, signal) }), [bucket]);
+/** Loads a setting. Without the permission it fails with 403, and sends no request. */
+export function useSetting<T>(bucket: string, setting: Setting<T>): Query<Current<T>> {
+  return useQuery(
+    async (signal) => {
+      const refusal = await refusalOf(mayRead(setting, bucket));
+      if (refusal) throw new ApiError(403, "AccessDenied", refusal);
+      return { bucket, setting, value: await setting.load(bucket, signal) };
+    },
+    [bucket],
+  );
+}
 
 interface EditProps<T> {
   current: Current<T>;
@@ -30,6 +40,7 @@ interface EditProps<T> {
   danger?: boolean;
   confirm?: string;
   wide?: boolean;
+  impact?: ComponentChildren;
   children: ComponentChildren;
 }
 
@@ -70,10 +81,11 @@ interface RowProps<T> {
   Edit: (props: { current: Current<T> }) => ComponentChildren;
 }
 
-/** A line in a list of settings: what it is for, its value, and a button that edits it. */
+/** A line in a list of settings: what it is for, its value, and a button that edits it. It is hidden without the permission to read it. */
 export function SettingRow<T>({ bucket, setting, title, about, summary, Edit }: RowProps<T>) {
   const query = useSetting(bucket, setting);
   const current = query.data;
+  if (useRefusal(mayRead(setting, bucket)) !== "" || isDenied(query.error)) return null;
   return (
     <Row title={title} about={about} value={<RowValue query={query}>{({ value }) => summary(value)}</RowValue>}>
       <Button

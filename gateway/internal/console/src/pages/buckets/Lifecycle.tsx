@@ -1,26 +1,23 @@
 import { CalendarClock, Plus, X } from "lucide";
 import { useState } from "preact/hooks";
-import { bytes, exactBytes, parseBytes, plural, visible } from "../../lib/format";
+import { attempt, parseKey } from "../../lib/address";
+import { bytes, exactBytes, exactTime, parseBytes, plural, visible } from "../../lib/format";
 import { Button } from "../../ui/Button";
 import { Checkbox, Field, Input, type Pair, Pairs, Select } from "../../ui/Field";
-import { Notice } from "../../ui/States";
+import { Impact } from "../../ui/Impact";
 import { Badge } from "../../ui/Values";
-import { type Lifecycle as Configuration, type LifecycleRule, lifecycle, type RuleFilter } from "./documents";
+import { Affected } from "./Affected";
+import {
+  type Lifecycle as Configuration,
+  filterOf,
+  type LifecycleRule,
+  lifecycle,
+  type RuleFilter,
+  toFilter,
+} from "./documents";
 import { EditDialog, NumberField } from "./Editor";
 import { type RuleProps, Rules } from "./Rules";
 import { SettingsTab } from "./SettingsTab";
-
-function filterOf({ Prefix, Filter }: LifecycleRule): RuleFilter {
-  const { Tag, And, ...rest } = Filter ?? {};
-  return { Prefix, Tags: Tag && [Tag], ...rest, ...And };
-}
-
-/** S3 wants a single condition by itself, and several inside And. */
-function toFilter({ Tags = [], ...rest }: RuleFilter): LifecycleRule["Filter"] {
-  const conditions = Tags.length + Object.values(rest).filter((v) => v !== undefined).length;
-  if (conditions > 1) return { And: { ...rest, Tags: Tags.length > 0 ? Tags : undefined } };
-  return conditions === 0 ? { Prefix: "" } : { ...rest, Tag: Tags[0] };
-}
 
 function scopeInWords(f: RuleFilter): string {
   const conditions = [
@@ -36,7 +33,7 @@ function actionsInWords(rule: LifecycleRule): string[] {
   const { Expiration: current, NoncurrentVersionExpiration: old, AbortIncompleteMultipartUpload: abort } = rule;
   const days = (n = 0) => plural(n, "day");
   const when = (t: { Days?: number; Date?: string }) =>
-    t.Date ? `on ${t.Date.slice(0, 10)}` : `${days(t.Days)} after they were written`;
+    t.Date ? `from ${exactTime(t.Date)}` : `${days(t.Days)} after they were written`;
   const spared = old?.NewerNoncurrentVersions ? `, except for the newest ${old.NewerNoncurrentVersions}` : "";
   return [
     ...(rule.Transitions ?? []).map((t) => `Label them ${t.StorageClass} ${when(t)}.`),
@@ -60,6 +57,29 @@ function InWords({ rule }: { rule: LifecycleRule }) {
         ))}
       </ul>
     </>
+  );
+}
+
+function RuleImpact({ bucket, rule }: { bucket: string; rule: LifecycleRule }) {
+  const [now] = useState(Date.now);
+  if (rule.Status !== "Enabled") return null;
+  const { Prefix: prefix = "", Tags, ObjectSizeGreaterThan: above, ObjectSizeLessThan: below } = filterOf(rule);
+  const { Days, Date: date } = rule.Expiration ?? {};
+  const deletes = Days || date ? "objects" : rule.NoncurrentVersionExpiration && "earlier versions";
+  const everywhere = deletes && !prefix && !Tags;
+  const scope = { bucket, prefix, min_size: above === undefined ? undefined : above + 1, max_size: below && below - 1 };
+  const tags = Tags ? ", if they have the tags" : "";
+  const due = Days && new Date(Math.max(1000, now - Days * 86400_000)).toISOString();
+  return (
+    <Impact
+      tone={everywhere ? "bad" : deletes ? "warn" : "info"}
+      accept={everywhere && `Delete ${deletes} throughout the bucket`}
+    >
+      <strong>This rule also applies to existing objects</strong>
+      <InWords rule={rule} />
+      {deletes === "objects" && <Affected label={`Covered${tags}`} {...scope} />}
+      {due && <Affected label={`Old enough to be deleted within a day${tags}`} {...scope} modified_before={due} />}
+    </Impact>
   );
 }
 
@@ -124,28 +144,19 @@ function EditRule({ current, rule: before, withRule }: RuleProps<Configuration, 
   const edited = (): LifecycleRule => {
     if (actionsInWords(rule).length === 0) throw new Error("Choose at least one action for the rule.");
     const Filter = toFilter({
-      Prefix: prefix || undefined,
+      Prefix: parseKey(current.bucket, prefix) || undefined,
       Tags: tags.map(([Key, Value]) => ({ Key, Value })),
       ObjectSizeGreaterThan: larger.trim() ? parseBytes(larger) : undefined,
       ObjectSizeLessThan: smaller.trim() ? parseBytes(smaller) : undefined,
     });
     return { ...rule, ID: rule.ID || undefined, Prefix: undefined, Filter };
   };
-  const preview = () => {
-    try {
-      return (
-        <Notice title="This rule also applies to existing objects">
-          <InWords rule={edited()} />
-        </Notice>
-      );
-    } catch {
-      return null;
-    }
-  };
+  const draft = attempt(edited).value;
   return (
     <EditDialog
       title={before ? "Edit lifecycle rule" : "Add lifecycle rule"}
       wide
+      impact={draft && <RuleImpact bucket={current.bucket} rule={draft} />}
       current={current}
       next={() => withRule(edited())}
     >
@@ -190,6 +201,7 @@ function EditRule({ current, rule: before, withRule }: RuleProps<Configuration, 
           <Field label="Or delete on a date (UTC)">
             <Input
               type="date"
+              max="9999-12-31"
               value={expiration?.Date?.slice(0, 10) ?? ""}
               onChange={(day) => set({ Expiration: day ? { Date: `${day}T00:00:00Z` } : undefined })}
             />
@@ -240,7 +252,6 @@ function EditRule({ current, rule: before, withRule }: RuleProps<Configuration, 
           onChange={(on) => set({ Expiration: on ? { ExpiredObjectDeleteMarker: true } : undefined })}
         />
       </fieldset>
-      {preview()}
     </EditDialog>
   );
 }
@@ -252,7 +263,7 @@ export function Lifecycle({ name }: { name: string }) {
         bucket={name}
         setting={lifecycle}
         title="Lifecycle rules"
-        about="The store applies them once a day, starting at midnight UTC."
+        about={`The store applies them once a day. The next run starts on ${exactTime(new Date().setUTCHours(24, 0, 0, 0))}.`}
         icon={CalendarClock}
         without="Objects and their versions are kept until somebody deletes them."
         rulesOf={(value) => value?.Rules ?? []}

@@ -1,6 +1,7 @@
 // Read-through migration: the bucket serves the objects of a bucket on another S3 server.
 import { Plus } from "lucide";
 import { useState } from "preact/hooks";
+import { parseAddress, parseBucket } from "../../lib/address";
 import { op } from "../../lib/admin";
 import { minikv, quote } from "../../lib/command";
 import { useQuery } from "../../lib/query";
@@ -18,13 +19,13 @@ function SetOrigin({ bucket }: { bucket: string }) {
     onChange: (value: string) => setOrigin({ ...origin, [name]: value }),
   });
   const { rest_url, s3_url } = session();
-  const flags = `--from ${quote(origin.endpoint)} --bucket ${quote(`${origin.from}=${bucket}`)} --endpoint ${quote(s3_url)}`;
+  const flags = `--from ${quote(origin.endpoint)} --bucket ${quote(`${parseAddress(origin.from).bucket}=${bucket}`)} --endpoint ${quote(s3_url)}`;
   return (
     <FormDialog
       title="Read through to another server"
       submit="Set origin"
       done="The bucket reads through to its origin"
-      onSubmit={() => op("origin/set", { bucket, ...origin })}
+      onSubmit={() => op("origin/set", { bucket, ...origin, from: parseBucket(origin.from) })}
       command={[
         "# This command also copies the bucket's settings. AWS_* has the origin's credentials.",
         `MINIKV_ENDPOINT=${quote(rest_url)} minikv import --read-through ${flags}`,

@@ -1,11 +1,12 @@
 // A setting that is a list of rules, each shown in words.
 import { type IconNode, Pencil, Plus, Trash2 } from "lucide";
 import type { ComponentChildren } from "preact";
+import { useRefusal } from "../../lib/permissions";
 import { Button } from "../../ui/Button";
 import { openDialog } from "../../ui/Dialog";
 import { Card } from "../../ui/Page";
 import { Empty, Loaded } from "../../ui/States";
-import type { Setting } from "./documents";
+import { mayRead, type Setting } from "./documents";
 import { type Current, EditDialog, useSetting } from "./Editor";
 
 export interface RuleProps<T, Rule> {
@@ -35,6 +36,7 @@ interface Props<T, Rule> {
 export function Rules<T, Rule>(props: Props<T, Rule>) {
   const { bucket, setting, title, rulesOf, withRules, describe, Edit } = props;
   const query = useSetting(bucket, setting);
+  if (useRefusal(mayRead(setting, bucket)) !== "") return null;
   const current = query.data as Current<T>;
   const rules = rulesOf(current?.value);
   const needs = { action: setting.action, resource: bucket };

@@ -1,6 +1,5 @@
 import { useState } from "preact/hooks";
 import { admin } from "../../lib/admin";
-import { listBuckets } from "../../lib/buckets";
 import { bytes, exactBytes, parseBytes, plural, visible } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { user } from "../../lib/session";
@@ -12,6 +11,7 @@ import { StorageRow } from "../storage/settings";
 import { DeleteRows } from "./Delete";
 import * as docs from "./documents";
 import { type Current, EditDialog, NumberField, Off, SettingRow } from "./Editor";
+import { EditLogging, LogTarget } from "./Logging";
 import { OriginRow } from "./Origin";
 import { type Quota, quota } from "./quota";
 import { SettingsTab } from "./SettingsTab";
@@ -178,48 +178,6 @@ function EditTags({ current }: { current: Current<{ TagSet: docs.Tag[] }> }) {
   );
 }
 
-function EditLogging({ current }: { current: Current<docs.Logging> }) {
-  const before = current.value?.LoggingEnabled;
-  const partition = before?.TargetObjectKeyFormat?.PartitionedPrefix;
-  const [enabled, setEnabled] = useState(true);
-  const [target, setTarget] = useState(before?.TargetBucket ?? "");
-  const [prefix, setPrefix] = useState(before?.TargetPrefix ?? `${current.bucket}/`);
-  const [source, setSource] = useState(partition ? (partition.PartitionDateSource ?? "EventTime") : "");
-  const buckets = useQuery(listBuckets, []);
-  const TargetObjectKeyFormat = source ? { PartitionedPrefix: { PartitionDateSource: source } } : undefined;
-  const next = () =>
-    enabled ? { LoggingEnabled: { TargetBucket: target.trim(), TargetPrefix: prefix, TargetObjectKeyFormat } } : {};
-  return (
-    <EditDialog title="Access logs" current={current} next={next}>
-      <Checkbox label="Log the requests to this bucket" value={enabled} onChange={setEnabled} />
-      {enabled && (
-        <>
-          <Field
-            label="Target bucket"
-            hint="Its ACL must let the log delivery group write, or its policy must allow logging.s3.amazonaws.com."
-          >
-            <Input value={target} onChange={setTarget} required suggestions={buckets.data?.map((b) => b.Name)} />
-          </Field>
-          <Field label="Prefix of the log objects">
-            <Input value={prefix} onChange={setPrefix} />
-          </Field>
-          <Field label="Folders by date">
-            <Select
-              value={source}
-              onChange={setSource}
-              options={[
-                ["", "None"],
-                ["EventTime", "By the time of the request"],
-                ["DeliveryTime", "By the time of delivery"],
-              ]}
-            />
-          </Field>
-        </>
-      )}
-    </EditDialog>
-  );
-}
-
 function EditPayer({ current }: { current: Current<{ Payer: string }> }) {
   const [on, setOn] = useState(current.value?.Payer === "Requester");
   return (
@@ -307,13 +265,7 @@ export function Settings({ name: bucket }: { name: string }) {
           Edit={EditLogging}
           title="Access logs"
           about="Writes a record of each request to a bucket, in AWS's format."
-          summary={(v) =>
-            v?.LoggingEnabled ? (
-              <code>{visible(`${v.LoggingEnabled.TargetBucket}/${v.LoggingEnabled.TargetPrefix}`)}</code>
-            ) : (
-              <Off />
-            )
-          }
+          summary={(v) => (v?.LoggingEnabled ? <LogTarget bucket={bucket} target={v.LoggingEnabled} /> : <Off />)}
         />
         {user().root && <StorageRow bucket={bucket} />}
         {user().root && <OriginRow bucket={bucket} />}

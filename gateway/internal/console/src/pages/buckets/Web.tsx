@@ -1,6 +1,7 @@
 // CORS and static website hosting.
 import { Globe, Signpost } from "lucide";
 import { useState } from "preact/hooks";
+import { parseKey } from "../../lib/address";
 import { duration, visible } from "../../lib/format";
 import { Checkbox, Choice, Field, Input, Select, TextArea } from "../../ui/Field";
 import { Card } from "../../ui/Page";
@@ -103,7 +104,7 @@ function EditWebsite({ current }: { current: Current<Website> }) {
     if (mode === "off") return undefined;
     return {
       IndexDocument: { Suffix: index },
-      ErrorDocument: error ? { Key: error } : undefined,
+      ErrorDocument: error ? { Key: parseKey(current.bucket, error) } : undefined,
       RoutingRules: before?.RoutingRules,
     };
   };

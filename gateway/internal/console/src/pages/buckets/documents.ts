@@ -2,6 +2,7 @@
 // and the equivalent command are made from the same value.
 import { aws } from "../../lib/command";
 import { ApiError } from "../../lib/http";
+import type { Permission } from "../../lib/permissions";
 import { s3 } from "../../lib/s3";
 import { parseXML, toXML, type XMLValue } from "../../lib/xml";
 
@@ -9,10 +10,16 @@ import { parseXML, toXML, type XMLValue } from "../../lib/xml";
 export interface Setting<T> {
   /** The IAM action that changes it. */
   action: string;
+  /** The permission to read it, if that is not the corresponding Get action. */
+  read?: Permission;
   load: (bucket: string, signal?: AbortSignal) => Promise<T | undefined>;
   save: (bucket: string, value: T | undefined) => Promise<unknown>;
   command: (bucket: string, value: T | undefined) => string;
 }
+
+/** The permission to read a setting. */
+export const mayRead = ({ action, read }: Pick<Setting<unknown>, "action" | "read">, bucket: string): Permission =>
+  read ?? { action: action.replace(":Put", ":Get"), resource: bucket };
 
 /** Lists whose items stand directly in their parent, with the name of an item. */
 const repeated: Record<string, string> = {
@@ -31,7 +38,7 @@ const repeated: Record<string, string> = {
 const wrapped: Record<string, string> = { TagSet: "Tag", RoutingRules: "RoutingRule", AccessControlList: "Grant" };
 /** Where a name that usually repeats is a single value. */
 const single = ["ObjectLockConfiguration/Rule", "Filter/Tag"];
-const numbers = /Days|Years|Seconds|^ObjectSize|^NewerNoncurrent/;
+const numbers = /Days|Years|Seconds|^ObjectSize|^NewerNoncurrent|^Priority/;
 const booleans = /^(BlockPublic|IgnorePublic|RestrictPublic|BucketKeyEnabled|ExpiredObjectDeleteMarker)/;
 const structures = /Configuration$|^(Filter|And|SimplePrefix|PartitionedPrefix|BucketLoggingStatus|Redirect)$/;
 
@@ -242,6 +249,19 @@ export interface LifecycleRule {
   Transitions?: { Days?: number; Date?: string; StorageClass: string }[];
   NoncurrentVersionTransitions?: { NoncurrentDays?: number; StorageClass: string }[];
 }
+
+export function filterOf({ Prefix, Filter }: LifecycleRule): RuleFilter {
+  const { Tag, And, ...rest } = Filter ?? {};
+  return { Prefix, Tags: Tag && [Tag], ...rest, ...And };
+}
+
+/** S3 wants a single condition by itself, and several inside And. */
+export function toFilter({ Tags = [], ...rest }: RuleFilter): LifecycleRule["Filter"] {
+  const conditions = Tags.length + Object.values(rest).filter((v) => v !== undefined).length;
+  if (conditions > 1) return { And: { ...rest, Tags: Tags.length > 0 ? Tags : undefined } };
+  return conditions === 0 ? { Prefix: "" } : { ...rest, Tag: Tags[0] };
+}
+
 export interface Lifecycle {
   Rules: LifecycleRule[];
   TransitionDefaultMinimumObjectSize?: string;
@@ -276,6 +296,16 @@ export const lifecycle: Setting<Lifecycle> = {
     return lifecycleRules.command(bucket, value && { Rules: value.Rules }) + (size ? ` --${minimumSize} ${size}` : "");
   },
 };
+
+/** A rule also has members that the console only passes on. */
+export type ReplicationRule = Pick<LifecycleRule, "ID" | "Status" | "Prefix" | "Filter">;
+export const replication = xmlSetting<{ Role?: string; Rules: ReplicationRule[] }>(
+  "replication",
+  "ReplicationConfiguration",
+  "s3:PutReplicationConfiguration",
+  "bucket-replication",
+  "replication-configuration",
+);
 
 /** The policy stays text, so that the user's formatting is kept. */
 export const policy: Setting<string> = {

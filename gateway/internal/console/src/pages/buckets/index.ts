@@ -1,7 +1,5 @@
-import { Database, Plus } from "lucide";
+import { Database } from "lucide";
 import type { Area } from "../../lib/area";
-import { listBuckets } from "../../lib/buckets";
-import { href } from "../../lib/router";
 
 export const buckets: Area = {
   routes: {
@@ -15,19 +13,7 @@ export const buckets: Area = {
     "buckets/*/web": async () => (await import("./Web")).Web,
     "buckets/*/uploads": async () => (await import("./Uploads")).Uploads,
   },
-  menu: [{ section: "Storage", label: "Buckets", icon: Database, path: "buckets" }],
-  destinations: async (signal) => [
-    {
-      kind: "Action",
-      label: "Create bucket",
-      icon: Plus,
-      go: async () => (await import("./CreateBucket")).createBucket(),
-    },
-    ...(await listBuckets(signal)).map(({ Name }) => ({
-      kind: "Bucket",
-      label: Name,
-      icon: Database,
-      go: href(["buckets", Name]),
-    })),
-  ],
+  menu: [{ section: "", label: "Buckets", icon: Database, path: "buckets" }],
+  destinations: async (signal) => (await import("./search")).destinations(signal),
+  search: async (text, signal) => (await import("./search")).searchObjects(text, signal),
 };

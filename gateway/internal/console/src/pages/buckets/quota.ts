@@ -15,6 +15,7 @@ interface Usage {
 
 export const quota: Setting<Quota> = {
   action: "usage:PutQuota",
+  read: { action: "usage:ListUsage" },
   load: async (bucket, signal) => {
     const usage = await admin<Usage>("usage/ListUsage", { Prefix: bucket, MaxItems: 1 }, signal);
     const found = usage.Buckets?.find((b) => b.BucketName === bucket);

@@ -1,25 +1,26 @@
-import { ClipboardList, RotateCw } from "lucide";
+import { ClipboardList, Download, RotateCw } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { aws } from "../../lib/command";
-import { exactTime, plural, visible } from "../../lib/format";
+import { csvCell, saveCSV, saveFile } from "../../lib/export";
+import { exactTime, inputTime, plural, visible, zoneName } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { param, setParams } from "../../lib/router";
 import { Button } from "../../ui/Button";
 import { CodeBlock } from "../../ui/Command";
 import { Filter, Input, Segmented } from "../../ui/Field";
+import { Menu } from "../../ui/Menu";
 import { Card, Drawer, Page } from "../../ui/Page";
 import { Empty, Loaded, NoMatch } from "../../ui/States";
-import { Table } from "../../ui/Table";
+import { type Column, Table } from "../../ui/Table";
 import { Facts, Status } from "../../ui/Values";
-import { type AuditRecord, readAudit } from "./records";
+import { type AuditRecord, isReading, readAudit } from "./records";
+import "../live/live.css";
 import "./cluster.css";
 
 const targetOf = (r: AuditRecord) => [r.bucket, r.key].filter(Boolean).join("/") || (r.resource ?? "");
 /** For the admin API, the operation is only the service, and the action says what was done. */
 const operationOf = (r: AuditRecord) => (r.action && !r.action.startsWith("s3:") ? r.action : r.operation) || "Unknown";
-const reading =
-  /^(\w+:)?(Get|List|Head|Check|Simulate|Describe)|^(admin:)?(get|head|range|find|zip|console-ticket|status|settings|top|trace|log)$|\/(list|status|show|history|levels|plan)$/;
 const callerOf = (r: AuditRecord) => r.caller?.replace(/^arn:aws:\w+::\d+:/, "") ?? r.access_key ?? "unknown";
 
 function Result({ record: { allowed, status = 200, code } }: { record: AuditRecord }) {
@@ -28,10 +29,48 @@ function Result({ record: { allowed, status = 200, code } }: { record: AuditReco
 }
 
 const views: Record<string, (r: AuditRecord) => boolean> = {
-  "": (r) => !reading.test(operationOf(r)),
+  "": (r) => !isReading(operationOf(r)),
   denied: (r) => r.status === 401 || r.status === 403,
   all: () => true,
 };
+
+/** The URL has the time in UTC, so that a link means the same to everyone. */
+function Until({ value }: { value: Date | "" }) {
+  const [typed, setTyped] = useState("");
+  const change = (text: string) => {
+    setTyped(text);
+    setParams({ until: text && new Date(text).toISOString().slice(0, 19) });
+  };
+  const shown = value && (Date.parse(typed) === value.getTime() ? typed : inputTime(value));
+  return <Input type="datetime-local" step={1} max="9999-01-01T00:00" label="Until" value={shown} onChange={change} />;
+}
+
+function Export({ records }: { records: AuditRecord[] }) {
+  const name = `audit-log-${inputTime(records[0]?.time ?? 0).slice(0, 10)}`;
+  const asCSV = () => {
+    const fields = [...new Set(records.flatMap(Object.keys))] as (keyof AuditRecord)[];
+    const line = (values: unknown[]) =>
+      `${values.map((v = "") => csvCell(typeof v === "string" ? v : JSON.stringify(v))).join(",")}\r\n`;
+    saveCSV(`${name}.csv`, [line(fields), ...records.map((r) => line(fields.map((field) => r[field])))]);
+  };
+  const asJSON = () =>
+    saveFile(
+      `${name}.jsonl`,
+      "application/jsonl",
+      records.map((r) => `${JSON.stringify(r)}\n`),
+    );
+  const found = plural(records.length, "record");
+  return (
+    <Menu
+      items={[
+        { label: `${found} as CSV`, icon: Download, run: asCSV },
+        { label: `${found} as JSON Lines`, icon: Download, run: asJSON },
+      ]}
+    >
+      Export
+    </Menu>
+  );
+}
 
 function Records({ target }: { target: string }) {
   const [filter, until, view] = [
@@ -52,7 +91,7 @@ function Records({ target }: { target: string }) {
     [r.caller, r.access_key, targetOf(r), operationOf(r), r.address, r.request_id]
       .join(" ")
       .toLowerCase()
-      .includes(search.toLowerCase());
+      .includes(search.toLowerCase().replace(/^s3:\/\//, ""));
   const query = useQuery(
     (signal) => readAudit(target, end(), match, depth, signal),
     [target, until, search, view, depth],
@@ -79,16 +118,11 @@ function Records({ target }: { target: string }) {
           ]}
         />
         <div class="row until">
-          <span class="muted small nowrap">Until (UTC)</span>
-          <Input
-            type="datetime-local"
-            step={1}
-            label="Until (UTC)"
-            value={until}
-            onChange={(value) => setParams({ until: value })}
-          />
+          <span class="muted small nowrap">Until ({zoneName(end())})</span>
+          <Until value={until && end()} />
         </div>
         <Button kind="quiet" icon={RotateCw} label="Reload" onClick={query.reload} />
+        {!!query.data?.records.length && <Export records={query.data.records} />}
       </div>
       <Card flush>
         <Loaded query={query}>
@@ -103,26 +137,31 @@ function Records({ target }: { target: string }) {
                   scanned > 0 ? (
                     <NoMatch clear={() => setParams({ filter: undefined, show: "all" })} />
                   ) : (
-                    <Empty icon={ClipboardList} title="No records on this day">
+                    <Empty icon={ClipboardList} title={`No records since ${exactTime(end().setUTCHours(0, 0, 0, 0))}`}>
                       Gateways deliver their records at the interval of the setting access-logs.interval.
                     </Empty>
                   )
                 }
-                columns={[
-                  {
-                    title: "Operation",
-                    cell: (r) => (
-                      <button type="button" class="link" onClick={() => setOpen(r)}>
-                        {operationOf(r)}
-                      </button>
-                    ),
-                  },
-                  { title: "Result", cell: (r) => <Result record={r} /> },
-                  { title: "Time (UTC)", cell: (r) => <span class="nowrap">{r.time.slice(11, 19)}</span> },
-                  { title: "Caller", cell: (r) => visible(callerOf(r)) },
-                  { title: "Resource", cell: (r) => visible(targetOf(r)) || undefined },
-                  { title: "Address", optional: true, cell: (r) => r.address },
-                ]}
+                columns={(
+                  [
+                    {
+                      title: "Operation",
+                      cell: (r) => (
+                        <button type="button" class="link nowrap" onClick={() => setOpen(r)}>
+                          {operationOf(r)}
+                        </button>
+                      ),
+                    },
+                    { title: "Result", cell: (r) => <Result record={r} /> },
+                    { title: "Time", cell: (r) => <span class="nowrap">{exactTime(r.time)}</span> },
+                    { title: "Caller", cell: (r) => <span class="audit-caller">{visible(callerOf(r))}</span> },
+                    {
+                      title: "Resource",
+                      cell: (r) => (targetOf(r) ? <span class="clamped">{visible(targetOf(r))}</span> : undefined),
+                    },
+                    { title: "Address", optional: true, cell: (r) => <span class="nowrap">{r.address}</span> },
+                  ] satisfies Column<AuditRecord>[]
+                ).slice(0, open ? 3 : undefined)}
               />
               <div class="table-more row wrap small">
                 <span class="muted">
@@ -131,7 +170,7 @@ function Records({ target }: { target: string }) {
                   {unreadable > 0 && ` ${plural(unreadable, "line")} could not be read.`}
                 </span>
                 <Button onClick={more ? () => setDepth(depth * 2) : dayBefore}>
-                  {more ? "Search further back" : "Previous day"}
+                  {more ? "Search further back" : "Earlier records"}
                 </Button>
               </div>
             </>

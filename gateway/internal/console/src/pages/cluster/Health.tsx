@@ -1,5 +1,6 @@
 // Why the store is not healthy, and what to do about it.
 import type { StatusAnswer } from "../../lib/ops.gen";
+import { href, route } from "../../lib/router";
 import { Notice } from "../../ui/States";
 
 export const sentence = (text: string): string => {
@@ -27,16 +28,54 @@ function remedies({ nodes, volumes, coordinators, counts, differences }: StatusA
   ].filter((line) => typeof line === "string");
 }
 
+/** The pages that resolve problems, by status code. The first match applies. */
+const pages: [codes: RegExp, path: string, label: string][] = [
+  [/^(metadata-damaged|volume-damaged|replicas-|data-(lost|unreadable)|objects-|space-)/, "maintenance", "Maintenance"],
+  [/^(rebuild-|failure-domain|shards-under)/, "rebalance", "Rebalancing"],
+  [/^(disk-|pool-|volume-(?!unreachable)|metadata-copies)|-full$/, "disks", "Disks and pools"],
+  [/^(keyring-|ring-key)/, "encryption", "Encryption"],
+  [/^settings-/, "settings", "Settings"],
+  [/^more-workers/, "deliveries", "Deliveries"],
+  [/^(worker-|staging-)/, "log", "Log"],
+  [/./, "nodes", "Nodes"],
+];
+
+/** A problem's bucket and worker are named only in its message, and a note has no code. */
+function pageOf({ code = "", message }: Warning): [path: string[], label: string] | undefined {
+  const logged = /access logs of bucket ([\w.-]+)/.exec(message)?.[1];
+  if (logged) return [["buckets", logged, "settings"], `Settings of ${logged}`];
+  const bucket = /^(changes|replication|pair|delivery)-/.test(code) && /bucket ([\w.-]+)/.exec(message)?.[1];
+  if (bucket) {
+    const tab = code === "pair-stuck" || message.includes(" replicate/") ? "Replication" : "Notifications";
+    return [["buckets", bucket, tab.toLowerCase()], `${tab} of ${bucket}`];
+  }
+  const page = pages.find(([codes]) => codes.test(code));
+  if (page) return [[page[1]], page[2]];
+  if (/minikv (disk|pool|storage) /.test(message)) return [["disks"], "Disks and pools"];
+  return /minikv (resume|clock|verify) ?/.test(message) ? [["maintenance"], "Maintenance"] : undefined;
+}
+
+interface Warning {
+  code?: string;
+  message: string;
+}
+
+function Linked(warning: Warning) {
+  const [path, label] = pageOf(warning) ?? [];
+  if (!path || href(path) === href(route.value.path)) return <>{sentence(warning.message)}</>;
+  const text = warning.message
+    .replace(/: see minikv [\w .-]+$/, "")
+    .replace(/^the worker replicate\/\S+/, "the replication");
+  return (
+    <>
+      {sentence(text)} Go to <a href={href(path)}>{label}</a>.
+    </>
+  );
+}
+
 export function Health({ status }: { status: StatusAnswer }) {
   const unavailable = status.health === "unavailable";
   const advice = remedies(status);
-  const list = (lines: string[]) => (
-    <ul>
-      {lines.map((line) => (
-        <li key={line}>{sentence(line)}</li>
-      ))}
-    </ul>
-  );
   return (
     <>
       {status.health !== "healthy" && (
@@ -48,15 +87,29 @@ export function Health({ status }: { status: StatusAnswer }) {
               : "The store is degraded, but serves all requests"
           }
         >
-          {list(status.reasons)}
+          <ul>
+            {status.problems.map((problem) => (
+              <li key={problem.message}>
+                <Linked {...problem} />
+              </li>
+            ))}
+          </ul>
           {advice.length > 0 && <strong>What to do</strong>}
-          {advice.length > 0 && list(advice)}
+          {advice.length > 0 && (
+            <ul>
+              {advice.map((line) => (
+                <li key={line}>{line}</li>
+              ))}
+            </ul>
+          )}
         </Notice>
       )}
       {status.notes && status.notes.length > 0 && (
         <Notice>
           {status.notes.map((note) => (
-            <p key={note}>{sentence(note)}</p>
+            <p key={note}>
+              <Linked message={note} />
+            </p>
           ))}
         </Notice>
       )}

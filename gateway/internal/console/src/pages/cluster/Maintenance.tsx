@@ -1,6 +1,7 @@
 import { Archive, FileCheck2, type IconNode, ListChecks, Recycle, ShieldCheck, Wrench } from "lucide";
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
+import { parseBucket } from "../../lib/address";
 import { op } from "../../lib/admin";
 import { type Flags, minikv } from "../../lib/command";
 import { bytes, exactTime, parseBytes, plural } from "../../lib/format";
@@ -84,8 +85,8 @@ function CheckContents() {
     <StartJob
       title="Check object contents"
       operation="verify/contents"
-      request={() => ({ bucket, bytes_per_second: rate() })}
-      flags={() => ({ bucket: bucket || undefined, limit: rate() })}
+      request={() => ({ bucket: parseBucket(bucket), bytes_per_second: rate() })}
+      flags={() => ({ bucket: parseBucket(bucket) || undefined, limit: rate() })}
     >
       <Field label="Bucket">
         <Input value={bucket} onChange={setBucket} placeholder="All buckets" />

@@ -1,9 +1,9 @@
 import { ArrowDownToLine, Crown, Plus, RotateCcw, Trash2, Weight as WeightIcon } from "lucide";
 import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
-import { bytes, count, duration, plural } from "../../lib/format";
+import { count, duration, plural } from "../../lib/format";
 import { isCluster, useStatus } from "../../lib/health";
-import type { NodeVolume, StatusAnswer, StatusCoordinator, StatusNode, StatusVolume } from "../../lib/ops.gen";
+import type { NodeVolume, StatusAnswer, StatusCoordinator, StatusNode } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { Button, LinkButton } from "../../ui/Button";
@@ -14,7 +14,7 @@ import { Card, Page } from "../../ui/Page";
 import { ErrorNotice, Loaded } from "../../ui/States";
 import { Table } from "../../ui/Table";
 import { runAction } from "../../ui/Toast";
-import { Badge, Meter, Status, Time } from "../../ui/Values";
+import { Badge, Status, Time } from "../../ui/Values";
 import { Health } from "./Health";
 import { AddCoordinator, AddNode, Drain, Remove, RemoveCoordinator, Weight } from "./NodeActions";
 import "./cluster.css";
@@ -62,6 +62,13 @@ function Clock({ node: { up, clock_ahead_seconds: ahead = 0 } }: { node: StatusN
   return <Status tone="warn">{`${duration(Math.abs(ahead))} ${ahead > 0 ? "ahead" : "behind"}`}</Status>;
 }
 
+function NodeState({ up, volumes }: { up: boolean; volumes: NodeVolume[] }) {
+  if (!up) return <Status tone="bad">Down</Status>;
+  if (volumes.length === 0 || volumes.some((v) => v.state === "in")) return <Status tone="good">Up</Status>;
+  if (!volumes.some((v) => v.state === "draining")) return <Status tone="info">Out of service</Status>;
+  return <Status tone="info">{volumes.some((v) => v.shards > 0) ? "Draining" : "Drained"}</Status>;
+}
+
 function NodeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolume[] }) {
   const nodes = status.nodes.toSorted((a, b) => (a.zone ?? "").localeCompare(b.zone ?? ""));
   const certificate = (n: StatusNode) => n.certificates?.toSorted((a, b) => a.not_after.localeCompare(b.not_after))[0];
@@ -81,7 +88,7 @@ function NodeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolum
             </div>
           ),
         },
-        { title: "State", cell: (n) => <Status tone={n.up ? "good" : "bad"}>{n.up ? "Up" : "Down"}</Status> },
+        { title: "State", cell: (n) => <NodeState up={n.up} volumes={placed.filter((v) => v.node === n.node)} /> },
         { title: "Zone", sort: (n) => n.zone ?? "", cell: (n) => n.zone },
         {
           title: "Roles",
@@ -92,6 +99,11 @@ function NodeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolum
               ))}
             </div>
           ),
+        },
+        {
+          title: "Shards",
+          numeric: true,
+          cell: (n) => count(status.volumes.reduce((sum, v) => sum + (v.node === n.node ? v.shards : 0), 0)),
         },
         { title: "Version", optional: true, cell: (n) => n.version },
         { title: "Clock", optional: true, cell: (n) => <Clock node={n} /> },
@@ -126,62 +138,6 @@ function NodeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolum
           cell: (n) =>
             isCluster(status) && <NodeMenu node={n.node} volumes={placed.filter((v) => v.node === n.node)} />,
         },
-      ]}
-    />
-  );
-}
-
-function VolumeState({ volume: v, placement }: { volume: StatusVolume; placement?: NodeVolume }) {
-  if (!v.up) return <Status tone="bad">{placement?.state === "out" ? "Down, replaced" : "Down"}</Status>;
-  if (placement?.state === "draining") return <Status tone="info">{v.shards > 0 ? "Draining" : "Drained"}</Status>;
-  if (placement && placement.state !== "in") return <Status tone="info">Out of service</Status>;
-  if (v.full || v.slow) return <Status tone="warn">{v.full ? "Full" : "Slow"}</Status>;
-  return <Status tone="good">In service</Status>;
-}
-
-function VolumeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolume[] }) {
-  const placement = (v: StatusVolume) => placed.find((p) => p.volume === v.number);
-  const problems = (v: StatusVolume) => {
-    const missing = placement(v)?.missing;
-    const found = [
-      v.damaged > 0 && plural(v.damaged, "damaged range"),
-      missing && plural(missing, "missing replica"),
-    ].filter(Boolean);
-    return found.length > 0 ? <Status tone="warn">{found.join(", ")}</Status> : v.up && "None";
-  };
-  return (
-    <Table
-      label="Volumes"
-      rows={status.volumes}
-      rowKey={(v) => v.number}
-      columns={[
-        {
-          title: "Volume",
-          sort: (v) => v.number,
-          cell: (v) => (
-            <>
-              <strong>Volume {v.number}</strong> <span class="muted">on {v.node}</span>
-            </>
-          ),
-        },
-        { title: "State", cell: (v) => <VolumeState volume={v} placement={placement(v)} /> },
-        {
-          title: "Space",
-          width: 320,
-          sort: (v) => v.free,
-          cell: (v) =>
-            v.up && (
-              <div class="row space">
-                <Meter value={v.used} max={v.used + v.free} label={`Space in use on volume ${v.number}`} warn />
-                <span class="small nowrap">
-                  {bytes(v.used)} used, {bytes(v.free)} free
-                </span>
-              </div>
-            ),
-        },
-        { title: "Shards", numeric: true, sort: (v) => v.shards, cell: (v) => count(v.shards) },
-        { title: "Blobs", numeric: true, optional: true, sort: (v) => v.blobs, cell: (v) => v.up && count(v.blobs) },
-        { title: "Damage", cell: problems },
       ]}
     />
   );
@@ -288,7 +244,7 @@ export function Nodes() {
   return (
     <Page
       title="Nodes"
-      description="The store's processes, their disks, and the Raft group that holds the metadata."
+      description="The store's processes, and the Raft group that holds the metadata."
       command={minikv(["status"])}
       actions={add}
     >
@@ -297,18 +253,10 @@ export function Nodes() {
           <>
             <Health status={s} />
             {s.leader && (
-              <ErrorNotice error={list.error} retry={list.reload} note="It is unknown which volumes are draining." />
+              <ErrorNotice error={list.error} retry={list.reload} note="It is unknown which nodes are draining." />
             )}
-            <Card title="Nodes" flush>
+            <Card title="Nodes" actions={<LinkButton href={href(["disks"])}>Manage disks</LinkButton>} flush>
               <NodeTable status={s} placed={list.data ?? []} />
-            </Card>
-            <Card
-              title="Volumes"
-              description={`Each disk has one volume. Each of ${plural(s.shards, "replicated shard")} is stored on ${plural(s.replication, "volume")}.`}
-              actions={<LinkButton href={href(["disks"])}>Manage disks</LinkButton>}
-              flush
-            >
-              <VolumeTable status={s} placed={list.data ?? []} />
             </Card>
             {inCluster ? (
               <Card

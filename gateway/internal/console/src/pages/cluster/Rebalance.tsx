@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
 import { bytes, count, duration, exactBytes, parseBytes, plural } from "../../lib/format";
-import { isCluster, useStatus } from "../../lib/health";
+import { canRebalance, useStatus } from "../../lib/health";
 import type { Pool, RebalanceAnswer } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
 import { Button } from "../../ui/Button";
@@ -282,7 +282,7 @@ function ClusterRebalance() {
 
 export function Rebalance() {
   const status = useStatus();
-  if (status.data && (isCluster(status.data) || status.data.volumes.length > 1)) return <ClusterRebalance />;
+  if (status.data && canRebalance(status.data)) return <ClusterRebalance />;
   return (
     <Page title="Rebalancing" description="In a cluster, shards move so that all volumes are about equally full.">
       <Loaded query={status}>{() => <HowToGrow />}</Loaded>

@@ -1,6 +1,6 @@
 import { ChartLine, ClipboardList, HardDrive, Scale, Send, Server, SlidersHorizontal, Wrench } from "lucide";
 import type { Area } from "../../lib/area";
-import { serverInfo as needs } from "../../lib/health";
+import { canRebalance, serverInfo as needs } from "../../lib/health";
 
 export const cluster: Area = {
   routes: {
@@ -14,19 +14,48 @@ export const cluster: Area = {
     audit: async () => (await import("./Audit")).Audit,
   },
   menu: [
-    { section: "Cluster", label: "Nodes", icon: Server, path: "nodes", needs },
-    { section: "Cluster", label: "Disks and pools", icon: HardDrive, path: "disks", needs },
-    { section: "Cluster", label: "Rebalancing", icon: Scale, path: "rebalance", needs },
-    { section: "Cluster", label: "Maintenance", icon: Wrench, path: "maintenance", needs },
-    { section: "Cluster", label: "Settings", icon: SlidersHorizontal, path: "settings", needs },
+    { section: "Cluster", label: "Nodes", icon: Server, path: "nodes", keywords: "servers raft quorum drain", needs },
+    {
+      section: "Cluster",
+      label: "Disks and pools",
+      icon: HardDrive,
+      path: "disks",
+      keywords: "drives volumes capacity space erasure coding",
+      needs,
+    },
+    { section: "Cluster", label: "Rebalancing", icon: Scale, path: "rebalance", needs, when: canRebalance },
+    {
+      section: "Cluster",
+      label: "Maintenance",
+      icon: Wrench,
+      path: "maintenance",
+      keywords: "backup verify repair heal scrub compact jobs",
+      needs,
+    },
+    {
+      section: "Cluster",
+      label: "Settings",
+      icon: SlidersHorizontal,
+      path: "settings",
+      keywords: "configuration",
+      needs,
+    },
     {
       section: "Monitoring",
       label: "Metrics",
       icon: ChartLine,
       path: "metrics",
+      keywords: "graphs prometheus",
       needs: { action: "admin:Prometheus" },
     },
-    { section: "Monitoring", label: "Deliveries", icon: Send, path: "deliveries", needs },
+    {
+      section: "Monitoring",
+      label: "Deliveries",
+      icon: Send,
+      path: "deliveries",
+      keywords: "webhooks events targets workers",
+      needs,
+    },
     { section: "Monitoring", label: "Audit log", icon: ClipboardList, path: "audit", needs },
   ],
 };

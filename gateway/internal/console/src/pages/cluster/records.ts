@@ -77,3 +77,12 @@ export async function readAudit(
   page.records.sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
   return { ...page, more: read < keys.length };
 }
+
+const reads = [
+  /^(\w+[:/])?(Get|List|Head|Check|Simulate|Describe)/,
+  /^(admin:)?(get|head|range|find|zip|console-ticket|status|settings|top|trace|log|replicate\/(verify|wait))$/,
+  /\/(list|status|show|history|levels|plan|jobs|deleted|diff|changes|stat|usage|targets|find|zip)$/,
+];
+
+/** Whether an operation of any API changes nothing. */
+export const isReading = (operation: string): boolean => reads.some((names) => names.test(operation));

@@ -1,6 +1,7 @@
 // A bucket's notification rules, and the state of their delivery.
 import { Bell } from "lucide";
 import { useState } from "preact/hooks";
+import { parseKey } from "../../lib/address";
 import { op } from "../../lib/admin";
 import { aws } from "../../lib/command";
 import { visible } from "../../lib/format";
@@ -40,7 +41,7 @@ function EditRule({ current, rule, withRule }: RuleProps<Rule[], Rule>) {
   const arn = draft.arn || ([...options.keys()][0] ?? "");
   const next = () => {
     if (draft.events.length === 0) throw new Error("Choose at least one event.");
-    return withRule({ ...draft, arn: arn.trim() });
+    return withRule({ ...draft, arn: arn.trim(), prefix: parseKey(current.bucket, draft.prefix) });
   };
   return (
     <EditDialog

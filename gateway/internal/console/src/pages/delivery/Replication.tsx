@@ -11,8 +11,10 @@ import { Menu } from "../../ui/Menu";
 import { Card } from "../../ui/Page";
 import { Empty, Loaded, Notice, type Tone } from "../../ui/States";
 import { Table } from "../../ui/Table";
+import { toastError } from "../../ui/Toast";
 import { Facts, Name, Status, Time } from "../../ui/Values";
 import { SettingsTab } from "../buckets/SettingsTab";
+import { editReplicationRule } from "./EditReplicationRule";
 import {
   AddReplication,
   EditRemote,
@@ -26,7 +28,7 @@ import {
 import { Role } from "./Standby";
 import { lagText } from "./WorkerTable";
 
-const needs = { action: "admin:SetBucketTarget" };
+const mayChange = (bucket: string) => ({ action: "admin:SetBucketTarget", resource: `arn:aws:s3:::${bucket}` });
 
 const states: Record<string, [Tone, string]> = {
   "in-sync": ["good", "In sync"],
@@ -65,6 +67,7 @@ function StateFacts({ state: s }: { state: State }) {
 }
 
 function Problems({ state: s }: { state: State }) {
+  const needs = mayChange(s.bucket);
   const skip = (key?: string) => openDialog(<SkipParked replication={s} objectKey={key} />);
   return (
     <>
@@ -138,14 +141,25 @@ function RuleTable({ rules }: { rules: ReplicationRule[] }) {
     const filters = [...(prefix ? [`${prefix}*`] : []), ...Object.entries(tags).map((tag) => tag.join("="))];
     return <span class="wraps">{visible(filters.join(", ")) || "All"}</span>;
   };
-  const remove = (r: ReplicationRule) => (
-    <Button
-      kind="quiet"
-      icon={Trash2}
-      label={`Remove the rule ${visible(r.id)}`}
-      needs={needs}
-      onClick={() => openDialog(<RemoveRule rule={r} last={rules.length === 1} />)}
-    />
+  const edit = ({ bucket, id }: ReplicationRule) =>
+    editReplicationRule(bucket, id, !rules.some((r) => r.enabled && r.id !== id)).catch(toastError);
+  const actions = (r: ReplicationRule) => (
+    <>
+      <Button
+        kind="quiet"
+        icon={Pencil}
+        label={`Edit the rule ${visible(r.id)}`}
+        needs={{ action: "s3:PutReplicationConfiguration", resource: r.bucket }}
+        onClick={() => edit(r)}
+      />
+      <Button
+        kind="quiet"
+        icon={Trash2}
+        label={`Remove the rule ${visible(r.id)}`}
+        needs={mayChange(r.bucket)}
+        onClick={() => openDialog(<RemoveRule rule={r} last={rules.length === 1} />)}
+      />
+    </>
   );
   return (
     <div class="card">
@@ -158,7 +172,7 @@ function RuleTable({ rules }: { rules: ReplicationRule[] }) {
           { title: "Objects", cell: objects },
           { title: "Existing objects", cell: (r) => (r.existing ? "Sent" : "Not sent") },
           { title: "Deletions", cell: (r) => (r.deletes ? "Sent" : "Not sent") },
-          { title: "", cell: remove },
+          { title: "", cell: actions },
         ]}
       />
     </div>
@@ -166,6 +180,7 @@ function RuleTable({ rules }: { rules: ReplicationRule[] }) {
 }
 
 function RemoteCard({ remote, rules, state }: { remote: Remote; rules: ReplicationRule[]; state?: State }) {
+  const needs = mayChange(remote.bucket);
   const sends = state && (!state.pair || state.pair.role === "primary");
   const actions = (
     <>
@@ -197,8 +212,11 @@ function RemoteCard({ remote, rules, state }: { remote: Remote; rules: Replicati
     </>
   );
   const url = <span class="wraps">{visible(`${remote.endpoint}/${remote.remote_bucket}`)}</span>;
+  // Remotes that mc has added are named by a random ID.
+  const unnamed = /^[0-9a-f]{8}[0-9a-f-]*$/.test(remote.name ?? "");
+  const title = unnamed ? `${remote.remote_bucket} at ${remote.endpoint?.replace(/^\w+:\/\//, "")}` : remote.name;
   return (
-    <Card title={remote.name} description={url} actions={actions}>
+    <Card title={title} description={unnamed ? `Remote ${remote.name}` : url} actions={actions}>
       {state?.pair && <Role pair={state.pair} />}
       {sends && <StateFacts state={state} />}
       {state ? <Problems state={state} /> : <p class="muted">No enabled rule uses this remote.</p>}
@@ -224,7 +242,7 @@ export function Replication({ name: bucket }: { name: string }) {
     <Button
       kind="primary"
       icon={Plus}
-      needs={needs}
+      needs={mayChange(bucket)}
       onClick={() => openDialog(<AddReplication bucket={bucket} remotes={usable} />)}
     >
       Add replication

@@ -1,14 +1,17 @@
 // The dialogs that set up, check and repair the replication of a bucket.
 import { useState } from "preact/hooks";
+import { parseBucket, parseKey } from "../../lib/address";
 import { op, stream } from "../../lib/admin";
 import { minikv } from "../../lib/command";
 import { count, exactBytes, parseBytes, plural, visible } from "../../lib/format";
+import { messageOf } from "../../lib/http";
 import type { Remote, ReplicaEvent, ReplicaReport, Replication, ReplicationRule } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
 import { ShowCommand } from "../../ui/Command";
 import { Dialog, FormDialog, openDialog } from "../../ui/Dialog";
 import { Checkbox, Field, Input, Select, TextArea } from "../../ui/Field";
 import { RaisesFormatLevel } from "../../ui/FormatLevel";
+import { Impact } from "../../ui/Impact";
 import { Loaded, Notice } from "../../ui/States";
 import { Table } from "../../ui/Table";
 import { Name } from "../../ui/Values";
@@ -44,19 +47,23 @@ export function AddReplication({ bucket, remotes }: { bucket: string; remotes: R
     allow_unversioned: false,
     allow_unencrypted: false,
   });
-  const { existing, limit, prefix, deletes, old, ...remote } = f;
+  const { existing, limit, prefix: typed, deletes, old, ...remote } = f;
   const endpoint = remote.endpoint.replace(/\/+$/, "");
   const add = async () => {
-    const where = existing ? { name: existing } : { ...remote, endpoint, bandwidth: limitOf(limit) };
+    const prefix = parseKey(bucket, typed);
+    const where = existing
+      ? { name: existing }
+      : { ...remote, endpoint, remote_bucket: parseBucket(f.remote_bucket), bandwidth: limitOf(limit) };
     await op("replicate/add", { bucket, prefix, no_deletes: !deletes, no_existing: !old, ...where });
   };
   const command = () => {
+    const prefix = parseKey(bucket, typed);
     const words = ["replicate", "add", prefix ? `${bucket}/${prefix}` : bucket];
     const flags = { "no-deletes": !deletes, "no-existing": !old };
     if (existing) return minikv([...words, existing], flags);
     return [
       credentialsComment,
-      minikv([...words, `${endpoint || "URL"}/${f.remote_bucket}`], {
+      minikv([...words, `${endpoint || "URL"}/${parseBucket(f.remote_bucket)}`], {
         ...flags,
         name: f.name || undefined,
         bandwidth: limitOf(limit) || undefined,
@@ -214,6 +221,42 @@ interface Props {
   replication: Replication;
 }
 
+/** Compares both sides. That can take hours, so the user may accept before it ends. */
+function ResyncImpact({ bucket, remote, deletes }: { bucket: string; remote: string; deletes: boolean }) {
+  const none = { count: 0, examples: [] as string[] };
+  const [found, setFound] = useState({ Overwrites: none, Deletes: none, Adds: none });
+  const onEvent = ({ difference: d }: ReplicaEvent) => {
+    if (!d) return;
+    const verb = d.kind === "missing" ? "Adds" : d.kind === "extra" ? "Deletes" : "Overwrites";
+    setFound((old) => ({
+      ...old,
+      [verb]: { count: old[verb].count + 1, examples: [...old[verb].examples, d.key].slice(0, 3) },
+    }));
+  };
+  const { data, error } = useQuery(
+    (signal) => stream<ReplicaEvent, ReplicaReport>("replicate/verify", { bucket, remote }, onEvent, signal),
+    [],
+    { manual: true },
+  );
+  const effects = Object.entries(found).filter(([verb, { count }]) => count > 0 && (deletes || verb !== "Deletes"));
+  const harmless = !!data && effects.every(([verb]) => verb === "Adds");
+  return (
+    <Impact tone={harmless ? "info" : "warn"} accept={!harmless && !deletes && "Overwrite the objects at the remote"}>
+      {!data && <p>{error === undefined ? "Comparing both sides…" : `The comparison failed: ${messageOf(error)}`}</p>}
+      {effects.map(([verb, { count, examples }]) => (
+        <p key={verb}>
+          <strong>
+            {verb} {!data && "at least "}
+            {plural(count, "object")}
+          </strong>
+          {count > examples.length ? ", such as" : ":"} {visible(examples.join(", "))}
+        </p>
+      ))}
+      {harmless && <p>The comparison found nothing to overwrite{deletes && " or delete"}.</p>}
+    </Impact>
+  );
+}
+
 export function Resync({ replication: { bucket, remote, url } }: Props) {
   const [extra, setExtra] = useState(false);
   return (
@@ -221,6 +264,7 @@ export function Resync({ replication: { bucket, remote, url } }: Props) {
       title={`Resync ${remote}`}
       submit="Resync"
       danger
+      impact={<ResyncImpact bucket={bucket} remote={remote} deletes={extra} />}
       confirm={extra ? remote : undefined}
       done="Started the resync"
       onSubmit={() => op("replicate/resync", { bucket, remote, delete: extra })}
@@ -228,7 +272,7 @@ export function Resync({ replication: { bucket, remote, url } }: Props) {
     >
       <p>
         A scan compares all objects with <code class="wraps">{visible(url)}</code>, and overwrites those that differ
-        there, whoever wrote them. Verify lists them without changing anything.
+        there, whoever wrote them.
       </p>
       <Checkbox label="Also delete the objects that only the remote has" value={extra} onChange={setExtra} />
     </FormDialog>

@@ -76,6 +76,12 @@ export const notifications = (skipTest: boolean): Setting<Rule[]> => ({
       query,
       headers: skipTest ? { "x-amz-skip-destination-validation": "true" } : {},
       body: `<NotificationConfiguration>${rules.map(encode).join("")}</NotificationConfiguration>`,
+    }).catch((error: Error) => {
+      error.message = error.message.replace(
+        /set x-amz-skip-destination-validation: true/,
+        'clear "Test the targets first"',
+      );
+      throw error;
     }),
   command: (bucket, rules = []) =>
     aws(["s3api", "put-bucket-notification-configuration"], {

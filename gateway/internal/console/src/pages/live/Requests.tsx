@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { isS3URI, parseAddress } from "../../lib/address";
 import { minikv } from "../../lib/command";
 import { param, setParams, withParams } from "../../lib/router";
 import { Input } from "../../ui/Field";
@@ -19,8 +20,12 @@ const fields = [
 export function Requests() {
   const top = param("tab") === "top";
   const [paused, setPaused] = useState(false);
-  const names = [...fields.map(([name]) => name), "node"];
-  const filter = useSettled(Object.fromEntries(names.map((name) => [name, param(name) || undefined])));
+  const { bucket, key } = parseAddress(isS3URI(param("prefix")) ? param("prefix") : param("bucket"));
+  const prefix = isS3URI(param("prefix")) ? key : key + param("prefix");
+  const typed = { bucket, prefix, caller: param("caller"), operation: param("operation"), node: param("node") };
+  const filter = useSettled(
+    Object.fromEntries(Object.entries(typed).map(([name, value]) => [name, value || undefined])),
+  );
   const frame = ({ query, flags, held, gateways, controls, content }: FrameParts) => (
     <Page
       title="Requests"

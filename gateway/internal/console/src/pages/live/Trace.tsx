@@ -10,6 +10,7 @@ import { Card, Drawer } from "../../ui/Page";
 import { Empty, Loaded, NoMatch, Notice } from "../../ui/States";
 import { type Column, Table } from "../../ui/Table";
 import { Copyable, Facts, Status } from "../../ui/Values";
+import { isReading } from "../cluster/records";
 import { ClockTime, callerName, Gaps, resourceOf } from "./parts";
 import { useLines } from "./stream";
 import type { TabProps } from "./tab";
@@ -60,8 +61,9 @@ function Details({ request: r, onClose }: { request: TracedRequest; onClose: () 
   );
 }
 
-/** The console polls the admin API, which would bury everything else. */
-const isConsoleCall = (r: TracedRequest) => r.api === "console" && !r.bucket && r.status < 400;
+/** What the console reads to fill its pages would bury everything else. Transfers, changes and failures stay. */
+const isConsoleCall = (r: TracedRequest) =>
+  r.api === "console" && r.status < 400 && (!r.bucket || (r.operation !== "GetObject" && isReading(r.operation)));
 
 export function Trace({ filter, paused, frame }: TabProps) {
   const show = Object.hasOwn(shows, param("show")) ? param("show") : "";

@@ -12,6 +12,7 @@ export const live: Area = {
       label: "Requests",
       icon: Activity,
       path: "requests",
+      keywords: "trace top errors",
       needs: { action: "admin:ServerTrace" },
     },
     { section: "Monitoring", label: "Log", icon: ScrollText, path: "log", needs: { action: "admin:ConsoleLog" } },

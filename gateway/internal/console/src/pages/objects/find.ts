@@ -31,7 +31,7 @@ export interface FindRequest {
   sum_only?: boolean;
 }
 
-interface Step {
+export interface Step {
   objects?: { key: string; size: number; modified: string }[];
   scanned: number;
   matched: number;

@@ -38,7 +38,9 @@ function Totals({ status: { counts, volumes, nodes, leader, replication, pools }
   const day = useQuery((signal) => op("metrics/history", { seconds: 86400, points: 288 }, signal), []);
   const left = day.data && secondsUntilFull(day.data);
   const up = volumes.filter((v) => v.up);
-  const [used, free] = [up.reduce((sum, v) => sum + v.used, 0), up.reduce((sum, v) => sum + v.free, 0)];
+  const [capacity, free] = [up.reduce((sum, v) => sum + v.capacity, 0), up.reduce((sum, v) => sum + v.free, 0)];
+  const space = useQuery((signal) => op("pool/list", {}, signal), [], { poll: 10_000 });
+  const usable = counts ? space.data?.pools.find((pool) => pool.default)?.usable_bytes : undefined;
   const code = pools?.find((pool) => pool.default)?.code;
   const protection = code ? `with erasure code ${code}` : `${plural(replication, "copy", "copies")} of each object`;
   const unknown = "Unknown without a leader";
@@ -50,9 +52,9 @@ function Totals({ status: { counts, volumes, nodes, leader, replication, pools }
       <Stat label="Objects" icon={Boxes} value={counts ? count(counts.objects) : "–"}>
         {counts ? plural(counts.uploads, "incomplete upload") : unknown}
       </Stat>
-      <Stat label="Free disk space" icon={HardDrive} value={up.length > 0 ? bytes(free) : "–"}>
-        <Meter value={used} max={used + free} label="Disk space in use" warn />
-        {bytes(used)} used{up.length < volumes.length && " on reachable volumes"}
+      <Stat label="Usable space left" icon={HardDrive} value={usable === undefined ? "–" : bytes(usable)}>
+        <Meter value={capacity - free} max={capacity} label="Disk space in use" warn />
+        {bytes(free)} of raw space free{up.length < volumes.length && " on reachable disks"}
         {left !== undefined && left < 365 * 86400 && `; full in about ${duration(left)}`}
       </Stat>
       <Stat label="Nodes up" icon={Server} value={`${nodes.filter((n) => n.up).length} of ${nodes.length}`}>

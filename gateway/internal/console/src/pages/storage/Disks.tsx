@@ -92,6 +92,30 @@ function DiskMenu({ disk, nodes }: { disk: Disk; nodes: string[] }) {
 }
 
 function DiskTable({ disks, nodes }: { disks: Disk[]; nodes: string[] }) {
+  const volumes = useStatus().data?.volumes ?? [];
+  const several = volumes.length > 1;
+  const placed = useQuery(async (signal) => (several ? (await op("node/list", {}, signal)).volumes : []), [several], {
+    poll: 5000,
+  });
+  const state = (d: Disk) => {
+    const { slow, damaged } = volumes.find((v) => v.number === d.number) ?? {};
+    const missing = placed.data?.find((p) => p.volume === d.number)?.missing;
+    const problems = [
+      slow && "Slow",
+      damaged && plural(damaged, "damaged range"),
+      missing && plural(missing, "missing replica"),
+    ];
+    return (
+      <div class="two-lines">
+        <Status tone={stateOf(d)[0]}>{stateOf(d)[1]}</Status>
+        {problems.filter(Boolean).map((problem) => (
+          <Status key={problem} tone="warn">
+            {problem}
+          </Status>
+        ))}
+      </div>
+    );
+  };
   const name = (d: Disk) => (
     <div class="two-lines">
       <span>
@@ -104,9 +128,9 @@ function DiskTable({ disks, nodes }: { disks: Disk[]; nodes: string[] }) {
   const space = (d: Disk) =>
     d.health === "up" && (
       <div class="row space">
-        <Meter value={d.used} max={d.used + d.free} label={`Space in use on ${nameOf(d)}`} warn />
+        <Meter value={d.capacity - d.free} max={d.capacity} label={`Space in use on ${nameOf(d)}`} warn />
         <span class="small nowrap">
-          {bytes(d.used)} used, {bytes(d.free)} free
+          {bytes(d.free)} free of {bytes(d.capacity)}
         </span>
       </div>
     );
@@ -117,8 +141,9 @@ function DiskTable({ disks, nodes }: { disks: Disk[]; nodes: string[] }) {
       rowKey={(d) => `${d.node} ${d.number} ${d.path}`}
       columns={[
         { title: "Disk", sort: (d) => d.number, cell: name },
-        { title: "State", cell: (d) => <Status tone={stateOf(d)[0]}>{stateOf(d)[1]}</Status> },
-        { title: "Space", width: 320, sort: (d) => d.free, cell: space },
+        { title: "State", cell: state },
+        { title: "Space", width: 280, sort: (d) => d.free, cell: space },
+        { title: "Stored", numeric: true, sort: (d) => d.used, cell: (d) => d.health === "up" && bytes(d.used) },
         { title: "Shards", numeric: true, sort: (d) => d.shards, cell: (d) => count(d.shards) },
         { title: "Metadata", optional: true, cell: (d) => d.metadata && "Has a copy" },
         { title: "", cell: (d) => <DiskMenu disk={d} nodes={nodes} /> },
@@ -226,7 +251,11 @@ export function Disks() {
                 <MoveProgress moves={moves} />
               </Card>
             )}
-            <Card title="Disks" flush>
+            <Card
+              title="Disks"
+              description="Each disk holds the volume of the same number. Its bar includes other programs' files."
+              flush
+            >
               <DiskTable disks={disks} nodes={nodes} />
             </Card>
           </>

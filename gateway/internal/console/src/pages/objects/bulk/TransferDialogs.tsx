@@ -2,6 +2,7 @@
 
 import { CornerLeftUp, Folder, type IconNode } from "lucide";
 import { useState } from "preact/hooks";
+import { attempt, isS3URI, parseAddress, parseKey } from "../../../lib/address";
 import { type Bucket, listBuckets } from "../../../lib/buckets";
 import { visible } from "../../../lib/format";
 import { messageOf } from "../../../lib/http";
@@ -35,8 +36,10 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
   const [to, setTo] = useState({ bucket: home ?? selection.bucket, folder: selection.folder });
   const buckets = useQuery(listBuckets, []);
   const totals = useTotals(selection);
-  const folder = to.folder === "" || to.folder.endsWith("/") ? to.folder : `${to.folder}/`;
-  const transfer: Transfer = { move, bucket: to.bucket.trim(), from: selection.folder, to: folder };
+  const asFolder = (text: string) => (text === "" || text.endsWith("/") ? text : `${text}/`);
+  const address = parseAddress(isS3URI(to.folder) ? to.folder : to.bucket);
+  const folder = asFolder(address.key) + (isS3URI(to.folder) ? "" : asFolder(to.folder));
+  const transfer: Transfer = { move, bucket: address.bucket, from: selection.folder, to: folder };
   const keepsAll = move && transfer.bucket === selection.bucket && bucket?.Versioning === "Disabled";
   const { start, effects } = useTransfer(selection, transfer, bucket);
   const submit = () =>
@@ -65,8 +68,8 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
       {effects}
       <FolderPicker
         bucket={transfer.bucket}
-        folder={folderOf(to.folder)}
-        onPick={(folder) => setTo({ ...to, folder })}
+        folder={address.key ? folder : folderOf(parseKey(address.bucket, to.folder))}
+        onPick={(folder) => setTo({ bucket: address.bucket, folder })}
       />
       <p class="hint">
         {!keepsAll && "Metadata and tags are kept, but ACLs and object locks are not. "}
@@ -122,12 +125,13 @@ export function RenameDialog({ selection, bucket, onSuccess }: Props) {
   const isFolder = selection.prefixes.length > 0;
   const [name, setName] = useState(isFolder ? nameOf(from).slice(0, -1) : nameOf(from));
   const totals = useTotals(selection);
-  const to = parentOf(from) + name + (isFolder && !name.endsWith("/") ? "/" : "");
+  const uri = isS3URI(name) ? attempt(() => parseKey(selection.bucket, name)) : {};
+  const to = (uri.value ?? parentOf(from) + name) + (isFolder && !name.endsWith("/") ? "/" : "");
   const transfer: Transfer = { move: true, bucket: selection.bucket, from, to };
   const { start, effects } = useTransfer(selection, transfer, bucket);
   const submit = async () => {
     const slash = !isFolder && to.endsWith("/") && "The name of an object cannot end with a slash.";
-    const problem = slash || keyProblem(to);
+    const problem = uri.error || (uri.value === "" && "The URI has no key.") || slash || keyProblem(to);
     if (problem) throw new Error(problem);
     await start({
       doing: "Renaming",

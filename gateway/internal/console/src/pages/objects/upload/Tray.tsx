@@ -18,9 +18,11 @@ import {
   X,
 } from "lucide";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { findBucket } from "../../../lib/buckets";
 import { bytes, count, duration, plural, relativeTime, visible } from "../../../lib/format";
 import { messageOf } from "../../../lib/http";
-import { href } from "../../../lib/router";
+import { useQuery } from "../../../lib/query";
+import { href, param } from "../../../lib/router";
 import { Button } from "../../../ui/Button";
 import { Dialog, openDialog } from "../../../ui/Dialog";
 import { Checkbox } from "../../../ui/Field";
@@ -28,6 +30,7 @@ import { Icon } from "../../../ui/Icon";
 import { ErrorNotice, Notice } from "../../../ui/States";
 import { announce } from "../../../ui/Toast";
 import { Meter, Name } from "../../../ui/Values";
+import { isOn, periodText, useSoftDelete } from "../../history/state";
 import { ExistsQuestion } from "../ExistsQuestion";
 import { parentOf } from "../keys";
 import { useVisibleRows } from "../virtual";
@@ -97,10 +100,15 @@ export function Tray() {
     addEventListener("beforeunload", ask);
     return () => removeEventListener("beforeunload", ask);
   }, [busy]);
-  if (totalOf(summary) === 0 && !busy && interrupted.value.length === 0) return null;
-
   const needsUser =
     counts.failed + counts.conflict + interrupted.value.length > 0 || summary.paused?.error !== undefined;
+  // Finished uploads give way to the details of an object.
+  const details = param("key");
+  useEffect(() => {
+    if (details && !busy && !needsUser) trayOpen.value = false;
+  }, [details, busy]);
+  if (totalOf(summary) === 0 && !busy && interrupted.value.length === 0) return null;
+
   const show = (open: boolean) => {
     trayOpen.value = open;
     button.current?.focus();
@@ -166,7 +174,9 @@ function Panel({ fold }: { fold: () => void }) {
             example={`${conflict.batch.bucket}/${conflict.key}`}
             number={items.filter((item) => item.state === "conflict" && item.group === conflict.group).length}
             answer={(replace) => queue.decideConflicts(conflict, replace ? "replace" : "skip")}
-          />
+          >
+            <ReplacedFate bucket={conflict.batch.bucket} />
+          </ExistsQuestion>
         )}
         {interrupted.value.map((record) => (
           <Interrupted key={record.id} record={record} />
@@ -183,6 +193,17 @@ function Panel({ fold }: { fold: () => void }) {
         </footer>
       )}
     </section>
+  );
+}
+
+/** Says whether an object that an upload replaces can be brought back. */
+function ReplacedFate({ bucket }: { bucket: string }) {
+  const versioning = useQuery((signal) => findBucket(bucket, signal), [bucket]).data?.Versioning;
+  const kept = useSoftDelete(bucket).data;
+  if (versioning === "Enabled") return <p>A replaced object stays as an earlier version.</p>;
+  if (kept && isOn(kept)) return <p>Soft delete keeps a replaced object for up to {periodText(kept.seconds)}.</p>;
+  return (
+    <strong>{kept && versioning ? "Replacing cannot be undone." : "You may not be able to undo replacing."}</strong>
   );
 }
 

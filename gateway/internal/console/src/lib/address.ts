@@ -1,0 +1,45 @@
+// Buckets, keys and folders as people type and paste them into forms.
+import { visible } from "./format";
+import { messageOf } from "./http";
+
+const scheme = /^\s*s3:\/\//i;
+
+export const isS3URI = (text: string): boolean => scheme.test(text);
+
+/** Reads BUCKET[/KEY], with or without s3://. The key stays exactly as it is. */
+export function parseAddress(text: string): { bucket: string; key: string } {
+  const [bucket = "", ...key] = text.replace(scheme, "").split("/");
+  return { bucket: bucket.trim(), key: key.join("/") };
+}
+
+/** Reads a field for a whole bucket. It throws if the text also has a key. */
+export function parseBucket(text: string): string {
+  const { bucket, key } = parseAddress(text.trim());
+  if (key) throw new Error(`${visible(text)} is inside a bucket. Enter only the bucket, ${visible(bucket)}.`);
+  return bucket;
+}
+
+/** Reads a field for a key or prefix in a known bucket. It throws for a URI of another bucket. */
+export function parseKey(bucket: string, text: string): string {
+  if (!isS3URI(text)) return text;
+  const address = parseAddress(text);
+  if (address.bucket !== bucket) throw new Error(`${visible(text)} is not in the bucket ${visible(bucket)}.`);
+  return address.key;
+}
+
+/** Like parseKey, but "a", "/a" and "a/*" all give "a/". Only a URI can name a folder that begins with a slash. */
+export function parseFolder(bucket: string, text: string): string {
+  const folder = parseKey(bucket, text.replace(/^\//, ""))
+    .trimEnd()
+    .replace(/(^|\/)\*+$/, "$1");
+  return folder === "" || folder.endsWith("/") ? folder : `${folder}/`;
+}
+
+/** Reads a form while it is being filled in: returns the value, or the message for the field. */
+export function attempt<T>(read: () => T): { value?: T; error?: string } {
+  try {
+    return { value: read() };
+  } catch (error) {
+    return { error: messageOf(error) };
+  }
+}
