@@ -3,7 +3,7 @@ import type { Page } from "@playwright/test";
 import { drop, writeSample } from "./harness/files";
 import { button, choose, dialog, drawer, keysOf, row, rowAction, tray } from "./harness/objects";
 import { root, type Store } from "./harness/store";
-import { expect, replaceText, shownCommand, signIn, test } from "./harness/test";
+import { expect, fullTest, replaceText, shownCommand, signIn, test } from "./harness/test";
 
 const impact = (page: Page) => dialog(page).getByRole("region", { name: "Effect of this change" });
 const keys = ["2026/summer-private/b", "2026/summer/a"];
@@ -127,7 +127,7 @@ test("a bucket is created, and a folder copied to it, by S3 URIs", async ({ page
   await expect.poll(() => keysOf(store, "copy")).toEqual(keys.map((key) => `old/${key}`));
 });
 
-test("access logs that are turned on are delivered", async ({ page, startStore }) => {
+fullTest("access logs that are turned on are delivered", async ({ page, startStore }) => {
   const store = await startStore({ args: ["--access-logs.interval", "1s"] });
   await store.s3("PUT", "logs");
   const Statement = {
@@ -156,7 +156,7 @@ test("access logs that are turned on are delivered", async ({ page, startStore }
   await expect(button(page, "Edit access logs")).toBeVisible();
 });
 
-test("a resync names what it overwrites, and a replication rule can be edited", async ({ page, startStore }) => {
+fullTest("a resync names what it overwrites, and a replication rule can be edited", async ({ page, startStore }) => {
   const store = await startStore({ args: ["--reach.allow", "127.0.0.1"] });
   await open(page, store, "buckets/photos/replication");
   const remote = {

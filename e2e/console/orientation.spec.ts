@@ -118,7 +118,8 @@ test("capacity is usable space, and the navigation fits", async ({ page, startSt
     await page.getByRole("link", { name: link }).click();
     return Number(await page.getByRole("progressbar", { name: meter }).getAttribute("value"));
   };
-  expect(await fill("Disks and pools", "disk 1")).toBeCloseTo(await fill("Rebalancing", "volume 1"), 1);
+  const planned = await fill("Rebalancing", "volume 1");
+  await expect.poll(() => fill("Disks and pools", "disk 1")).toBeCloseTo(planned, 1);
   expect(await page.getByRole("navigation", { name: "Main" }).evaluate((e) => e.scrollHeight - e.clientHeight)).toBe(0);
 
   await page.setViewportSize({ width: 390, height: 800 });

@@ -39,3 +39,15 @@ export function minikv(words: string[], flags: Flags = {}): string {
 export function aws(words: string[], flags: Flags = {}): string {
   return ["aws", ...words.map(quote), ...flagWords({ ...flags, "endpoint-url": session().s3_url })].join(" ");
 }
+
+/** A signed PUT to the S3 API, for what neither minikv nor aws can send. */
+export function curlPut(path: string, body: string): string {
+  const { region, s3_url } = session();
+  const options = flagWords({
+    "aws-sigv4": `aws:amz:${region || "us-east-1"}:s3`,
+    header: "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+    "data-raw": body,
+    url: `${s3_url.replace(/\/$/, "")}/${path}`,
+  });
+  return `curl --fail-with-body -X PUT --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" ${options.join(" ")}`;
+}

@@ -1,6 +1,6 @@
 // A bucket's configurations. Each is edited in the JSON form that the AWS CLI uses, so that the request
 // and the equivalent command are made from the same value.
-import { aws } from "../../lib/command";
+import { aws, curlPut } from "../../lib/command";
 import { ApiError } from "../../lib/http";
 import type { Permission } from "../../lib/permissions";
 import { s3 } from "../../lib/s3";
@@ -38,7 +38,7 @@ const repeated: Record<string, string> = {
 const wrapped: Record<string, string> = { TagSet: "Tag", RoutingRules: "RoutingRule", AccessControlList: "Grant" };
 /** Where a name that usually repeats is a single value. */
 const single = ["ObjectLockConfiguration/Rule", "Filter/Tag"];
-const numbers = /Days|Years|Seconds|^ObjectSize|^NewerNoncurrent|^Priority/;
+const numbers = /Days|Years|Seconds|^ObjectSize|^NewerNoncurrent/;
 const booleans = /^(BlockPublic|IgnorePublic|RestrictPublic|BucketKeyEnabled|ExpiredObjectDeleteMarker)/;
 const structures = /Configuration$|^(Filter|And|SimplePrefix|PartitionedPrefix|BucketLoggingStatus|Redirect)$/;
 
@@ -299,13 +299,16 @@ export const lifecycle: Setting<Lifecycle> = {
 
 /** A rule also has members that the console only passes on. */
 export type ReplicationRule = Pick<LifecycleRule, "ID" | "Status" | "Prefix" | "Filter">;
-export const replication = xmlSetting<{ Role?: string; Rules: ReplicationRule[] }>(
-  "replication",
-  "ReplicationConfiguration",
-  "s3:PutReplicationConfiguration",
-  "bucket-replication",
-  "replication-configuration",
-);
+export interface Replication {
+  Role?: string;
+  Rules: ReplicationRule[];
+}
+export const replication: Setting<Replication> = {
+  ...xmlSetting<Replication>("replication", "ReplicationConfiguration", "s3:PutReplicationConfiguration", "", ""),
+  // The AWS CLI refuses the element DeleteReplication, which most rules have.
+  command: (bucket, value) =>
+    curlPut(`${bucket}?replication=`, toXML("ReplicationConfiguration", encode(value as unknown as XMLValue))),
+};
 
 /** The policy stays text, so that the user's formatting is kept. */
 export const policy: Setting<string> = {

@@ -8,7 +8,7 @@ import * as docs from "../buckets/documents";
 import { type Current, EditDialog } from "../buckets/Editor";
 
 interface Props {
-  current: Current<{ Role?: string; Rules: docs.ReplicationRule[] }>;
+  current: Current<docs.Replication>;
   stored: docs.ReplicationRule;
   /** Whether no other enabled rule uses its remote. */
   last: boolean;

@@ -38,7 +38,7 @@ function Totals({ status: { counts, volumes, nodes, leader, replication, pools }
   const day = useQuery((signal) => op("metrics/history", { seconds: 86400, points: 288 }, signal), []);
   const left = day.data && secondsUntilFull(day.data);
   const up = volumes.filter((v) => v.up);
-  const [capacity, free] = [up.reduce((sum, v) => sum + v.capacity, 0), up.reduce((sum, v) => sum + v.free, 0)];
+  const [stored, free] = [counts?.bytes ?? 0, up.reduce((sum, v) => sum + v.free, 0)];
   const space = useQuery((signal) => op("pool/list", {}, signal), [], { poll: 10_000 });
   const usable = counts ? space.data?.pools.find((pool) => pool.default)?.usable_bytes : undefined;
   const code = pools?.find((pool) => pool.default)?.code;
@@ -53,7 +53,7 @@ function Totals({ status: { counts, volumes, nodes, leader, replication, pools }
         {counts ? plural(counts.uploads, "incomplete upload") : unknown}
       </Stat>
       <Stat label="Usable space left" icon={HardDrive} value={usable === undefined ? "–" : bytes(usable)}>
-        <Meter value={capacity - free} max={capacity} label="Disk space in use" warn />
+        <Meter value={stored} max={usable === undefined ? 0 : stored + usable} label="Usable space in use" warn />
         {bytes(free)} of raw space free{up.length < volumes.length && " on reachable disks"}
         {left !== undefined && left < 365 * 86400 && `; full in about ${duration(left)}`}
       </Stat>

@@ -5,7 +5,7 @@ import { minikv } from "../../lib/command";
 import { bytes, count, plural, visible } from "../../lib/format";
 import { isCluster, useStatus } from "../../lib/health";
 import { isDenied } from "../../lib/http";
-import type { Disk, StatusSoftDelete, StorageSetting } from "../../lib/ops.gen";
+import type { Disk, StatusSoftDelete, StatusVolume, StorageSetting } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { user } from "../../lib/session";
@@ -97,6 +97,10 @@ function DiskTable({ disks, nodes }: { disks: Disk[]; nodes: string[] }) {
   const placed = useQuery(async (signal) => (several ? (await op("node/list", {}, signal)).volumes : []), [several], {
     poll: 5000,
   });
+  // Only the planner's figure counts other programs' files, and leaves out what the file system reserves.
+  const balance = useQuery((signal) => op("rebalance/status", {}, signal), [], { poll: 5000 });
+  const percent = (d: Disk) =>
+    balance.data?.volumes?.find((v) => v.volume === d.number)?.disk_percent ?? (100 * d.used) / (d.used + d.free || 1);
   const state = (d: Disk) => {
     const { slow, damaged } = volumes.find((v) => v.number === d.number) ?? {};
     const missing = placed.data?.find((p) => p.volume === d.number)?.missing;
@@ -128,10 +132,8 @@ function DiskTable({ disks, nodes }: { disks: Disk[]; nodes: string[] }) {
   const space = (d: Disk) =>
     d.health === "up" && (
       <div class="row space">
-        <Meter value={d.capacity - d.free} max={d.capacity} label={`Space in use on ${nameOf(d)}`} warn />
-        <span class="small nowrap">
-          {bytes(d.free)} free of {bytes(d.capacity)}
-        </span>
+        <Meter value={percent(d)} max={100} label={`Space in use on ${nameOf(d)}`} warn />
+        <span class="small nowrap">{bytes(d.free)} free</span>
       </div>
     );
   return (
@@ -218,11 +220,21 @@ function SoftDelete({ kept }: { kept: StatusSoftDelete }) {
   );
 }
 
+/** The list of disks needs a leader. Without one, the status still has their volumes. */
+const diskOf = (v: StatusVolume): Disk => ({
+  ...v,
+  path: "",
+  health: v.up ? "up" : "unreachable",
+  state: undefined,
+  metadata: false,
+});
+
 export function Disks() {
   const status = useStatus().data;
   const query = useQuery((signal) => op("disk/list", {}, signal), [], { poll: 3000 });
   const withVolumes = status && isCluster(status) ? status.nodes.filter((n) => n.roles?.includes("volume")) : [];
   const nodes = withVolumes.map((n) => n.node);
+  const leaderless = status && !status.counts && !query.data;
   const moves = status?.rebalance;
   return (
     <Page
@@ -251,18 +263,19 @@ export function Disks() {
                 <MoveProgress moves={moves} />
               </Card>
             )}
-            <Card
-              title="Disks"
-              description="Each disk holds the volume of the same number. Its bar includes other programs' files."
-              flush
-            >
+            <Card title="Disks" description="Each disk holds the volume of the same number." flush>
               <DiskTable disks={disks} nodes={nodes} />
             </Card>
           </>
         )}
       </Loaded>
-      {!isDenied(query.error) && <Pools />}
-      {user().root && <StorageSettings />}
+      {leaderless && (
+        <Card title="Disks" flush>
+          <DiskTable disks={status.volumes.map(diskOf)} nodes={nodes} />
+        </Card>
+      )}
+      {!leaderless && !isDenied(query.error) && <Pools />}
+      {!leaderless && user().root && <StorageSettings />}
       {status?.soft_delete && <SoftDelete kept={status.soft_delete} />}
     </Page>
   );
