@@ -7,7 +7,11 @@
 package cli
 
 import (
+	"encoding/json"
+	"io/fs"
 	"maps"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -69,4 +73,38 @@ func (s shell) put(bucket string, keys ...string) {
 		}
 		require.NoError(s.t, harness.PutKey(s.t.Context(), c, bucket, key, body))
 	}
+}
+
+func (s shell) keys(bucket string) []string { return harness.ListKeys(s.t, s.AWS(), bucket) }
+
+// asUser returns the shell of a new user whose policy has the given statements.
+func (s shell) asUser(name, statements string) shell {
+	s.run(0, "policy add", name, harness.WriteConfig(s.t, `{"Statement":[`+statements+`]}`))
+	var key struct{ AccessKeyID, SecretAccessKey string }
+	require.NoError(s.t, json.Unmarshal([]byte(s.run(0, "user add --json --policy", name, name).Out), &key))
+	return s.with("MINIKV_ACCESS_KEY", key.AccessKeyID).with("MINIKV_SECRET_KEY", key.SecretAccessKey)
+}
+
+// tree returns a new directory with private files whose contents are "local".
+func tree(t *testing.T, names ...string) string {
+	dir := t.TempDir()
+	for _, name := range names {
+		require.NoError(t, os.MkdirAll(filepath.Dir(dir+"/"+name), 0o700))
+		require.NoError(t, os.WriteFile(dir+"/"+name, []byte("local"), 0o600))
+	}
+	return dir
+}
+
+// filesIn returns the contents of the regular files below dir.
+func filesIn(t *testing.T, dir string) map[string]string {
+	files := map[string]string{}
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() {
+			return err
+		}
+		b, err := os.ReadFile(dir + "/" + name)
+		files[name] = string(b)
+		return err
+	}))
+	return files
 }

@@ -107,7 +107,7 @@ func TestSnapshotNamesWinOverWords(t *testing.T) {
 }
 
 func TestSwitchesAndCommandNames(t *testing.T) {
-	s := start(t)
+	s := startWith(t, harness.Options{Args: []string{"--encrypt=NO", "--compression", "true", "--soft-delete.period", "OFF"}})
 	for text, want := range map[string]string{"true": "on", "YES": "on", "ON": "on", "No": "off", "Encrypted": "encrypted"} {
 		require.Contains(t, s.run(0, "storage set photos --json=YES --compress", text).Out, `"compress":"`+want+`"`)
 	}

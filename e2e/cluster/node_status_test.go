@@ -124,7 +124,7 @@ func checkInDoubtBlobs(t *testing.T, f *harness.Fleet) {
 	require.NoError(t, err)
 	st := harness.StatusShows(t, g1, "blobs in doubt", func(st ops.StatusAnswer) bool { return st.InDoubt.Blobs >= 6 })
 	require.EqualValues(t, st.Epoch, st.InDoubt.Epoch)
-	require.Contains(t, g1.CLI(t, "status").Out, "prepared blobs, the oldest of epoch 1 (0 epochs ago)")
+	require.Contains(t, g1.CLI(t, "status", "--verbose").Out, "prepared blobs, the oldest of epoch 1 (0 epochs ago)")
 	require.NotContains(t, metricsOf(t, f.Nodes["v1"]), "minikv_volume_in_doubt_blobs{volume=\"1\"} 0")
 	_ = w.CloseWithError(io.ErrUnexpectedEOF)
 	<-ended

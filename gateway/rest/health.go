@@ -11,7 +11,10 @@ func index(c *call) error {
 	return c.json(http.StatusOK, map[string]string{"service": "minikv"})
 }
 
-func live(c *call) error { return c.json(http.StatusOK, map[string]string{"status": "live"}) }
+func live(c *call) error {
+	c.nameS3Port()
+	return c.json(http.StatusOK, map[string]string{"status": "live"})
+}
 
 // ready serves the readiness check. It needs no credentials, so the reason for a failure is only
 // logged and not sent to the client.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"minikv/gateway/s3"
+	"minikv/internal/ops"
 	"minikv/sigv4"
 )
 
@@ -73,6 +74,13 @@ func rejectS3Clients(h handlerFunc) handlerFunc {
 	}
 }
 
+// nameS3Port lets the command line find the S3 API from the address of the REST API.
+func (c *call) nameS3Port() {
+	if port := c.s.cfg.S3Port; port != "" {
+		c.w.Header().Set(ops.S3PortHeader, port)
+	}
+}
+
 func (s *Server) wrongPort() error {
 	where := "on another port: see the setting s3 (9000 by default)."
 	if s.cfg.S3Port != "" {
@@ -85,6 +93,7 @@ func (s *Server) wrongPort() error {
 
 // failXML writes an error response in S3's XML format.
 func (c *call) failXML(e *Error) {
+	c.nameS3Port()
 	c.w.Header()["Content-Type"] = []string{"application/xml"}
 	c.w.WriteHeader(e.status)
 	if c.HTTP.Method != http.MethodHead {

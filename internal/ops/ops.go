@@ -226,3 +226,7 @@ func (c chunkWriter) Write(p []byte) (n int, err error) {
 	}
 	return n, nil
 }
+
+// S3PortHeader is the response header in which the REST API names the S3 port of its node: at
+// /health/live, and when it refuses a request that was meant for S3.
+const S3PortHeader = "X-Minikv-S3-Port"

@@ -70,7 +70,7 @@ func typesSection(p *page) {
 		"(powers of 1024). A final `B` is optional.", "`2G`, `1.5TB`, `512MiB`")
 	p.row("duration", "Numbers with the units `ms`, `s`, `m`, `h`, `d` (24 hours), `w` and `y` (365 days). "+
 		"`6M` is refused, because it could mean minutes or months.", "`90s`, `7d`, `1d12h`")
-	p.row("bool", "`true` or `false`. Variables and the file also accept `yes`, `no`, `on`, `off`, `1` and `0`.", "`--encrypt`, `--encrypt=false`")
+	p.row("bool", "`true` or `false`. Also, in any letter case, `yes`, `no`, `on`, `off`, `1` and `0`.", "`--encrypt`, `--encrypt=false`")
 	p.row("list", "Values separated by commas. The file also accepts a YAML list.", "`a,b`, `[a, b]`")
 	p.row("address", "`HOST:PORT`, with brackets around an IPv6 address.", "`0.0.0.0:9000`, `[::1]:9000`")
 }
@@ -80,7 +80,8 @@ func typesSection(p *page) {
 var clientSettings = map[string][4]string{
 	"MINIKV_ENDPOINT": {"--endpoint", "endpoint", "`http://127.0.0.1:5000`", "URL of the REST API."},
 	"MINIKV_S3_ENDPOINT": {"--endpoint", "", "port 9000 of the REST API's host",
-		"URL of the S3 API, for `minikv import`, `minikv export` and `minikv bench`."},
+		"URL of the S3 API, for `minikv import`, `minikv export` and `minikv bench`. Without it, `minikv ls`, `cp` and " +
+			"their siblings ask the REST API for the port."},
 	"MINIKV_ACCESS_KEY":    {"--access-key", "access_key", "", "Access key."},
 	"MINIKV_SECRET_KEY":    {"--secret-key", "secret_key", "", "Secret key."},
 	"MINIKV_SESSION_TOKEN": {"", "", "", "Session token of temporary credentials."},

@@ -51,6 +51,9 @@ func completeNames(c *cobra.Command) {
 		if last := len(names) - 1; last >= 0 && strings.HasSuffix(names[last], "...") {
 			i = min(i, last)
 		}
+		if c.Name() == "cp" {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
 		if i >= len(names) {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -80,6 +83,7 @@ func listerFor(c *cobra.Command, argument string) lister {
 	case argument == "KEY" && of == "KEY":
 		return nil
 	}
+	argument, _, _ = strings.Cut(argument, "/") // BUCKET/KEY begins with a bucket
 	return listers[argument]
 }
 

@@ -13,13 +13,11 @@ import (
 
 // interactive reports whether standard input and standard error are both terminals, so that the
 // user can be prompted.
-func (e *env) interactive() bool {
-	for _, stream := range []any{e.in, e.err} {
-		if f, ok := stream.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-			return false
-		}
-	}
-	return true
+func (e *env) interactive() bool { return isTerminal(e.in) && isTerminal(e.err) }
+
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // confirm prints what as a yes/no prompt, and returns an error unless the user agrees.

@@ -24,10 +24,10 @@ func newPut(e *env) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:     "put KEY",
-		Short:   "Upload a file or standard input to a key",
+		Short:   "Write a key of the REST bucket",
 		Example: "  minikv put notes/today --file today.txt\n  tar c . | minikv put backup.tar",
 		Long: "Upload a file or standard input to a key in the REST API's bucket. The returned ETag is " +
-			"verified against the data that was sent.",
+			"verified against the data that was sent." + keyValueHelp,
 		Args: oneKey,
 	}
 	conn.add(c, e)
@@ -42,6 +42,7 @@ func newPut(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		e.hintAtBucket(cmd.Context(), cl, "cp FILE", args[0])
 		in, size, err := openInput(cmd.Context(), e, file)
 		if err != nil {
 			return err
@@ -129,10 +130,10 @@ func newGet(e *env) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:     "get KEY",
-		Short:   "Download an object to a file or standard output",
+		Short:   "Read a key of the REST bucket",
 		Example: "  minikv get notes/today --output today.txt\n  minikv get backup.tar | tar x",
 		Long: "Download an object from the REST API's bucket. The output file is created only after all " +
-			"data has arrived and matches the ETag.",
+			"data has arrived and matches the ETag." + keyValueHelp,
 		Args: oneKey,
 	}
 	conn.add(c, e)
@@ -155,6 +156,7 @@ func newGet(e *env) *cobra.Command {
 			}
 			h.Set("Range", "bytes="+span)
 		}
+		e.hintAtBucket(cmd.Context(), cl, "cat", args[0])
 		obj, err := cl.At(version).Get(cmd.Context(), args[0], h)
 		if err != nil {
 			return err
@@ -241,10 +243,10 @@ func newDelete(e *env) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:     "delete KEY",
-		Short:   "Delete an object",
+		Short:   "Delete a key of the REST bucket",
 		Example: "  minikv delete notes/today\n  minikv delete notes/today --if-match b1946ac92492d2347c6235b4d2611184",
 		Long: "Delete an object from the REST API's bucket. Deleting a key that does not exist succeeds, " +
-			"unless --if-match is given.",
+			"unless --if-match is given." + keyValueHelp,
 		Args: oneKey,
 	}
 	conn.add(c, e)
@@ -253,6 +255,7 @@ func newDelete(e *env) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		cl, err := conn.open()
 		if err == nil {
+			e.hintAtBucket(cmd.Context(), cl, "rm", args[0])
 			err = cl.At(version).Delete(cmd.Context(), args[0], conditions(ifMatch, ""))
 		}
 		if err == nil && e.json {

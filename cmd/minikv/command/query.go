@@ -46,14 +46,14 @@ func newRange(e *env) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:     "range",
-		Short:   "List keys in lexicographic order",
+		Short:   "List the keys of the REST bucket in order",
 		Example: "  minikv range --prefix logs/ --reverse --limit 10\n  minikv range --start a --end b --values --json",
 		Long: "List the keys in the REST API's bucket in byte order. Each line has the key, size, " +
 			"modification time and ETag, separated by tabs. With --values, each line has the key and " +
 			"the value.\n\n" +
 			"With --versions, all versions are listed, newest first, and each line also has the version " +
 			"ID and one of latest, old or deleted. With --json, each line is a JSON object. Keys and " +
-			"values that contain control characters are quoted.",
+			"values that contain control characters are quoted." + keyValueHelp,
 		Args: noArgs,
 	}
 	conn.add(c, e)
@@ -73,6 +73,7 @@ func newRange(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		e.hintAtBucket(cmd.Context(), cl, "ls", prefix, start, end)
 		q := url.Values{}
 		for name, v := range map[string]string{"start": start, "end": end, "prefix": prefix} {
 			if v != "" {
@@ -184,12 +185,12 @@ func newBatch(e *env) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:     "batch",
-		Short:   "Run several operations as one atomic transaction",
+		Short:   "Change several keys of the REST bucket atomically",
 		Example: `  echo '[{"op":"put","key":"a","value":"1"},{"op":"delete","key":"b"}]' |` + "\n      minikv batch",
 		Long: "Run the operations in a JSON file atomically: either all of them take effect or none does.\n\n" +
 			"The file contains a list of operations, or an object with that list in \"ops\". Each " +
 			"operation has an \"op\" (put, get, delete or move) and a \"key\". Depending on the op, it also " +
-			"has \"value\" or \"value_base64\", \"from\", \"version\", \"if_match\" and \"if_none_match\".",
+			"has \"value\" or \"value_base64\", \"from\", \"version\", \"if_match\" and \"if_none_match\"." + keyValueHelp,
 		Args: noArgs,
 	}
 	conn.add(c, e)
@@ -214,6 +215,7 @@ func newBatch(e *env) *cobra.Command {
 		if err := cl.JSON(cmd.Context(), http.MethodPost, "/batch", nil, io.LimitReader(in, batchBytesMax+1), size, &out); err != nil {
 			return err
 		}
+		e.hintAtBucket(cmd.Context(), cl, "cp, cat or rm with", namesOf(out.Results, func(r batchResult) string { return r.Key })...)
 		for i := range out.Results {
 			if err := printResult(e, &out.Results[i]); err != nil {
 				return err

@@ -21,6 +21,7 @@ import (
 	"os/signal"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -31,6 +32,7 @@ import (
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
+	"minikv/internal/s3client"
 	"minikv/internal/vfs"
 )
 
@@ -51,7 +53,7 @@ const (
 
 const exitHelp = `
 Exit codes: 0 done, 1 failed, 2 usage or configuration, 3 not found, 4 a condition is false,
-5 unavailable (try again), 6 access denied, 7 the store or a quota is full, 8 degraded, bad or left over (status, verify, repair, compact, import, export).`
+5 unavailable (try again), 6 access denied, 7 the store or a quota is full, 8 degraded, bad or left over (status, verify, repair, compact, import, export, cp, rm).`
 
 // usageError is an error in the command line, the environment or a configuration file. It causes
 // the exit code ExitUsage.
@@ -125,6 +127,9 @@ func Run(ctx context.Context, m Machine, args []string) int {
 		if e.keysFrom != "" && credentialsRejected(err) {
 			fmt.Fprintln(e.err, "minikv: the server does not accept the credentials from", e.keysFrom)
 		}
+		if e.keysFrom == "" && errors.As(err, new(objectError)) && exitCode(err) == ExitDenied {
+			fmt.Fprintln(e.err, "minikv:", credentialsHint)
+		}
 		if h := hint(err); h != "" {
 			fmt.Fprintln(e.err, "minikv:", h)
 		}
@@ -150,6 +155,7 @@ func newRoot(e *env) *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(
 		newServe(e), newPut(e), newGet(e), newDelete(e), newRange(e), newBatch(e),
+		newLs(e), newMb(e), newRb(e), newCp(e), newRm(e), newCat(e), newStat(e),
 		newBuckets(e), newFind(e), newZip(e), newPresign(e), newSelfCan(e),
 		newStatus(e), newHealthcheck(e),
 		newNode(e),
@@ -204,6 +210,8 @@ func noArgs(cmd *cobra.Command, args []string) error {
 		similar := ""
 		cmd.SuggestionsMinimumDistance = 2
 		if names := cmd.SuggestionsFor(args[0]); len(names) > 0 {
+			// A longer name explains more of what was typed: statsu is status rather than stat.
+			slices.SortStableFunc(names, func(a, b string) int { return len(b) - len(a) })
 			similar = "; did you mean " + strings.Join(names, " or ") + "?"
 		}
 		return usagef("unknown command %q%s; see %s --help", args[0], similar, cmd.CommandPath())
@@ -228,12 +236,17 @@ func oneKey(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// credentialsRejected reports whether the REST API rejected the credentials themselves, as opposed
+// credentialsRejected reports whether the server rejected the credentials themselves, as opposed
 // to denying a permission.
 func credentialsRejected(err error) bool {
+	if errors.As(err, new(objectError)) {
+		return s3client.Code(err) == "InvalidAccessKeyId" || s3client.Code(err) == "SignatureDoesNotMatch"
+	}
 	answer, ok := errors.AsType[*client.Error](err)
 	return ok && (answer.Status == 401 || answer.Code == "InvalidAccessKeyId" || answer.Code == "SignatureDoesNotMatch")
 }
+
+const credentialsHint = "set MINIKV_ACCESS_KEY and MINIKV_SECRET_KEY; for a server on this machine, --data DIR reads the root credentials from its data directory"
 
 // hint returns advice on how to fix err in terms of the CLI's flags and variables, which the
 // error's own text does not mention. It returns "" for most errors.
@@ -261,11 +274,13 @@ func hint(err error) string {
 	case errors.As(err, &named):
 		return "use a host name from the certificate in --endpoint (MINIKV_ENDPOINT), or issue a certificate for this name (minikv cert node --host)"
 	case errors.As(err, &answer) && answer.Status == 401:
-		return "set MINIKV_ACCESS_KEY and MINIKV_SECRET_KEY; for a server on this machine, --data DIR reads the root credentials from its data directory"
+		return credentialsHint
 	case errors.As(err, &answer) && answer.Code == "InvalidAccessKeyId":
 		return "set MINIKV_ACCESS_KEY and MINIKV_SECRET_KEY to credentials of this server; if it has root-user set, credentials.json in the data directory is ignored"
 	case errors.As(err, &answer) && answer.Foreign && answer.Status < 500:
 		return "the response is not from minikv's REST API: check that --endpoint has the REST port (5000 by default), not the S3 port (9000)"
+	case errors.Is(err, syscall.ECONNREFUSED) && errors.As(err, new(objectError)):
+		return "nothing listens at that address: check that minikv serve is running, or set --endpoint (MINIKV_S3_ENDPOINT) to its S3 address"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "nothing listens at that address: check that minikv serve is running and that --endpoint (MINIKV_ENDPOINT) is its REST address"
 	}
@@ -281,6 +296,7 @@ func exitCode(err error) int {
 		bad    damagedError
 		load   benchError
 		differ differsError
+		object objectError
 		store  storeError
 	)
 	switch {
@@ -288,6 +304,8 @@ func exitCode(err error) int {
 		return ExitOK
 	case errors.As(err, &load):
 		return load.code
+	case errors.As(err, &object) && object.exitCode() != 0:
+		return object.exitCode()
 	case errors.As(err, &usage):
 		return ExitUsage
 	case errors.As(err, &health) && health.health == ops.Degraded, errors.As(err, &bad), errors.As(err, &differ):

@@ -14,7 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
+	"minikv/cmd/minikv/internal/objects"
 	"minikv/cmd/minikv/transfer"
+	"minikv/internal/s3client"
 )
 
 // s3Port is the default port of the S3 API (the setting s3).
@@ -43,6 +45,43 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 	return openS3(ctx, endpoint, keys.Provider(), cfg.CACert, parallel)
 }
 
+// openStore connects to this store for the commands of package objects. Unless the user names the
+// S3 API, it is that of the node which all other commands use.
+func (c *connection) openStore(ctx context.Context) (*objects.Store, error) {
+	file, err := c.readConfig()
+	if err != nil {
+		return nil, usageError{err}
+	}
+	named := cmp.Or(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"))
+	cfg, err := c.resolve(cmp.Or(named, os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault), file)
+	if err != nil {
+		return nil, err
+	}
+	trust, err := trusting(cfg.CACert)
+	if err != nil {
+		return nil, err
+	}
+	send := s3client.NewHTTP(trust, objects.Parallel).Do
+	if named == "" {
+		if named, err = objects.FindS3(ctx, send, cfg.Endpoint); err != nil {
+			return nil, err
+		}
+	}
+	return objects.Connect(ctx, s3client.Config{URL: named, HTTP: send, Credentials: s3client.Static(cfg.AccessKey, cfg.SecretKey, cfg.SessionToken)})
+}
+
+// trusting returns the TLS configuration that also trusts a CA file, or nil if there is no file.
+func trusting(caCert string) (*tls.Config, error) {
+	if caCert == "" {
+		return nil, nil
+	}
+	pool, err := client.Trust(caCert)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
+}
+
 // defaultS3Endpoint returns the URL of a REST endpoint with its port replaced by the default S3
 // port.
 func defaultS3Endpoint(endpoint string) string {
@@ -54,15 +93,11 @@ func defaultS3Endpoint(endpoint string) string {
 }
 
 func openS3(ctx context.Context, endpoint string, keys aws.CredentialsProvider, caCert string, parallel int) (*transfer.S3, error) {
-	cfg := transfer.S3Config{URL: endpoint, Credentials: keys, Connections: parallel}
-	if caCert != "" {
-		pool, err := client.Trust(caCert)
-		if err != nil {
-			return nil, usageError{err}
-		}
-		cfg.TLS = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+	trust, err := trusting(caCert)
+	if err != nil {
+		return nil, err
 	}
-	s, err := transfer.OpenS3(ctx, cfg)
+	s, err := transfer.OpenS3(ctx, transfer.S3Config{URL: endpoint, Credentials: keys, TLS: trust, Connections: parallel})
 	if errors.Is(err, transfer.ErrURL) {
 		return nil, usageError{err}
 	}

@@ -86,7 +86,7 @@ func bucketName(c *cobra.Command, arg string) (string, error) {
 	case err != nil || prefix == "":
 		return bucket, err
 	case f == nil:
-		return "", usagef("%q has a key or prefix, but %s applies to a whole bucket; write %s", arg, c.CommandPath(), bucket)
+		return "", usagef("%q has a key or prefix, but %s applies to a whole bucket; if you mean all of it, write %s", arg, c.CommandPath(), bucket)
 	case f.Changed:
 		return "", usagef("%q has a prefix, and --prefix is set too; give only one", arg)
 	}

@@ -22,15 +22,16 @@ func (e healthError) Error() string { return "the store is " + string(e.health) 
 func newStatus(e *env) *cobra.Command {
 	var conn connection
 	c := &cobra.Command{
-		Use: "status", Short: "Show the health of the store, its nodes and volumes",
-		Long: "Show the state of the store as one node sees it: overall health, nodes and their roles, " +
-			"the Raft leader and term, volumes and their usage, and under-replicated data. The command " +
+		Use: "status", Short: "Show the health and usable space of the store, and what to do",
+		Long: "Show the state of the store as one node sees it: its health, an estimate of how much more data fits, " +
+			"and the commands that resolve its problems, followed by its objects, nodes and volumes. The command " +
 			"also works while there is no leader. Requires root credentials or admin:ServerInfo.\n\n" +
 			"Exits with 0 if the store is healthy, with 8 if it is degraded (all requests are served, " +
 			"but something is down, missing or full), and with 5 if some or all requests fail.",
 		Args: noArgs,
 	}
 	conn.add(c, e)
+	verbose := c.Flags().BoolP("verbose", "v", false, "also show Raft's state, shards and writes in doubt, which --json always has")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		cl, err := conn.open()
 		if err != nil {
@@ -43,7 +44,8 @@ func newStatus(e *env) *cobra.Command {
 		if e.json {
 			err = printJSON(e.out, st)
 		} else {
-			err = printStatus(e, st)
+			printVerdict(e.out, st, spaceText(cmd.Context(), cl, st))
+			err = printStatus(e.out, st, *verbose)
 		}
 		if err == nil && st.Health != ops.Healthy {
 			err = healthError{st.Health}
@@ -53,18 +55,14 @@ func newStatus(e *env) *cobra.Command {
 	return c
 }
 
-func printStatus(e *env, st *ops.StatusAnswer) error {
-	w := e.out
-	fmt.Fprintf(w, "health   %s\n", st.Health)
-	for _, r := range st.Reasons {
-		fmt.Fprintf(w, "         %s\n", r)
-	}
-	for _, n := range st.Notes {
-		fmt.Fprintf(w, "note     %s\n", n)
-	}
+func printStatus(w io.Writer, st *ops.StatusAnswer, verbose bool) error {
 	fmt.Fprintf(w, "cluster  %s, minikv %s, fsync %s, format level %d\n", orDash(st.Cluster), st.Version, st.Fsync, st.Level)
-	fmt.Fprintf(w, "leader   %s, term %d, epoch %d, horizon %d\n", orDash(st.Leader), st.Term, st.Epoch, st.Horizon)
-	fmt.Fprintf(w, "shards   %d, %d replicas each, blobs of up to %s\n", st.Shards, st.Replicas, bytesText(uint64(st.BlobBytes)))
+	if verbose {
+		fmt.Fprintf(w, "leader   %s, term %d, epoch %d, horizon %d\n", orDash(st.Leader), st.Term, st.Epoch, st.Horizon)
+		fmt.Fprintf(w, "shards   %d, %d replicas each, blobs of up to %s\n", st.Shards, st.Replicas, bytesText(uint64(st.BlobBytes)))
+	} else if len(st.Coordinators) > 1 { // a rolling upgrade ends with the leader
+		fmt.Fprintf(w, "leader   %s\n", orDash(st.Leader))
+	}
 	for _, p := range st.Pools {
 		fmt.Fprintf(w, "pool     %s%s, %s in %d erasure-coded blobs\n", p.Code, defaultMark(p.Default), bytesText(p.Bytes), p.Stripes)
 	}
@@ -82,34 +80,51 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 		fmt.Fprintf(w, "expired  %s\n", lifecycleText(l))
 	}
 	printMoves(w, st.Rebalance)
-	fmt.Fprintf(w, "in doubt %s\n", inDoubtText(&st.InDoubt))
+	if verbose {
+		fmt.Fprintf(w, "in doubt %s\n", inDoubtText(&st.InDoubt))
+	}
 	fmt.Fprintln(w)
 	if err := printNodeTable(w, st.Nodes); err != nil {
 		return err
 	}
 	fmt.Fprintln(w)
+	if verbose {
+		if err := printCoordinatorTable(w, st.Coordinators); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	}
+	return cmp.Or(printVolumeTable(w, st.Volumes, verbose), printStatusWorkers(w, st.BucketWorkers), printWithoutStandby(w, st.WithoutStandby))
+}
+
+func printCoordinatorTable(w io.Writer, coordinators []ops.StatusCoordinator) error {
 	var rows [][]string
-	for _, c := range st.Coordinators {
+	for _, c := range coordinators {
 		rows = append(rows, []string{c.Node, c.State, yesNo(c.Voter), number(c.Term), number(c.CommitIndex), number(c.AppliedIndex), number(c.SnapshotIndex)})
 	}
-	if err := table(w, "COORDINATOR STATE VOTER TERM COMMIT APPLIED SNAPSHOT", rows); err != nil {
-		return err
+	return table(w, "COORDINATOR STATE VOTER TERM COMMIT APPLIED SNAPSHOT", rows)
+}
+
+func printVolumeTable(w io.Writer, volumes []ops.StatusVolume, verbose bool) error {
+	header := "VOLUME NODE ZONE STATE SHARDS BLOBS BYTES USED FREE DAMAGED"
+	if verbose {
+		header += " IN-DOUBT"
 	}
-	fmt.Fprintln(w)
-	rows = nil
-	for _, v := range st.Volumes {
+	var rows [][]string
+	for _, v := range volumes {
 		if v.Slow {
 			v.State += ",slow"
 		}
-		rows = append(rows, []string{
+		row := []string{
 			number(v.Number), v.Node, orDash(v.Zone), v.State, number(v.Shards), number(v.Blobs), bytesText(v.Bytes), bytesText(v.Used),
-			bytesText(v.Free), number(v.Damaged), number(v.InDoubt),
-		})
+			bytesText(v.Free), number(v.Damaged),
+		}
+		if verbose {
+			row = append(row, number(v.InDoubt))
+		}
+		rows = append(rows, row)
 	}
-	if err := table(w, "VOLUME NODE ZONE STATE SHARDS BLOBS BYTES USED FREE DAMAGED IN-DOUBT", rows); err != nil {
-		return err
-	}
-	return cmp.Or(printStatusWorkers(w, st.BucketWorkers), printWithoutStandby(w, st.WithoutStandby))
+	return table(w, header, rows)
 }
 
 // inlineText formats the number and size of the objects that are stored inline in the metadata. It

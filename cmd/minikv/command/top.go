@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"minikv/cmd/minikv/client"
 	"minikv/internal/ops"
@@ -42,7 +41,7 @@ func newTop(e *env) *cobra.Command {
 			return usagef("--count: %d is negative; use 0 to run until Ctrl-C", q.Count)
 		}
 		q.Follow = q.Count == 0
-		state, redraw := streamState{e: e}, isTerminal(e.out)
+		state, redraw := streamState{e: e}, isTerminal(e.out) && os.Getenv("TERM") != "dumb"
 		_, err := ops.Call(ctx, cl, ops.Top, &q, func(event json.RawMessage) error {
 			var ev ops.TopEvent
 			if err := json.Unmarshal(event, &ev); err != nil {
@@ -103,9 +102,4 @@ func printTop(w io.Writer, ev *ops.TopEvent) {
 		fmt.Fprintln(w, missingText(ev.Missing))
 	}
 	fmt.Fprintln(w)
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb"
 }

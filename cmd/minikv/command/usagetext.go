@@ -15,7 +15,8 @@ import (
 // section is listed under "Other".
 var rootGroups = []struct{ title, commands string }{
 	{"Server", "serve status healthcheck"},
-	{"Object", "put get delete range batch buckets find zip presign"},
+	{"Object", "ls mb rb cp rm cat stat buckets find zip presign"},
+	{"Key-Value", "put get delete range batch"},
 	{"Soft Delete", "undelete undo snapshot diff"},
 	{"Access Control", "user group key policy role account can"},
 	{"Quota and Encryption", "usage quota kms keyring"},

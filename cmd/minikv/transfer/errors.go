@@ -16,9 +16,9 @@ import (
 // Status returns the HTTP status code of an error, or 0 if it has none.
 func Status(err error) int { return s3client.Status(err) }
 
-// isFatal reports whether an error would affect every other object too, so that the run should
+// IsFatal reports whether an error would affect every other object too, so that the run should
 // stop.
-func isFatal(err error) bool {
+func IsFatal(err error) bool {
 	switch s3client.Code(err) {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed", "InvalidToken", "ExpiredToken",
 		"QuotaExceeded", "NoSuchBucket":
@@ -35,7 +35,7 @@ func isRefusal(err error) bool {
 	}
 	switch Status(err) {
 	case http.StatusBadRequest, http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusConflict, http.StatusNotImplemented:
-		return !isFatal(err) && !s3client.Temporary(err)
+		return !IsFatal(err) && !s3client.Temporary(err)
 	case http.StatusNotFound:
 		return strings.Contains(strings.ToLower(s3client.Code(err)), "kms")
 	}

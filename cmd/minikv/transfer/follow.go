@@ -36,7 +36,7 @@ func (r *run) follow(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err != nil && (isFatal(err) || !s3client.Temporary(err) && !errors.Is(err, s3client.ErrGarbled)) {
+		if err != nil && (IsFatal(err) || !s3client.Temporary(err) && !errors.Is(err, s3client.ErrGarbled)) {
 			return err
 		}
 		if err != nil {

@@ -18,6 +18,12 @@ type resumingReader struct {
 	err        error // the error that made the reader give up
 }
 
+// Resuming returns a reader of an object of the given size. It reads body, and calls open for the
+// rest of the object if the connection breaks.
+func Resuming(ctx context.Context, body io.ReadCloser, size int64, open Reader) io.ReadCloser {
+	return &resumingReader{ctx: ctx, open: open, body: body, left: size}
+}
+
 // cause returns the underlying reason for err, the error of a request whose body was r. If reading
 // the source failed, it returns that error instead, marked as not retryable.
 func (r *resumingReader) cause(err error) error {

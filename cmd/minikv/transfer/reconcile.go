@@ -44,7 +44,7 @@ func readProperties(ctx context.Context, store Store, bucket string, o *Object, 
 		}
 		switch err := of.read(s, ctx, bucket, o); {
 		case errors.Is(err, errUnsupported):
-		case Status(err) == 403 && !isFatal(err):
+		case Status(err) == 403 && !IsFatal(err):
 			o.cannotRead(prop.name, err)
 		case err != nil:
 			return wrapReadConflict(err)

@@ -237,7 +237,7 @@ func (r *run) recordOutcome(ctx context.Context, p *pair, key string, err error)
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case isFatal(err):
+	case IsFatal(err):
 		return fmt.Errorf("%s: %w", key, err)
 	case errors.Is(err, errChanged): // The next pass sees the key's new state.
 		p.updateSums(func(s *Sums) { s.changing++ })

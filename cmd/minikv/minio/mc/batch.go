@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+
+	"minikv/cmd/minikv/internal/objects"
 )
 
 const (
@@ -69,7 +71,7 @@ func (b *batch) run(ctx context.Context, jobs plan) error {
 // that would lose its object. It also sets b.ordered if necessary.
 func (b *batch) check(ctx context.Context, j job, sourcePrefixes []string) error {
 	if j.folder != "" && !b.skipUnsafe {
-		if _, err := confine(j.folder, j.to.key, j.from.isMarker()); err != nil {
+		if _, err := objects.Confine(j.folder, j.to.key, j.from.isMarker()); err != nil {
 			return unable(err, "copy `%s`, so nothing was copied", j.from.arg)
 		}
 	}
@@ -104,7 +106,7 @@ func (b *batch) runOrdered(ctx context.Context, jobs func(do func(job) error) er
 	readers, targets := map[string]int{}, map[string]job{}
 	if err := jobs(func(j job) (err error) {
 		if j.from.link {
-			j.origin, err = resolve(j.from.key)
+			j.origin, err = objects.Resolve(j.from.key)
 		}
 		if other, taken := targets[j.to.id()]; taken && b.move {
 			return fmt.Errorf("`%s` and `%s` would both become `%s`, so nothing was moved", other.from.arg, j.from.arg, j.to.arg)
@@ -209,7 +211,7 @@ func (b *batch) result() error {
 // copyable reports whether an entry of a source folder has content to copy. If warn is set, it
 // prints a warning for entries that are skipped, as MinIO's mc also skips them.
 func (s *session) copyable(i item, warn bool) bool {
-	if i.store == nil && i.mode.IsRegular() && strings.HasSuffix(i.key, partSuffix) {
+	if i.store == nil && i.mode.IsRegular() && strings.HasSuffix(i.key, objects.PartSuffix) {
 		if warn {
 			s.warn("`%s` is skipped: its name is that of an unfinished download", i.arg)
 		}

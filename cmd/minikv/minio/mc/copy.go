@@ -6,27 +6,20 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/url"
 	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/aws/smithy-go/middleware"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"minikv/cmd/minikv/internal/objects"
 )
 
 const (
-	copyBytesMax = 5 << 30 // the largest object that a server copies in one request
-
 	lockModeHeader  = "X-Amz-Object-Lock-Mode"
 	lockUntilHeader = "X-Amz-Object-Lock-Retain-Until-Date"
 	legalHoldHeader = "X-Amz-Object-Lock-Legal-Hold"
-	redirectHeader  = "X-Amz-Website-Redirect-Location"
 )
 
 // job copies one object or file.
@@ -42,8 +35,8 @@ type job struct {
 // copy runs a job.
 func (u *uploadFlags) copy(ctx context.Context, j job) error {
 	sameStore := j.from.store != nil && j.to.store != nil && j.from.store.URL == j.to.store.URL && j.from.store.AccessKey == j.to.store.AccessKey
-	if sameStore && j.from.bytes <= copyBytesMax && u.checksum == "" {
-		return u.copyOnServer(ctx, j)
+	if sameStore && j.from.bytes <= objects.CopyBytesMax && u.checksum == "" {
+		return objects.CopyOnServer(ctx, j.to.store.s3, j.from.path(), j.to.path(), u.headers)
 	}
 	body, h, err := u.read(ctx, j, sameStore)
 	if err != nil {
@@ -67,22 +60,22 @@ func (u *uploadFlags) copy(ctx context.Context, j job) error {
 		maps.Copy(attrs, parseAttrs(h))
 	}
 	if j.folder == "" {
-		return writeFile(j.to.key, body, attrs)
+		return objects.WriteFile(j.to.key, body, attrs.apply)
 	}
-	c, err := confine(j.folder, j.to.key, j.from.isMarker())
+	c, err := objects.Confine(j.folder, j.to.key, j.from.isMarker())
 	if err != nil {
 		return err
 	}
 	if j.from.isMarker() {
-		return c.mkdir()
+		return c.Mkdir()
 	}
-	return c.write(body, attrs)
+	return c.Write(body, attrs.apply)
 }
 
 // read opens the source of a job, and returns the headers that the copy inherits.
 func (u *uploadFlags) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser, http.Header, error) {
 	if j.from.store == nil {
-		name, h := j.from.key, http.Header{"Content-Type": {contentType(j.from.key)}}
+		name, h := j.from.key, http.Header{"Content-Type": {objects.ContentType(j.from.key)}}
 		if j.origin != "" {
 			name = j.origin
 		}
@@ -100,7 +93,7 @@ func (u *uploadFlags) read(ctx context.Context, j job, sameStore bool) (io.ReadC
 	if err != nil {
 		return nil, nil, err
 	}
-	h := storedHeaders(out.ResultMetadata)
+	h := objects.StoredHeaders(out.ResultMetadata)
 	if until := aws.ToTime(out.ObjectLockRetainUntilDate); !sameStore && until.After(time.Now()) {
 		h.Set(lockModeHeader, string(out.ObjectLockMode))
 		h.Set(lockUntilHeader, until.UTC().Format(time.RFC3339Nano))
@@ -114,39 +107,7 @@ func (u *uploadFlags) read(ctx context.Context, j job, sameStore bool) (io.ReadC
 			out.Body.Close()
 			return nil, nil, err
 		}
-		h.Set(taggingHeader, encodeTags(tags))
+		h.Set(objects.TaggingHeader, objects.EncodeTags(tags))
 	}
 	return out.Body, h, nil
-}
-
-// storedHeaders returns the content headers and user metadata of a GET or HEAD response.
-func storedHeaders(response middleware.Metadata) http.Header {
-	h := http.Header{}
-	if raw, ok := awsmiddleware.GetRawResponse(response).(*smithyhttp.Response); ok {
-		for name, values := range raw.Header {
-			if slices.Contains(contentHeaders, name) || name == "Expires" || name == redirectHeader || strings.HasPrefix(name, metaPrefix) {
-				h.Set(name, strings.Join(values, ","))
-			}
-		}
-	}
-	return h
-}
-
-// copyOnServer copies an object within one store with CopyObject. S3 can only keep or replace all
-// headers, so copyOnServer reads the source's headers and sends them again, combined with those of
-// --attr.
-func (u *uploadFlags) copyOnServer(ctx context.Context, j job) error {
-	source, err := j.from.head(ctx, "")
-	if err != nil {
-		return err
-	}
-	h := storedHeaders(source.ResultMetadata)
-	maps.Copy(h, u.headers)
-	in := &s3.CopyObjectInput{Bucket: &j.to.bucket, Key: &j.to.key, CopySource: aws.String(url.PathEscape(j.from.bucket + "/" + j.from.key)),
-		CopySourceIfMatch: source.ETag, MetadataDirective: types.MetadataDirectiveReplace}
-	if h.Get(taggingHeader) != "" {
-		in.TaggingDirective = types.TaggingDirectiveReplace
-	}
-	_, err = j.to.store.s3.CopyObject(ctx, in, withHeaders(h))
-	return err
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/internal/objects"
 )
 
 var (
@@ -72,11 +74,11 @@ func (s *session) readEachArg(ctx context.Context, args []string, version string
 				return err
 			}
 			defer f.Close()
-			return do(f, contentType(p.key))
+			return do(f, objects.ContentType(p.key))
 		case p.key == "":
 			return errNoKey
 		}
-		out, err := p.store.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: optional(version)})
+		out, err := p.store.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objects.Optional(version)})
 		if err != nil {
 			return err
 		}
@@ -127,11 +129,11 @@ func (s *session) pipe() *cobra.Command {
 		case err != nil:
 			return err
 		case p.store == nil:
-			err = writeFile(p.key, s.in, nil)
+			err = objects.WriteFile(p.key, s.in, nil)
 		case p.key == "":
 			err = errNoKey
 		default:
-			h := http.Header{"Content-Type": {contentType(p.key)}}
+			h := http.Header{"Content-Type": {objects.ContentType(p.key)}}
 			maps.Copy(h, u.headers)
 			// The wrapper hides the Seek method, which fails on a pipe.
 			err = u.put(ctx, p, struct{ io.Reader }{s.in}, 0, h)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"minikv/cmd/minikv/internal/objects"
 )
 
 // id returns a string that is the same for all names of one file or object. It leaves out the
@@ -15,7 +17,7 @@ func (p place) id() string {
 	if p.store != nil {
 		return p.bucket + "/" + p.key
 	}
-	if resolved, err := resolveParent(p.key); err == nil {
+	if resolved, err := objects.ResolveParent(p.key); err == nil {
 		return resolved
 	}
 	return p.key // The copy will report the error.
@@ -24,7 +26,7 @@ func (p place) id() string {
 // prefixID returns the common prefix of the IDs of all files or objects below a place.
 func (p place) prefixID() string {
 	if p.store == nil {
-		if resolved, err := resolve(p.key); err == nil {
+		if resolved, err := objects.Resolve(p.key); err == nil {
 			return resolved
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/internal/objects"
 )
 
 const deleteBatchMax = 1000 // S3's limit on the keys in one DeleteObjects request
@@ -86,7 +88,7 @@ func (s *session) removePlace(ctx context.Context, p place, r *removal) error {
 			return err
 		}
 	}
-	_, err := p.store.s3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: optional(r.version)})
+	_, err := p.store.s3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objects.Optional(r.version)})
 	if err == nil {
 		s.printRemoved(p, r.version)
 	}
@@ -139,7 +141,7 @@ func (s *session) removeListed(ctx context.Context, p place, r *removal, removed
 				return err
 			}
 		}
-		batch = append(batch, types.ObjectIdentifier{Key: &i.key, VersionId: optional(i.version)})
+		batch = append(batch, types.ObjectIdentifier{Key: &i.key, VersionId: objects.Optional(i.version)})
 		return nil
 	})
 	if err != nil && !errors.Is(err, errStop) {

@@ -11,6 +11,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/internal/objects"
 )
 
 func (s *session) stat() *cobra.Command {
@@ -73,7 +75,7 @@ func (s *session) statObject(ctx context.Context, p place, name string) error {
 		text += "VersionID : " + *out.VersionId + "\n"
 	}
 	text += "Type      : " + kind + "\nMetadata  :\n"
-	h, meta := storedHeaders(out.ResultMetadata), map[string]string{}
+	h, meta := objects.StoredHeaders(out.ResultMetadata), map[string]string{}
 	if out.StorageClass != "" {
 		h.Set("X-Amz-Storage-Class", string(out.StorageClass))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"minikv/cmd/minikv/internal/objects"
 	"minikv/internal/s3client"
 )
 
@@ -72,6 +73,8 @@ type place struct {
 	bucket string
 	key    string // the object key, or the path of a local file
 }
+
+func (p place) path() objects.Path { return objects.Path{Bucket: p.bucket, Key: p.key} }
 
 // place parses a path argument. If its first element is an alias, the argument refers to that
 // store, and otherwise to a local file.

@@ -2,33 +2,18 @@ package mc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
-	tm "github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager/types"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/aws/smithy-go/middleware"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/spf13/cobra"
 	"golang.org/x/net/http/httpguts"
-)
 
-const (
-	metaPrefix    = "X-Amz-Meta-"
-	taggingHeader = "X-Amz-Tagging"
+	"minikv/cmd/minikv/internal/objects"
 )
-
-// contentHeaders are the standard headers that an object stores.
-var contentHeaders = []string{"Content-Type", "Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language"}
 
 // uploadFlags holds the flags that cp, mv, mirror and pipe share.
 type uploadFlags struct {
@@ -59,7 +44,7 @@ func (u *uploadFlags) parse() (err error) {
 		if err != nil {
 			return fmt.Errorf("--tags: %w", err)
 		}
-		u.headers.Set(taggingHeader, encodeTags(tags))
+		u.headers.Set(objects.TaggingHeader, objects.EncodeTags(tags))
 	}
 	if u.class != "" {
 		u.headers.Set("X-Amz-Storage-Class", strings.ToUpper(u.class))
@@ -72,14 +57,6 @@ func (u *uploadFlags) parse() (err error) {
 		return fmt.Errorf("--checksum %s is unknown; use CRC32, CRC32C, CRC64NVME, SHA1, SHA256 or MD5", u.checksum)
 	}
 	return nil
-}
-
-func encodeTags(tags []types.Tag) string {
-	values := url.Values{}
-	for _, t := range tags {
-		values.Set(aws.ToString(t.Key), aws.ToString(t.Value))
-	}
-	return values.Encode()
 }
 
 // unsupportedAttrs are prefixes of headers that --attr must not turn into user metadata.
@@ -96,10 +73,10 @@ func parseAttr(text string) (http.Header, error) {
 		switch name = http.CanonicalHeaderKey(name); {
 		case name == "Expires", slices.ContainsFunc(unsupportedAttrs, func(p string) bool { return strings.HasPrefix(name, p) }):
 			return nil, fmt.Errorf("the header %s cannot be set with this flag; use `aws s3api put-object`", name)
-		case slices.Contains(contentHeaders, name), name == taggingHeader, name == "X-Amz-Acl",
-			strings.HasPrefix(name, "X-Amz-Grant-"), strings.HasPrefix(name, metaPrefix):
+		case slices.Contains(objects.ContentHeaders, name), name == objects.TaggingHeader, name == "X-Amz-Acl",
+			strings.HasPrefix(name, "X-Amz-Grant-"), strings.HasPrefix(name, objects.MetaPrefix):
 		default:
-			name = metaPrefix + name
+			name = objects.MetaPrefix + name
 		}
 		h.Set(name, strings.TrimSpace(value))
 	}
@@ -133,67 +110,10 @@ func splitQuoted(text, separators string, escapes bool) []string {
 	return words
 }
 
-// withHeaders adds headers to the requests that create an object.
-func withHeaders(h http.Header) func(*s3.Options) {
-	return onOperations(func(stack *middleware.Stack) (err error) {
-		for name := range h {
-			err = errors.Join(err, smithyhttp.SetHeaderValue(name, h.Get(name))(stack))
-		}
-		return err
-	}, "PutObject", "CreateMultipartUpload", "CopyObject")
-}
-
-func onOperations(change func(*middleware.Stack) error, names ...string) func(*s3.Options) {
-	return func(o *s3.Options) {
-		o.APIOptions = append(o.APIOptions, func(stack *middleware.Stack) error {
-			if !slices.Contains(names, stack.ID()) {
-				return nil
-			}
-			return change(stack)
-		})
-	}
-}
-
 // put uploads a stream as an object with the given headers. size is 0 if it is unknown.
 func (u *uploadFlags) put(ctx context.Context, p place, body io.Reader, size int64, h http.Header) error {
-	options := []func(*s3.Options){withHeaders(h)}
 	// S3 requires a digest for an upload that sets an object lock.
-	if u.md5 || h.Get(lockModeHeader) != "" || h.Get(legalHoldHeader) != "" {
-		options = append(options, onOperations(smithyhttp.AddContentChecksumMiddleware, "PutObject", "UploadPart"))
-	}
-	client := s3.New(p.store.s3.Options(), options...)
-	if u.onePart {
-		return u.putOnePart(ctx, client, p, body)
-	}
-	t := transfermanager.New(client, func(o *transfermanager.Options) {
-		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
-	})
-	in := &transfermanager.UploadObjectInput{Bucket: &p.bucket, Key: &p.key, Body: body, ChecksumAlgorithm: tm.ChecksumAlgorithm(u.checksum)}
-	if size > 0 {
-		in.ContentLength = &size // The size lets the SDK choose large enough parts.
-	}
-	_, err := t.UploadObject(ctx, in)
-	return err
-}
-
-// putOnePart uploads in a single request. Signing reads the body twice, so a stream is first
-// written to a temporary file.
-func (u *uploadFlags) putOnePart(ctx context.Context, client *s3.Client, p place, body io.Reader) error {
-	if _, ok := body.(io.Seeker); !ok {
-		f, err := os.CreateTemp("", "mc-upload-")
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		if err := os.Remove(f.Name()); err != nil {
-			return err
-		}
-		size, err := io.Copy(f, body)
-		if err != nil {
-			return err
-		}
-		body = io.NewSectionReader(f, 0, size)
-	}
-	_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: &p.bucket, Key: &p.key, Body: body, ChecksumAlgorithm: types.ChecksumAlgorithm(u.checksum)})
-	return err
+	md5 := u.md5 || h.Get(lockModeHeader) != "" || h.Get(legalHoldHeader) != ""
+	upload := objects.Upload{Size: size, Header: h, Checksum: u.checksum, MD5: md5, OnePart: u.onePart}
+	return upload.Send(ctx, p.store.s3, p.path(), body)
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"minikv/cmd/minikv/internal/objects"
 )
 
 // item is an entry of a listing: a bucket, prefix, object, version, file or directory.
@@ -247,16 +249,8 @@ func (p place) hasKeys(ctx context.Context) (bool, error) {
 
 // head reads the headers of an object, or of one version of it.
 func (p place) head(ctx context.Context, version string) (*s3.HeadObjectOutput, error) {
-	out, err := p.store.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: optional(version)})
+	out, err := p.store.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objects.Optional(version)})
 	return out, replaceNotFound(err, errNoObject)
-}
-
-// optional returns a pointer to text, or nil if text is empty.
-func optional(text string) *string {
-	if text == "" {
-		return nil
-	}
-	return &text
 }
 
 // at returns the place of another key in the same bucket.
@@ -274,7 +268,7 @@ func (p place) asFolder() place {
 }
 
 // below returns the place with the relative name rel inside the folder p. A local result can escape
-// the folder through "..", so it must be checked with confine before a write.
+// the folder through "..", so it must be checked with objects.Confine before a write.
 func (p place) below(rel string) place {
 	if p.store == nil {
 		name := filepath.Join(p.key, filepath.FromSlash(rel))

@@ -1,4 +1,4 @@
-package mc
+package objects
 
 import (
 	"crypto/rand"
@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 )
 
-// partSuffix is the suffix of a file that is still being downloaded.
-const partSuffix = ".part.minio"
+// PartSuffix is the suffix of a file that is still being downloaded.
+const PartSuffix = ".part.minio"
 
-// resolve returns the absolute path of a name without symbolic links. The end of the path does not
+// Resolve returns the absolute path of a name without symbolic links. The end of the path does not
 // have to exist.
-func resolve(name string) (string, error) {
+func Resolve(name string) (string, error) {
 	name, err := filepath.Abs(name)
 	if err != nil {
 		return "", err
@@ -27,30 +27,30 @@ func resolve(name string) (string, error) {
 	if _, err := os.Lstat(name); err == nil {
 		return "", fmt.Errorf("`%s` is a broken symbolic link", name)
 	}
-	return resolveParent(name)
+	return ResolveParent(name)
 }
 
-// resolveParent is like resolve, but does not follow a symbolic link in the last element of the
+// ResolveParent is like Resolve, but does not follow a symbolic link in the last element of the
 // path.
-func resolveParent(name string) (string, error) {
-	dir, err := resolve(filepath.Dir(name))
+func ResolveParent(name string) (string, error) {
+	dir, err := Resolve(filepath.Dir(name))
 	return filepath.Join(dir, filepath.Base(name)), err
 }
 
-// confinedPath is a path inside a directory. Writes go through os.Root, so that they stay inside
+// ConfinedPath is a path inside a directory. Writes go through os.Root, so that they stay inside
 // the directory even if a symbolic link is added after the check.
-type confinedPath struct{ folder, rel string }
+type ConfinedPath struct{ folder, rel string }
 
-// confine checks that a file or directory can be written at name without leaving folder. Keys with
+// Confine checks that a file or directory can be written at name without leaving folder. Keys with
 // ".." and symbolic links to directories can lead outside. A symbolic link at the file's own name
 // cannot, because it is replaced and not followed.
-func confine(folder, name string, directory bool) (c confinedPath, err error) {
-	if c.folder, err = resolve(folder); err != nil {
+func Confine(folder, name string, directory bool) (c ConfinedPath, err error) {
+	if c.folder, err = Resolve(folder); err != nil {
 		return c, err
 	}
-	locate := resolveParent
+	locate := ResolveParent
 	if directory {
-		locate = resolve
+		locate = Resolve
 	}
 	resolved, err := locate(name)
 	if err != nil {
@@ -69,14 +69,15 @@ func confine(folder, name string, directory bool) (c confinedPath, err error) {
 	return c, err
 }
 
-func (c confinedPath) open() (*os.Root, error) {
+func (c ConfinedPath) open() (*os.Root, error) {
 	if err := os.MkdirAll(c.folder, 0o777); err != nil {
 		return nil, err
 	}
 	return os.OpenRoot(c.folder)
 }
 
-func (c confinedPath) mkdir() error {
+// Mkdir creates the directory and its parents.
+func (c ConfinedPath) Mkdir() error {
 	root, err := c.open()
 	if err != nil {
 		return err
@@ -85,8 +86,11 @@ func (c confinedPath) mkdir() error {
 	return root.MkdirAll(c.rel, 0o777)
 }
 
-// write replaces the file once the new content is complete. attrs may be nil.
-func (c confinedPath) write(body io.Reader, attrs fileAttrs) error {
+// Finisher sets the attributes of a complete file in root, before the file gets its final name.
+type Finisher func(root *os.Root, name string) error
+
+// Write replaces the file once the new content is complete. finish may be nil.
+func (c ConfinedPath) Write(body io.Reader, finish Finisher) error {
 	root, err := c.open()
 	if err != nil {
 		return err
@@ -95,14 +99,14 @@ func (c confinedPath) write(body io.Reader, attrs fileAttrs) error {
 	if err := root.MkdirAll(filepath.Dir(c.rel), 0o777); err != nil {
 		return err
 	}
-	part := filepath.Join(filepath.Dir(c.rel), rand.Text()+partSuffix)
+	part := filepath.Join(filepath.Dir(c.rel), rand.Text()+PartSuffix)
 	f, err := root.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(f, body)
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = attrs.apply(root, part)
+	if err = errors.Join(err, f.Close()); err == nil && finish != nil {
+		err = finish(root, part)
 	}
 	if err == nil {
 		err = root.Rename(part, c.rel)
@@ -113,8 +117,8 @@ func (c confinedPath) write(body io.Reader, attrs fileAttrs) error {
 	return err
 }
 
-// writeFile writes a file that the user named. It may be a device or a pipe, such as /dev/stdout.
-func writeFile(name string, body io.Reader, attrs fileAttrs) error {
+// WriteFile writes a file that the user named. It may be a device or a pipe, such as /dev/stdout.
+func WriteFile(name string, body io.Reader, finish Finisher) error {
 	if st, err := os.Stat(name); err == nil && !st.Mode().IsRegular() {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
 		if err != nil {
@@ -123,5 +127,5 @@ func writeFile(name string, body io.Reader, attrs fileAttrs) error {
 		_, err = io.Copy(f, body)
 		return errors.Join(err, f.Close())
 	}
-	return confinedPath{filepath.Dir(name), filepath.Base(name)}.write(body, attrs)
+	return ConfinedPath{filepath.Dir(name), filepath.Base(name)}.Write(body, finish)
 }

@@ -1,4 +1,4 @@
-package mc
+package objects
 
 import (
 	"cmp"
@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// contentType guesses the type of a file from its extension. Like MinIO's mc, it adds no charset.
-func contentType(name string) string {
+// ContentType guesses the type of a file from its extension. Like MinIO's mc, it adds no charset.
+func ContentType(name string) string {
 	extension := strings.ToLower(path.Ext(name))
 	system, _, _ := strings.Cut(mime.TypeByExtension(extension), ";")
 	return cmp.Or(commonTypes()[extension], system, "application/octet-stream")

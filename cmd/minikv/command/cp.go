@@ -1,0 +1,136 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"math"
+	"net/http"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/spf13/cobra"
+	"golang.org/x/net/http/httpguts"
+
+	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/progress"
+	"minikv/internal/object"
+)
+
+func newCp(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "cp SOURCE... TARGET", Short: "Upload, download or copy objects",
+		Long: "Copy files to objects, objects to files, or objects within the store. Only an argument that begins " +
+			"with s3:// is remote, and - is standard input or output. Sources keep their names in a target that is " +
+			"a bucket or a directory, or that ends with a slash. Existing objects and files are replaced, but " +
+			"only by a complete copy.\n\n" +
+			"--recursive copies the contents of one folder or directory. It follows symbolic links to files. It " +
+			"skips links to directories, special files, and downloads whose keys are not plain paths inside the " +
+			"target, such as a/../b.\n\n" + partialHelp,
+		Example: "  minikv cp cat.jpg dog.jpg s3://photos/2026/\n  minikv cp --recursive s3://photos/2026 pictures\n" +
+			"  tar c . | minikv cp - s3://backups/home.tar",
+	}
+	var job objects.Copy
+	printer := runPrinter{doing: "copying", done: "copied"}
+	printer.addFlags(c)
+	addVersionFlag(c)
+	f := c.Flags()
+	f.BoolVarP(&job.Recursive, "recursive", "r", false, "copy everything in the folder or directory")
+	contentType := f.String("content-type", "", "content type of the new objects (default: that of the source, or derived from the file name)")
+	class := f.String("storage-class", "", "storage class of the new objects, such as STANDARD_IA")
+	metadata := f.StringArray("metadata", nil, "user metadata to add to the new objects, as NAME=VALUE; may be repeated")
+	c.Args = func(c *cobra.Command, args []string) error {
+		paths, err := parsePaths(args, copyPath)
+		if err := cmp.Or(argsOf(2, math.MaxInt)(c, args), err); err != nil {
+			return err
+		}
+		job.Sources, job.Target = paths[:len(paths)-1], paths[len(paths)-1]
+		if job.Target == objects.Stream && e.json {
+			return usagef("--json needs a file as the target, because the object's data is written to standard output")
+		}
+		job.Header, err = copyHeader(*contentType, *class, *metadata)
+		if err := cmp.Or(err, applyVersion(c, job.Sources), job.Check()); err != nil {
+			return usageError{err}
+		}
+		return nil
+	}
+	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+		if job.Target == objects.Stream && !printer.dryRun {
+			return catObject(ctx, e, store, job.Sources[0])
+		}
+		if job.Sources[0] == objects.Stream {
+			job.In = cancelableReader(ctx, e.in)
+		}
+		return printer.run(e, store, func(r *objects.Run) error { return r.Copy(ctx, &job) })
+	})
+	return c
+}
+
+// copyPath parses an argument of cp, which is local unless it is an S3 URI.
+func copyPath(arg string) (objects.Path, error) {
+	if _, remote := object.CutScheme(arg); remote {
+		return remotePath(arg)
+	}
+	if arg == "/dev/stdout" { // it may be redirected to a file, which a download would replace
+		return objects.Stream, nil
+	}
+	return objects.Path{Key: arg}, nil
+}
+
+func copyHeader(contentType, class string, metadata []string) (http.Header, error) {
+	h := http.Header{}
+	if contentType != "" {
+		h.Set("Content-Type", contentType)
+	}
+	if class != "" {
+		h.Set("X-Amz-Storage-Class", strings.ToUpper(class))
+	}
+	for _, pair := range metadata {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok || !httpguts.ValidHeaderFieldName(name) {
+			return nil, usagef("--metadata is %q; allowed: NAME=VALUE, such as author=ann", pair)
+		}
+		h.Set(objects.MetaPrefix+name, value)
+	}
+	for name := range h {
+		if !httpguts.ValidHeaderFieldValue(h.Get(name)) {
+			return nil, usagef("%s is %q; remove its control characters", name, h.Get(name))
+		}
+	}
+	return h, nil
+}
+
+func newCat(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "cat BUCKET/KEY...", Short: "Write objects to standard output",
+		Long:    "Write the contents of objects to standard output, one after another. The command stops at the first failure.",
+		Example: "  minikv cat photos/notes.txt\n  minikv cat s3://backups/home.tar | tar x",
+	}
+	addVersionFlag(c)
+	paths := pathArgs(c, 1, math.MaxInt)
+	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+		if e.json {
+			return usagef("cat prints the object's data, so it has no --json; minikv stat --json describes an object")
+		}
+		for _, p := range *paths {
+			if err := catObject(ctx, e, store, p); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	c.Flag("json").Hidden = true
+	return c
+}
+
+func catObject(ctx context.Context, e *env, store *objects.Store, p objects.Path) error {
+	out, err := store.Open(ctx, p)
+	if err != nil {
+		return about(p, err)
+	}
+	defer out.Body.Close()
+	line := progress.On(e.err, isTerminal(e.out)) // progress would overwrite the data on the screen
+	defer line.End()
+	_, err = io.Copy(e.out, line.Reader(out.Body, p.Key, aws.ToInt64(out.ContentLength)))
+	return about(p, err)
+}

@@ -1,0 +1,50 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"minikv/cmd/minikv/client"
+	"minikv/gateway/identity"
+	"minikv/internal/object"
+)
+
+// keyValueHelp ends the help of put, get, delete, range and batch.
+const keyValueHelp = "\n\nThis is a key-value command. It always uses the REST API's bucket (the setting rest-bucket, " +
+	"minikv by default), and a key never names a bucket. For other buckets, use minikv ls, cp, cat and rm."
+
+const (
+	hintTimeout    = 2 * time.Second // a hint must not hold up its command
+	hintLookupsMax = 5               // a batch can have many different first folders
+)
+
+// hintAtBucket tells a user at a terminal that a key which looks like BUCKET/KEY names no bucket,
+// and that the command instead would. Scripts get no hint, and cause no request for one.
+func (e *env) hintAtBucket(ctx context.Context, cl *client.Client, instead string, keys ...string) {
+	if !isTerminal(e.err) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, hintTimeout)
+	defer cancel()
+	asked := map[string]bool{}
+	for _, key := range keys {
+		path, mistaken := object.CutScheme(key)
+		name, _ := object.SplitPath(key)
+		if _, err := object.ParseBucket(name); err == nil && !mistaken && !asked[name] && len(asked) < hintLookupsMax {
+			asked[name], mistaken = true, bucketExists(ctx, cl, name)
+		}
+		if mistaken {
+			fmt.Fprintf(e.err, "minikv: hint: %q is taken as a key in the REST API's bucket; for the bucket %s, use minikv %s %s\n",
+				key, printable(name), instead, printable(object.Scheme+path))
+			return
+		}
+	}
+}
+
+// bucketExists reports whether the caller is known to have access to a bucket.
+func bucketExists(ctx context.Context, cl *client.Client, name string) bool {
+	type page struct{ Buckets []identity.AccessibleBucket }
+	a, err := callIAM[page](ctx, cl, "ListAccessibleBuckets", request{"Prefix": name, "MaxItems": 1})
+	return err == nil && len(a.Buckets) > 0 && a.Buckets[0].Name == name
+}

@@ -1,0 +1,103 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/internal/objects"
+	"minikv/internal/s3client"
+)
+
+func newLs(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "ls [BUCKET[/PREFIX]]", Short: "List buckets, or the objects and folders in one",
+		Long: "List your account's buckets, or the keys that begin with a prefix. End a folder's name with a slash " +
+			"to list its contents. Each line has the time in UTC, the size in bytes and the name, separated by " +
+			"tabs. With --json, each line is a JSON object with the whole key.\n\n" +
+			"Exits with 3 if no key has the prefix. minikv buckets also shows the buckets that others share with you.",
+		Example: "  minikv ls\n  minikv ls photos/2026/\n  minikv ls --recursive s3://photos",
+	}
+	var in objects.Scope
+	c.Flags().BoolVarP(&in.Recursive, "recursive", "r", false, "list all objects below the prefix, with their whole keys")
+	c.Flags().BoolVar(&in.Versions, "versions", false, "list all versions and delete markers, newest first, with their IDs")
+	paths := pathArgs(c, 0, 1)
+	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+		if len(*paths) > 0 {
+			p := (*paths)[0]
+			return about(p, store.List(ctx, p, in, func(entry s3client.Entry) error { return printEntry(e, p, in, entry) }))
+		}
+		if in != (objects.Scope{}) {
+			return usagef("--recursive and --versions need a bucket")
+		}
+		buckets, err := store.Buckets(ctx)
+		if s3client.Code(err) == "AccessDenied" {
+			return fmt.Errorf("%w; minikv buckets lists what you can use", err)
+		}
+		for _, b := range buckets {
+			err = cmp.Or(err, printLine(e, map[string]any{"bucket": b.Key, "created": b.Modified}, "%s\t-\t%s\n", timeText(b.Modified), b.Key))
+		}
+		return err
+	})
+	return c
+}
+
+func printEntry(e *env, p objects.Path, in objects.Scope, entry s3client.Entry) error {
+	name := entry.Key
+	if !in.Recursive {
+		name = cmp.Or(name[strings.LastIndex(p.Key, "/")+1:], "./")
+	}
+	fields := []string{timeText(entry.Modified), fmt.Sprint(entry.Size), printable(name)}
+	switch {
+	case entry.Prefix:
+		fields[0], fields[1] = fmt.Sprintf("%-*s", len(fields[0]), "-"), "folder"
+	case entry.Marker:
+		fields[1] = "deleted"
+	}
+	if in.Versions {
+		fields = append(fields, orDash(entry.Version))
+	}
+	return printLine(e, objects.InfoOf(p.Bucket, entry), "%s\n", strings.Join(fields, "\t"))
+}
+
+func newStat(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "stat BUCKET[/KEY]", Short: "Show the size, headers and metadata of an object",
+		Long: "Show the size, time, ETag, headers and metadata of an object, or the versioning and object lock of a " +
+			"bucket. Exits with 3 if it does not exist.",
+		Example: "  minikv stat photos/cat.jpg\n  minikv stat s3://photos --json",
+	}
+	addVersionFlag(c)
+	paths := pathArgs(c, 1, 1)
+	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+		p := (*paths)[0]
+		if p.Key == "" {
+			b, err := store.StatBucket(ctx, p.Bucket)
+			if err != nil {
+				return about(p, err)
+			}
+			return printLine(e, b, "name         %s\nversioning   %s\nobject lock  %s\n", p, b.Versioning, b.ObjectLock)
+		}
+		o, err := store.Stat(ctx, p)
+		if err != nil {
+			return about(p, err)
+		}
+		if e.json {
+			return printJSON(e.out, o)
+		}
+		w := tabwriter.NewWriter(e.out, 0, 0, 2, ' ', 0)
+		fmt.Fprintf(w, "name\t%s\nsize\t%s (%d bytes)\nmodified\t%s\netag\t%s\nversion\t%s\n",
+			printable(p.String()), bytesText(uint64(o.Size)), o.Size, timeText(o.Modified), o.ETag, orDash(o.Version))
+		for _, name := range slices.Sorted(maps.Keys(o.Headers)) {
+			fmt.Fprintf(w, "%s\t%s\n", name, printable(o.Headers[name]))
+		}
+		return w.Flush()
+	})
+	return c
+}

@@ -1,0 +1,55 @@
+package command
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/internal/objects"
+)
+
+func newMb(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "mb BUCKET", Short: "Create a bucket",
+		Example: "  minikv mb photos\n  minikv mb s3://contracts --object-lock",
+	}
+	var o objects.BucketOptions
+	c.Flags().BoolVar(&o.Versioning, "versioning", false, "keep all versions of objects")
+	c.Flags().BoolVar(&o.ObjectLock, "object-lock", false, "allow retention periods and legal holds, which turns versioning on")
+	ignore := c.Flags().BoolP("ignore-existing", "p", false, "succeed without a change if the bucket exists and has the requested settings")
+	paths := pathArgs(c, 1, 1)
+	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+		p, text := (*paths)[0], "created %s\n"
+		err := store.MakeBucket(ctx, p.Bucket, o)
+		created := err == nil
+		if *ignore && errors.Is(err, objects.ErrBucketExists) {
+			text, err = "%s exists already\n", store.CheckBucket(ctx, p.Bucket, o)
+		}
+		if err != nil {
+			return about(p, err)
+		}
+		return printLine(e, map[string]any{"bucket": p.Bucket, "created": created}, text, p)
+	})
+	return c
+}
+
+func newRb(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "rb BUCKET", Short: "Delete a bucket",
+		Long: "Delete an empty bucket. With --force, first delete its objects, with all versions and delete markers. " +
+			"Nothing is deleted if you may not delete the bucket, or if you can see that object lock protects a " +
+			"version. A bucket with snapshots is emptied, but stays until they are removed.\n\n" + partialHelp + "\n\n" + undeleteHelp,
+		Example: "  minikv rb scratch\n  minikv rb s3://scratch --force",
+	}
+	force := c.Flags().Bool("force", false, "also delete all objects and versions in the bucket")
+	paths := pathArgs(c, 1, 1)
+	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+		p, printer := (*paths)[0], runPrinter{doing: "deleting", done: "deleted", quiet: true}
+		if err := printer.run(e, store, func(r *objects.Run) error { return r.RemoveBucket(ctx, p.Bucket, *force) }); err != nil {
+			return about(p, err)
+		}
+		return printLine(e, map[string]any{"bucket": p.Bucket, "deleted": true}, "deleted %s\n", p)
+	})
+	return c
+}

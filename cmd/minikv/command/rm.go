@@ -1,0 +1,32 @@
+package command
+
+import (
+	"context"
+	"math"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/internal/objects"
+)
+
+const undeleteHelp = "While soft delete keeps the objects, minikv undelete brings them back."
+
+func newRm(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "rm BUCKET/KEY...", Short: "Delete objects or folders",
+		Long: "Delete objects. With --recursive, delete all objects in a folder or a bucket: photos/2026 means " +
+			"photos/2026/, and leaves photos/2026-private/ alone. In a bucket with versioning, the versions stay " +
+			"behind a delete marker. An object that does not exist is a failure with the exit code 3.\n\n" +
+			partialHelp + "\n\n" + undeleteHelp,
+		Example: "  minikv rm photos/cat.jpg\n  minikv rm --recursive --dry-run s3://photos/2026/",
+	}
+	printer := runPrinter{doing: "deleting", done: "deleted"}
+	printer.addFlags(c)
+	recursive := c.Flags().BoolP("recursive", "r", false, "delete all objects in the folder or bucket")
+	addVersionFlag(c)
+	paths := pathArgs(c, 1, math.MaxInt)
+	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+		return printer.run(e, store, func(r *objects.Run) error { return r.Remove(ctx, *paths, *recursive) })
+	})
+	return c
+}

@@ -1,0 +1,186 @@
+package command
+
+// This file has what ls, mb, rb, cp, rm, cat and stat share. Package objects does their work.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/progress"
+	"minikv/cmd/minikv/transfer"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/s3client"
+)
+
+const partialHelp = "Whatever fails or is skipped is named on standard error, and the command continues. It then " +
+	"exits with 8, or with the code of the first failure if nothing succeeded."
+
+// runStore adds the connection flags to c, and makes it call do with the store's S3 API.
+func runStore(e *env, c *cobra.Command, do func(context.Context, *objects.Store) error) {
+	var conn connection
+	conn.add(c, e)
+	c.Flag("endpoint").Usage = "URL of the S3 API (MINIKV_S3_ENDPOINT) or of the REST API (MINIKV_ENDPOINT) (default " + endpointDefault + ")"
+	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		store, err := conn.openStore(cmd.Context())
+		if err == nil {
+			err = do(cmd.Context(), store)
+		}
+		if err != nil {
+			return objectError{err}
+		}
+		return nil
+	}
+}
+
+// objectError wraps an error of package objects.
+type objectError struct{ error }
+
+func (e objectError) Error() string { return transfer.Plain(e.error) }
+func (e objectError) Unwrap() error { return e.error }
+
+// exitCode returns the exit code for the error, or 0 if the general rules decide it.
+func (e objectError) exitCode() int {
+	incomplete, _ := errors.AsType[objects.Incomplete](e)
+	switch {
+	case incomplete.Done > 0:
+		return ExitDegraded
+	case errors.As(e, new(objects.UsageError)), errors.As(e, new(usageError)), errors.Is(e, s3client.ErrURL):
+		return ExitUsage
+	case errors.Is(e, fs.ErrNotExist):
+		return ExitNotFound
+	case s3client.Code(e) == "QuotaExceeded":
+		return ExitFull
+	case s3client.Status(e) != 0:
+		return statusCode(s3client.Status(e))
+	}
+	return 0
+}
+
+// about puts a path before an error. It returns nil if err is nil.
+func about(p objects.Path, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", printable(p.String()), err)
+}
+
+// remotePath parses BUCKET[/KEY] or its S3 URI. The bucket may be the alias of a past moment.
+func remotePath(arg string) (objects.Path, error) {
+	bucket, key := object.SplitPath(arg)
+	if _, err := object.ParseBucket(object.BucketOf(bucket)); err != nil {
+		return objects.Path{}, usagef("%q is not BUCKET or BUCKET/KEY: %s", arg, errs.Message(err))
+	}
+	return objects.Path{Bucket: bucket, Key: key}, nil
+}
+
+// pathArgs makes c parse its arguments into the returned slice. If c has the flag --version-id, it
+// applies to the only argument.
+func pathArgs(c *cobra.Command, least, most int) *[]objects.Path {
+	paths := new([]objects.Path)
+	c.Args = func(c *cobra.Command, args []string) (err error) {
+		if err = argsOf(least, most)(c, args); err == nil {
+			*paths, err = parsePaths(args, remotePath)
+		}
+		return cmp.Or(err, applyVersion(c, *paths))
+	}
+	return paths
+}
+
+func parsePaths(args []string, parse func(string) (objects.Path, error)) (paths []objects.Path, err error) {
+	paths = make([]objects.Path, len(args))
+	for i := 0; i < len(args) && err == nil; i++ {
+		paths[i], err = parse(args[i])
+	}
+	return paths, err
+}
+
+func addVersionFlag(c *cobra.Command) {
+	c.Flags().String("version-id", "", "version to use instead of the current one; see minikv ls --versions")
+}
+
+// applyVersion sets the version of the only path to the value of --version-id, if that is given.
+func applyVersion(c *cobra.Command, paths []objects.Path) error {
+	f := c.Flag("version-id")
+	if f == nil || !f.Changed {
+		return nil
+	}
+	recursive, _ := c.Flags().GetBool("recursive") // false if c has no such flag
+	if len(paths) != 1 || paths[0].Bucket == "" || paths[0].Key == "" || recursive || f.Value.String() == "" {
+		return usagef("--version-id needs a value and exactly one object, and does not go with --recursive")
+	}
+	paths[0].Version = f.Value.String()
+	return nil
+}
+
+// runPrinter prints the results and the progress of an objects.Run.
+type runPrinter struct {
+	doing, done   string // such as "copying" and "copied"
+	quiet, dryRun bool
+}
+
+func (p *runPrinter) addFlags(c *cobra.Command) {
+	c.Flags().BoolVarP(&p.quiet, "quiet", "q", false, "print only failures")
+	c.Flags().BoolVar(&p.dryRun, "dry-run", false, "list what would be "+p.done+", and change nothing")
+}
+
+// resultLine is the JSON form of an objects.Result.
+type resultLine struct {
+	Source  string `json:"source"`
+	Version string `json:"version_id,omitempty"`
+	Target  string `json:"target,omitempty"`
+	Size    *int64 `json:"size,omitempty"`
+	DryRun  bool   `json:"dry_run,omitempty"`
+	Error   string `json:"error,omitempty"`
+}
+
+func (p *runPrinter) run(e *env, store *objects.Store, do func(*objects.Run) error) error {
+	line := e.progress()
+	defer line.End()
+	e.interrupted = "some objects may have been " + p.done + "; run the command again"
+	var unwritten error
+	err := do(&objects.Run{
+		Store: store, DryRun: p.dryRun,
+		Report:   func(r objects.Result) { unwritten = cmp.Or(unwritten, p.print(e, line, r)) },
+		Progress: func(t objects.Totals) { line.Show(p.state(t)) },
+	})
+	return cmp.Or(err, unwritten)
+}
+
+func (p *runPrinter) state(t objects.Totals) progress.State {
+	if t.Bytes == 0 && t.BytesFound == 0 {
+		return progress.State{What: p.doing, Done: t.Done, Unit: "objects"}
+	}
+	return progress.State{What: p.doing, Done: t.Bytes, Total: t.BytesFound, Least: !t.Listed, More: fmt.Sprintf("%d %s", t.Done, p.done)}
+}
+
+func (p *runPrinter) print(e *env, line *progress.Line, r objects.Result) error {
+	out := resultLine{Source: r.Source.String(), Version: r.Source.Version, Target: r.Target.String(), DryRun: p.dryRun}
+	what := printable(out.Source)
+	if out.Version != "" {
+		what += " (version " + out.Version + ")"
+	}
+	if r.Err != nil {
+		out.Error = transfer.Plain(r.Err)
+		if err := line.Print(e.err, "minikv: %s: %s\n", what, printable(out.Error)); err != nil || !e.json {
+			return err
+		}
+	} else if out.Target != "" {
+		what, out.Size = what+" to "+printable(out.Target), &r.Size
+	}
+	switch {
+	case p.quiet && r.Err == nil:
+		return nil
+	case e.json:
+		return printJSON(e.out, out)
+	case p.dryRun:
+		return line.Print(e.out, "would have %s %s\n", p.done, what)
+	}
+	return line.Print(e.out, "%s %s\n", p.done, what)
+}

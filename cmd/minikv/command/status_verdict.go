@@ -1,0 +1,81 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/cmd/minikv/client"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+)
+
+// spaceTimeout limits the wait for the usable space, because status must also work in an outage.
+const spaceTimeout = 5 * time.Second
+
+// spaceText describes how much more data fits into the pool that new objects use by default.
+func spaceText(ctx context.Context, cl *client.Client, st *ops.StatusAnswer) string {
+	if st.Counts == nil {
+		return "unknown without a leader"
+	}
+	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
+	defer cancel()
+	a, err := ops.Call(ctx, cl, ops.PoolList, &ops.None{}, nil)
+	if err != nil {
+		return "unknown: " + errs.Plain(err)
+	}
+	for _, p := range a.Pools {
+		if p.Default {
+			return fmt.Sprintf("about %s usable for new objects; %s stored", bytesText(p.UsableBytes), bytesText(st.Counts.Bytes))
+		}
+	}
+	return "unknown: this version of the server does not estimate it"
+}
+
+// printVerdict prints the health with its reasons, the usable space, and what to do.
+func printVerdict(w io.Writer, st *ops.StatusAnswer, space string) {
+	fmt.Fprintf(w, "health   %s\n", st.Health)
+	for _, r := range st.Reasons {
+		fmt.Fprintf(w, "         %s\n", r)
+	}
+	fmt.Fprintf(w, "space    %s\nto do    %s\n", space, strings.Join(nextSteps(st), "\n         "))
+	for _, n := range st.Notes {
+		fmt.Fprintf(w, "note     %s\n", n)
+	}
+}
+
+// manualLink matches a Markdown link from the reference to another page of the manual.
+var manualLink = regexp.MustCompile(`\[([^]]*)\]\(\.\./([^)]*)\)`)
+
+// nextSteps returns the advice for each kind of problem in st. A remedy never stands alone, because
+// the advice says what must be done before it is run.
+func nextSteps(st *ops.StatusAnswer) (steps []string) {
+	switch {
+	case st.Health == ops.Healthy:
+		return []string{"nothing"}
+	case st.Searching: // the usual advice could give up a volume that has the data
+		return []string{"follow the messages above, and remove no volume until the search after the restore has ended"}
+	}
+	for _, kind := range ops.ProblemKinds() {
+		advice := string(kind.Code) + ": " + manualLink.ReplaceAllString(kind.Action, "$1 (docs/$2)")
+		for _, p := range st.Problems {
+			if p.Code != kind.Code {
+				continue
+			}
+			if !slices.Contains(steps, advice) {
+				steps = append(steps, advice)
+			}
+			if remedy := "  remedy: " + p.Remedy; p.Remedy != "" && steps[len(steps)-1] != remedy {
+				steps = append(steps, remedy)
+			}
+		}
+	}
+	if steps == nil { // a server of another release has no codes, or unknown ones
+		return []string{"follow the messages above"}
+	}
+	return steps
+}

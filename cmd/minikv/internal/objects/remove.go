@@ -1,0 +1,116 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"minikv/internal/s3client"
+)
+
+// Remove deletes objects or, if recursive is set, the current objects in folders.
+func (r *Run) Remove(ctx context.Context, paths []Path, recursive bool) error {
+	return r.each(ctx, func(start starter) error {
+		for _, p := range paths {
+			var err error
+			if recursive {
+				err = r.startAll(ctx, p.folder(), false, start)
+			} else if err = r.checkRemovable(ctx, p); err == nil {
+				err = start(Result{Source: p})
+			}
+			if err != nil {
+				err = start(Result{Source: p, Err: err})
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}, r.remove)
+}
+
+// checkRemovable refuses a path that is known to name no object, because S3 reports the deletion
+// of a misspelled key as a success. A caller may be allowed to delete what it cannot read.
+func (r *Run) checkRemovable(ctx context.Context, p Path) error {
+	if p.Key == "" || p.isFolder() && p.Version == "" {
+		return errFolder
+	}
+	_, err := r.head(ctx, p)
+	switch s3client.Status(err) {
+	case http.StatusForbidden, http.StatusBadRequest, http.StatusMethodNotAllowed: // also SSE-C, and delete markers
+		return nil
+	}
+	return err
+}
+
+func (r *Run) startAll(ctx context.Context, p Path, versions bool, start starter) error {
+	return r.List(ctx, p, Scope{Recursive: true, Versions: versions}, func(e s3client.Entry) error {
+		return start(Result{Source: Path{p.Bucket, e.Key, e.Version}})
+	})
+}
+
+// remove sends one request for each object, because the XML of DeleteObjects cannot hold every key.
+func (r *Run) remove(ctx context.Context, item *Result) error {
+	p := item.Source
+	_, err := r.bucket(p.Bucket).Delete(ctx, p.Key, p.Version, s3client.Condition{}, nil)
+	return err
+}
+
+// RemoveBucket deletes a bucket, and with force all versions in it. It first tries to delete the
+// bucket alone, so that it does not empty a bucket which the server refuses to delete anyway.
+func (r *Run) RemoveBucket(ctx context.Context, name string, force bool) error {
+	deleteBucket := func() error { return r.remove(ctx, &Result{Source: Path{Bucket: name}}) }
+	err := deleteBucket()
+	if s3client.Code(err) != "BucketNotEmpty" {
+		return err
+	}
+	if !force {
+		return fmt.Errorf("%w; --force deletes its objects and all their versions", err)
+	}
+	if err := r.checkUnlocked(ctx, name); err != nil {
+		return fmt.Errorf("nothing was deleted: %w", err)
+	}
+	plan := func(start starter) error { return r.startAll(ctx, Path{Bucket: name}, true, start) }
+	if err := r.each(ctx, plan, r.remove); err != nil {
+		return fmt.Errorf("the bucket stays: %w", err)
+	}
+	if err := deleteBucket(); err != nil {
+		return fmt.Errorf("%d objects and versions were deleted, but the bucket stays: %w", r.totals.Done, err)
+	}
+	return nil
+}
+
+// checkUnlocked returns an error for the first version that object lock protects. Locks that the
+// caller may not read are left for the server to enforce.
+func (r *Run) checkUnlocked(ctx context.Context, name string) error {
+	b := r.bucket(name)
+	if config, err := b.Properties(s3client.Entry{}, nil).Read(ctx, "object-lock"); config == nil {
+		return ignoreDenied(err)
+	}
+	return r.List(ctx, Path{Bucket: name}, Scope{Recursive: true, Versions: true}, func(e s3client.Entry) error {
+		if e.Marker {
+			return nil
+		}
+		locked := func(how string) error {
+			return statusError{http.StatusForbidden, fmt.Sprintf("object lock protects version %s of %q %s", e.Version, e.Key, how)}
+		}
+		retention, err := b.Properties(e, nil).Retention(ctx)
+		if retention.Until.After(time.Now()) {
+			return locked("until " + retention.Until.UTC().Format(time.RFC3339))
+		}
+		held, holdErr := b.Properties(e, nil).LegalHold(ctx)
+		if held {
+			return locked("until its legal hold is lifted")
+		}
+		return cmp.Or(ignoreDenied(err), ignoreDenied(holdErr))
+	})
+}
+
+func ignoreDenied(err error) error {
+	if s3client.Status(err) == http.StatusForbidden {
+		return nil
+	}
+	return err
+}
