@@ -183,7 +183,7 @@ func TestCodedAndCompressedObjects(t *testing.T) {
 	const bucket = "minikv"
 	for args, message := range map[string]string{
 		"minikv":                                "give --code, --compress, or both",
-		"minikv --compress yes":                 `"yes" is not a compression setting`,
+		"minikv --compress zip":                 `"zip" is not a compression setting`,
 		"minikv --code 4+2":                     "minikv pool add 4+2",
 		"minikv --code 2+3":                     "2+3 is not supported",
 		"minikv --class GLACIER --compress off": "STANDARD_IA",

@@ -53,7 +53,7 @@ const (
 
 const exitHelp = `
 Exit codes: 0 done, 1 failed, 2 usage or configuration, 3 not found, 4 a condition is false,
-5 unavailable (try again), 6 access denied, 7 the store or a quota is full, 8 degraded, bad or left over (status, verify, repair, compact, import, export, cp, rm).`
+5 unavailable (try again), 6 access denied, 7 the store or a quota is full, 8 degraded, bad or left over (status, verify, repair, compact, import, export).`
 
 // usageError is an error in the command line, the environment or a configuration file. It causes
 // the exit code ExitUsage.
