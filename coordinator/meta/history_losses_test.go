@@ -56,3 +56,18 @@ func TestARestoreFilterSelectsKeysAndPrefixes(t *testing.T) {
 		}
 	}
 }
+
+// Removing all versions of a deleted key, its marker first, makes the object current for a moment.
+func TestRevertingRemovedVersionsLeavesADeletedKeyDeleted(t *testing.T) {
+	h, b := softDeleteHarness(t)
+	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
+	h.put(b, "a", 1)
+	h.remove(b, "a")
+	then, all := h.moment(), &metapb.ListVersionsQuery{Bucket: b.Name, Limit: 10}
+	for _, e := range h.versions(all).Entries {
+		h.do(deleteCommand(b, &metapb.DeleteKey{Key: "a", Version: object.VersionText(e.Row.Version, false)}))
+	}
+	h.finishRestore(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, Filter: &metapb.RestoreFilter{KeepNew: true}})).GetRestore())
+	require.Empty(t, h.listAll(b.Name, ""))
+	require.Len(t, h.versions(all).Entries, 2)
+}

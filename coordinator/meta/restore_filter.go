@@ -55,6 +55,18 @@ func (w *keyWalk) seekSelected(f *metapb.RestoreFilter) bool {
 	return false
 }
 
+// markerRemovals returns the stamps, from the given one on, at which the walk's key has lost a
+// delete marker.
+func (w *keyWalk) markerRemovals(from []byte) (map[string]bool, error) {
+	stamps := map[string]bool{}
+	return stamps, w.eachPastRow(pastVersion, from, func(at []byte, row *metapb.PastRow) bool {
+		if row.Was.DeleteMarker {
+			stamps[string(at)] = true
+		}
+		return true
+	})
+}
+
 // withoutNames returns job without the keys and prefixes of its filter. They can be large, and only
 // the planner needs them.
 func withoutNames(job *metapb.RestoreRow) *metapb.RestoreRow {

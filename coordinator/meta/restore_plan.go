@@ -159,6 +159,9 @@ type changeStreak struct {
 	by           string
 	timeMs       int64
 	purged       bool // earlier objects of the key may have been purged
+	// revealed has the stamps at which the removal of a delete marker made an object current. It is
+	// set only with KeepNew, for a key that has no object, so that reverting them deletes nothing.
+	revealed map[string]bool
 }
 
 // noteChange adds a change of the key at the stamp at to r. was is the object that the change
@@ -172,7 +175,7 @@ func (l *planner) noteChange(r *changeStreak, at []byte, by string, timeMs int64
 	}
 	// With KeepNew, a creation can only continue a streak: together with the deletion before it, it
 	// amounts to an overwrite.
-	selected := l.selects(at, by) && (was != nil || r.lastSelected || !l.spec.Filter.GetKeepNew())
+	selected := l.selects(at, by) && (was != nil || r.lastSelected || r.revealed[string(at)] || !l.spec.Filter.GetKeepNew())
 	if selected && (!r.lastSelected || l.spec.Undelete) {
 		r.want, r.wantAt = was, at
 	}
@@ -189,6 +192,11 @@ func (l *planner) planKey(w *keyWalk) error {
 		return err
 	}
 	r := changeStreak{purged: cur.GetAfterPurge()}
+	if cur == nil && l.spec.Filter.GetKeepNew() {
+		if r.revealed, err = w.markerRemovals(l.spec.To); err != nil {
+			return err
+		}
+	}
 	err = w.eachPastRow(pastCurrent, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
 		l.noteChange(&r, sinceOf(row.Was), row.Was.By, row.Was.ModifiedMs, nil)
 		l.noteChange(&r, at, row.By, row.TimeMs, row.Was)

@@ -13,6 +13,7 @@ import {
   row,
   rowAction,
   toast,
+  tray,
   userWith,
 } from "./harness/objects";
 import { expect, fullTest, signIn, test } from "./harness/test";
@@ -48,6 +49,18 @@ test("a user with one folder lands in it, and is not told to upload elsewhere", 
   await expect(button(page, "New folder")).toHaveAttribute("title", /s3:PutObject/);
   await expect(page.getByText("Folders that you can use")).toBeVisible();
   await expect(page.getByText("You can still upload")).toBeHidden();
+});
+
+fullTest("a denied upload begins its error with the cause", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  const ann = await userWith(store, "ann", allow(["s3:*"]), {
+    ...allow(["s3:PutObject"], "shop/*.exe"),
+    Effect: "Deny",
+  });
+  await signIn(page, store.first.consoleURL + objectsRoute("shop"), ann);
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button(page, "Upload files").click()]);
+  await chooser.setFiles({ name: "a.exe", mimeType: "text/plain", buffer: Buffer.from("a") });
+  await expect(tray(page).getByText(/^You are not allowed to upload/)).toBeVisible();
 });
 
 test("a copy or move says what becomes or stays public", async ({ page, store }) => {

@@ -139,6 +139,41 @@ fullTest("a move names what it would replace, and Undo returns both sides", asyn
   expect(await store.s3("GET", "shop", "out/in/a")).toBe("text of in/a");
 });
 
+fullTest("Undo reverts a copy, tags, the deletion of a version, and a restore", async ({ page, store }) => {
+  await createBucket(store, "shop", true);
+  await putAll(store, "shop", ["a", "saved/other"]);
+  const restored = async (message: string) => button(page.locator(".toast", { hasText: message }), "Dismiss").click();
+  await signIn(page, shop(store));
+  await rowAction(page, "a", "Copy");
+  await page.getByLabel("To folder").fill("saved");
+  await button(dialog(page), "Copy").click();
+  await undo(page, "Copied 1 object");
+  await restored("Undid the copy of 1 object");
+  expect(await keysOf(store, "shop")).toEqual(["a", "saved/other"]);
+
+  await page.goto(shop(store, { key: "a", tab: "versions" }));
+  await choose(page.getByRole("button", { name: "Actions for version" }), "Delete version");
+  await button(dialog(page), "Delete version").click();
+  await undo(page, "Version deleted");
+  await restored("Restored 1 version");
+
+  await page.goto(shop(store));
+  await rowAction(page, "a", "Tag");
+  await dialog(page).getByRole("textbox").first().fill("draft");
+  await button(dialog(page), "Apply tags").click();
+  await undo(page, "Tagged 1 object");
+  await restored("Restored 1 object");
+  expect(await store.s3("GET", "shop", "a", { query: "tagging" })).not.toContain("draft");
+
+  await page.goto(shop(store, { kept: "1" }));
+  await button(page, "Undelete all").click();
+  await expect(dialog(page)).toContainText("1 undeleted");
+  await button(dialog(page), "Undelete").click();
+  await button(dialog(page), "Undo").click();
+  await restore(page, "Restore", "1 deleted");
+  expect(await keysOf(store, "shop")).toEqual(["a", "saved/other"]);
+});
+
 fullTest("undeleting a folder leaves earlier deletions alone", async ({ page, store }) => {
   const buckets = ["plain", "versioned"];
   for (const bucket of buckets) {

@@ -119,3 +119,18 @@ func TestGroupsHaveOnlyTheKeysThatTheCallerMaySee(t *testing.T) {
 	v.expectAdmin(notHR, inproc.Denied, "undo/restore", `{"bucket":"shop","undelete":true,"keys":["a","hr/pay"]}`)
 	v.expectAdmin(v.root, "400 InvalidArgument", "undo/restore", `{"bucket":"shop","undelete":true,"keys":[]}`)
 }
+
+func TestFindAndZipOfAnAliasNeedUndoRead(t *testing.T) {
+	t.Parallel()
+	v := startVictim(t)
+	app := v.user("app", statement("Allow", `"s3:*"`, "*"))
+	v.s3("PUT", "/shop", "")
+	v.s3("PUT", "/shop/a", "old")
+	v.admin("snapshot/add", `{"bucket":"shop","name":"then"}`)
+	v.s3("DELETE", "/shop/a", "")
+	for name, rest := range map[string]string{"objects/find": `"prefix":""`, "objects/zip": `"keys":["a"]`} {
+		request := `{"bucket":"shop--then-s3alias",` + rest + `}`
+		v.expectAdmin(v.root, "200", name, request)
+		v.expectAdmin(app, inproc.Denied, name, request)
+	}
+}

@@ -97,6 +97,7 @@ func TestEveryAdminOperation(t *testing.T) {
 		{"standby", x.standby},
 		{"verify", x.verify},
 		{"format", x.format},
+		{"groups of changes", x.changeGroups},
 		{"compaction", x.compaction},
 		{"erasure", x.erasure},
 		{"pools", x.pools},

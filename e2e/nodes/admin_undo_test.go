@@ -47,13 +47,6 @@ func (x *adminSuite) softDelete(t *testing.T) {
 	require.Equal(t, planned, x.awaitRestore(t, job.ID, "done").Counts)
 	x.requireContents(t, bucket, first)
 
-	mark := do(t, x.site, ops.UndoMark, &ops.UndoMarkRequest{Bucket: bucket})
-	x.remove(t, bucket, "deleted", "modified")
-	require.NotZero(t, do(t, x.site, ops.UndoChanges, &ops.ChangeGroupsRequest{Bucket: bucket}).Groups[0].Deleted)
-	own := &ops.RestoreRequest{Bucket: bucket, To: mark.Moment, Own: true, Keys: []string{"modified", "deleted"}}
-	x.awaitRestore(t, only(t, do(t, x.site, ops.UndoRestore, own).Jobs).ID, "done")
-	x.requireContents(t, bucket, first)
-
 	// A quota blocks the next restore job, so that it is still running when it is canceled.
 	x.remove(t, bucket, "deleted")
 	x.limitObjects(t, bucket, 1)
@@ -66,6 +59,22 @@ func (x *adminSuite) softDelete(t *testing.T) {
 
 	do(t, x.site, ops.SnapshotRemove, name)
 	require.Empty(t, do(t, x.site, ops.SnapshotList, &ops.SnapshotListRequest{Bucket: bucket}).Snapshots)
+}
+
+func (x *adminSuite) changeGroups(t *testing.T) {
+	const bucket = "grouped"
+	all := contents{"a": []byte("a"), "b": []byte("b")}
+	createBucket(t, x.s3, bucket)
+	x.putAll(t, bucket, all)
+	mark := do(t, x.site, ops.UndoMark, &ops.UndoMarkRequest{Bucket: bucket})
+	x.remove(t, bucket, "a", "b")
+	restore := func(q *ops.RestoreRequest) {
+		x.awaitRestore(t, only(t, do(t, x.site, ops.UndoRestore, q).Jobs).ID, "done")
+	}
+	restore(&ops.RestoreRequest{Bucket: bucket, To: mark.Moment, Own: true, Keys: []string{"a"}})
+	require.Equal(t, []string{"a"}, x.keys(t, bucket))
+	restore(&ops.RestoreRequest{Bucket: bucket, Group: do(t, x.site, ops.UndoChanges, &ops.ChangeGroupsRequest{Bucket: bucket}).Groups[0].ID})
+	x.requireContents(t, bucket, all)
 }
 
 // filesWith returns the files below dir that contain text.

@@ -220,6 +220,12 @@ export const objects: Views = {
     details("object-acl", "campaign-banner.png", "access", "Full control", click("Edit access control list")),
     details("object-versions", "campaign-banner.png", "versions", "Current"),
     details("object-deleted", "draft-layout.pdf", "", "This object was deleted"),
+    {
+      name: "object-deleted-preview",
+      route: folder({ deleted: "1", key: `${prefix}draft-layout.pdf` }),
+      shows: "This is the last one",
+      extra: true,
+    },
     ...[undefined, click("Edit retention")].map((open) => ({
       name: open ? "object-retention" : "object-access",
       route: objectsRoute("customer-invoices", { prefix: "2026/10/", key: "2026/10/invoice-48210.pdf", tab: "access" }),

@@ -70,7 +70,12 @@ const replication = { route: at("/replication"), shows: "Existing objects" };
 const views: View[] = [
   { name: "history", ...history },
   { name: "history-period", ...history, open: opens("Edit period", "", "store's default") },
-  { name: "history-moment", ...history, open: opens("Choose a moment", "", "before-import") },
+  {
+    name: "history-moment",
+    ...history,
+    before: patched("undo/status", "buckets", { oldest_ms: Date.now() - 86_400_000 }),
+    open: opens("Choose a moment", "", "before-import"),
+  },
   { name: "history-job", ...history, open: opens("Actions for restore job", "Details", "Finished") },
   { name: "objects-soft-deleted", route: at("?kept=1"), shows: "price-list.xlsx" },
   { name: "history-empty", route: at("/history?prefix=2025/"), shows: "No recent deletions" },

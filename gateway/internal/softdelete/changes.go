@@ -25,7 +25,7 @@ const (
 	groupsPage   = 50     // a page ends at the first pause of all callers after this many groups
 	groupsMax    = 500    // a page ends after this many groups even without a pause
 	groupKeysMax = 3      // keys that a group names as examples
-	// lossRowsMax limits the rows of the history that one request reads, to about a second of work.
+	// lossRowsMax limits the rows of the history that one request reads, to a few seconds of work.
 	lossRowsMax = 100_000
 )
 

@@ -267,9 +267,9 @@ export function History({ name: bucket }: { name: string }) {
           state && (
             <>
               {isOn(state) && <Timeline bucket={bucket} prefix={prefix} />}
-              <Jobs bucket={bucket} />
               <SoftDelete state={state} defaultSeconds={answer.default_seconds} />
               <Snapshots state={state} />
+              <Jobs bucket={bucket} />
             </>
           )
         }

@@ -24,9 +24,7 @@ export function Past({ view }: { view: View }) {
   const { recover } = actionsFor({ bucket: sourceOf(view), folder, entries: [], prefixes: [prefix] }, { view, bucket });
   const action = (
     <Button kind="primary" icon={at ? RotateCcw : Undo2} needs={recover?.needs} onClick={recover?.run}>
-      <span class="word">
-        {at ? `Restore ${filter ? "these objects" : folder ? "this folder" : "this bucket"}` : "Undelete all"}
-      </span>
+      {at ? `Restore ${filter ? "these objects" : folder ? "this folder" : "this bucket"}` : "Undelete all"}
     </Button>
   );
   const command = at

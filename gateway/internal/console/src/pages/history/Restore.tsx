@@ -176,7 +176,6 @@ function Preview({ plan }: { plan: BucketPlan }) {
               { title: "Key", cell: (c) => <Name value={c.key} /> },
               { title: "Action", sort: (c) => c.kind, cell: (c) => actions[c.kind] ?? c.kind },
               { title: "Changed", sort: (c) => c.time_ms ?? 0, cell: (c) => c.time_ms && <Time value={c.time_ms} /> },
-              { title: "By", optional: true, cell: (c) => c.time_ms && callerName(c) },
               { title: "Size", numeric: true, cell: (c) => <Size value={c.size} /> },
             ]}
           />

@@ -3,7 +3,7 @@
 import type { Bucket } from "../../../lib/buckets";
 import { count, plural } from "../../../lib/format";
 import { useQuery } from "../../../lib/query";
-import { Notice } from "../../../ui/States";
+import { Impact } from "../../../ui/Impact";
 import { Name } from "../../../ui/Values";
 import { useDebounced } from "../../access/useDebounced";
 import { startJob } from "./JobDialog";
@@ -20,8 +20,10 @@ const namesMax = 3;
 function Affected({ keys, one, many, children }: { keys: string[]; one: string; many: string; children: string }) {
   if (keys.length === 0) return null;
   return (
-    <Notice tone="warn" title={plural(keys.length, one, many)}>
-      <p>{children}</p>
+    <>
+      <p>
+        <strong>{plural(keys.length, one, many)}.</strong> {children}
+      </p>
       <ul class="affected mono small">
         {keys.slice(0, namesMax).map((key) => (
           <li key={key}>
@@ -30,13 +32,15 @@ function Affected({ keys, one, many, children }: { keys: string[]; one: string; 
         ))}
         {keys.length > namesMax && <li>and {count(keys.length - namesMax)} more</li>}
       </ul>
-    </Notice>
+    </>
   );
 }
 
 function Effects({ survey }: { survey: Survey }) {
+  const affected = survey.exposed.length + survey.stillPublic.length + survey.existing.length > 0;
+  if (!affected && survey.gaps.length === 0) return null;
   return (
-    <>
+    <Impact tone={affected ? "warn" : "info"}>
       <Affected keys={survey.exposed} one="object will be public" many="objects will be public">
         The bucket policy lets anyone download from the destination without credentials.
       </Affected>
@@ -46,8 +50,8 @@ function Effects({ survey }: { survey: Survey }) {
       <Affected keys={survey.existing} one="object already exists" many="objects already exist">
         {`You will be asked whether to replace or skip. ${survey.undoable ? "You can undo a replacement." : "There is no Undo for a replacement."}`}
       </Affected>
-      {survey.gaps.length > 0 && <p class="hint">{survey.gaps.join(" ")}</p>}
-    </>
+      {survey.gaps.length > 0 && <p>{survey.gaps.join(" ")}</p>}
+    </Impact>
   );
 }
 
@@ -63,7 +67,7 @@ export function useTransfer(selection: Selection, transfer: Transfer, bucket?: B
     if (problem) throw new Error(problem);
     const { exposed, stillPublic, existing, undoable } = shown ?? (await look());
     if (!shown && (exposed.length + stillPublic.length > 0 || (existing.length > 0 && !undoable))) {
-      throw new Error("Nothing was changed yet. Read the warning above, and submit again.");
+      throw new Error("Nothing was changed yet. Read the warning, and submit again.");
     }
     const changes = scopesOf(selection, transfer).map((scope) => new Changes(scope));
     const work = (job: Job) => runTransfer(job, selection, transfer, hasVersions(bucket), changes);

@@ -46,7 +46,13 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
     start({ doing: move ? "Moving" : "Copying", did: move ? "Moved" : "Copied", total: knownTotal(totals), onSuccess });
   const verb = move ? "Move" : "Copy";
   return (
-    <FormDialog title={verb} submit={verb} onSubmit={submit} command={() => transferCommands(selection, transfer)}>
+    <FormDialog
+      title={verb}
+      submit={verb}
+      impact={effects}
+      onSubmit={submit}
+      command={() => transferCommands(selection, transfer)}
+    >
       <Summary selection={selection} totals={totals} />
       <div class="columns fields">
         <Field label="To bucket">
@@ -65,7 +71,6 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
           />
         </Field>
       </div>
-      {effects}
       <FolderPicker
         bucket={transfer.bucket}
         folder={address.key ? folder : folderOf(parseKey(address.bucket, to.folder))}
@@ -144,12 +149,17 @@ export function RenameDialog({ selection, bucket, onSuccess }: Props) {
     });
   };
   return (
-    <FormDialog title="Rename" submit="Rename" onSubmit={submit} command={() => transferCommands(selection, transfer)}>
+    <FormDialog
+      title="Rename"
+      submit="Rename"
+      impact={effects}
+      onSubmit={submit}
+      command={() => transferCommands(selection, transfer)}
+    >
       <Summary selection={selection} totals={totals} />
       <Field label="New name" hint={visible(`${selection.bucket}/${to}`)}>
         <Input required value={name} onChange={setName} />
       </Field>
-      {effects}
       <p class="hint">
         {hasVersions(bucket) &&
           `This bucket has versions, so a rename is a copy and a delete, which does not keep ACLs and object locks. ${versionsStay}`}{" "}

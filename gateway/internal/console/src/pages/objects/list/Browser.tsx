@@ -9,7 +9,7 @@ import { navigate, param, setParams, withParams } from "../../../lib/router";
 import { Button, LinkButton } from "../../../ui/Button";
 import { Empty, ErrorNotice, Notice, Skeleton } from "../../../ui/States";
 import { sentence } from "../../cluster/Health";
-import { actionsFor } from "../actions";
+import { type Actions, actionsFor } from "../actions";
 import { selectionOf } from "../bulk/selection";
 import { uploadCommand } from "../commands";
 import { compareKeys, parentOf } from "../keys";
@@ -55,7 +55,11 @@ export function Browser(props: Props) {
     prefix: find ? undefined : folder + filter,
   });
   const context = { view, bucket, onGone: marks.clear };
-  const actionsOf = (row: Entry) => actionsFor(selectionOf(sourceOf(view), folder, [row]), context);
+  const actionsOf = (row: Entry): Actions => {
+    const actions = actionsFor(selectionOf(sourceOf(view), folder, [row]), context);
+    // Without versions, nothing is left of a deleted folder but what soft delete keeps.
+    return row.emptied && bucket?.Versioning === "Disabled" ? { recover: actions.recover } : actions;
+  };
   const selected = marks.selection && actionsFor(marks.selection, context);
 
   // The element that has the focus goes when another folder opens or the selection ends.

@@ -33,6 +33,7 @@ import { Meter, Name } from "../../../ui/Values";
 import { isOn, periodText, useSoftDelete } from "../../history/state";
 import { ExistsQuestion } from "../ExistsQuestion";
 import { parentOf } from "../keys";
+import { hasCode } from "../store";
 import { useVisibleRows } from "../virtual";
 import { endBatch, findInterrupted, interrupted } from "./batches";
 import { chooseUpload } from "./choose";
@@ -196,6 +197,10 @@ function Panel({ fold }: { fold: () => void }) {
   );
 }
 
+/** A row has space for a few words, and the server's denial begins with the user's ARN. */
+const shortError = (error: unknown) =>
+  hasCode(error, "AccessDenied") ? "You are not allowed to upload this." : messageOf(error);
+
 /** Says whether an object that an upload replaces can be brought back. */
 function ReplacedFate({ bucket }: { bucket: string }) {
   const versioning = useQuery((signal) => findBucket(bucket, signal), [bucket]).data?.Versioning;
@@ -289,7 +294,7 @@ function Row({ item, state, sent }: { item: Item; state: State; sent: number }) 
           <Name value={name} />
         </a>
         <p class={state === "failed" ? "small bad" : "small muted tabular"}>
-          {state === "failed" ? messageOf(item.error) : `${size} · ${word}`}
+          {state === "failed" ? shortError(item.error) : `${size} · ${word}`}
         </p>
       </div>
       {state === "failed" && act("Show the error of", Info, explain)}
