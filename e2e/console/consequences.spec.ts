@@ -200,3 +200,25 @@ test("an upload says what replacing loses, and its tray gives way to the details
   await expect(drawer(page)).toBeVisible();
   await expect(tray(page)).toBeHidden();
 });
+
+test("a policy and a bucket are deleted without a typed name, and Undo brings them back", async ({ page, store }) => {
+  await store.s3("PUT", "empty");
+  await signIn(page, `${store.first.consoleURL}#/buckets/empty/access`);
+  await button(page, "Write a policy").click();
+  await submit(page);
+  const policy = async () => (await store.s3Request("GET", "empty", "", { query: "policy" })).text();
+  const before = await policy();
+  for (const tab of ["access", "settings"]) {
+    await page.goto(`${store.first.consoleURL}#/buckets/empty/${tab}`);
+    await expect(page.getByRole("heading", { name: tab === "access" ? "Bucket policy" : "Deletion" })).toBeVisible();
+    await button(page, "Delete").click();
+    await submit(page);
+    expect(await policy()).toContain("NoSuchBucket");
+    await button(page, "Undo").click();
+    if (tab === "settings") {
+      await expect(page.locator(".skeleton")).toHaveCount(0);
+      await dialog(page).locator("[type=submit]").click();
+    }
+    await expect.poll(policy).toBe(before);
+  }
+});

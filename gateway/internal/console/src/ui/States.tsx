@@ -42,7 +42,7 @@ export function Notice({ tone = "info", title, action, children }: NoticeProps) 
 function Outage() {
   const status = useStatus().data;
   if (!status) return <p>Too few of the store's nodes or disks may be up. If this lasts, tell its operator.</p>;
-  const cause = status.problems.find((problem) => problem.health === "unavailable");
+  const cause = status.problems?.find((problem) => problem.health === "unavailable");
   return cause ? (
     <p>
       The store is unavailable: {cause.message}. Go to <a href="#/nodes">Nodes</a>.

@@ -108,12 +108,14 @@ function EditPolicy({ current }: { current: Current<string> }) {
 }
 
 function DeletePolicy({ current }: { current: Current<string> }) {
+  const undoable = useRefusal({ action: docs.policy.action, resource: current.bucket }) === "";
   return (
     <EditDialog
       title="Delete the bucket policy"
       submit="Delete policy"
       danger
-      confirm={current.bucket}
+      confirm={undoable ? undefined : current.bucket}
+      undoable={undoable}
       current={current}
       next={() => undefined}
     >

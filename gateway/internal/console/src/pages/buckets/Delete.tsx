@@ -1,4 +1,5 @@
 import { Eraser, Trash2 } from "lucide";
+import { op } from "../../lib/admin";
 import { findBucket } from "../../lib/buckets";
 import { aws } from "../../lib/command";
 import { useRefusal } from "../../lib/permissions";
@@ -6,13 +7,27 @@ import { href, navigate } from "../../lib/router";
 import { s3 } from "../../lib/s3";
 import { Button } from "../../ui/Button";
 import { FormDialog, openDialog } from "../../ui/Dialog";
-import { DeletionNotice } from "../history/state";
+import { toast, toastError } from "../../ui/Toast";
+import { DeletionNotice, isOn, momentOf, undoRight, useSoftDelete } from "../history/state";
 import { DeleteDialog } from "../objects/bulk/DeleteDialogs";
 import { Row } from "./Editor";
 
+/** Previews the restore of the bucket as it was when it was deleted, without the objects deleted before. */
+async function undoDeletion(bucket: string): Promise<void> {
+  const { buckets } = await op("undo/status", { bucket });
+  const [last] = buckets.toSorted((a, b) => (b.deleted_ms ?? 0) - (a.deleted_ms ?? 0));
+  if (!last?.deleted_ms) throw new Error(`Soft delete no longer keeps ${bucket}.`);
+  const second = new Date(last.deleted_ms - 1).setMilliseconds(0);
+  const to = second > (last.oldest_ms ?? 0) ? momentOf(new Date(second)) : last.oldest;
+  (await import("../history/Restore")).openRestore("Restore a deleted bucket", { bucket, undelete: true, to });
+}
+
 function DeleteBucket({ bucket }: { bucket: string }) {
+  const kept = useSoftDelete(bucket).data;
+  const undoable = useRefusal(undoRight("Restore", bucket)) === "" && kept && isOn(kept);
   const remove = async () => {
     await s3({ method: "DELETE", bucket });
+    toast(`Deleted ${bucket}`, "good", undoable ? () => undoDeletion(bucket).catch(toastError) : undefined);
     navigate(href(["buckets"]));
   };
   return (
@@ -20,8 +35,7 @@ function DeleteBucket({ bucket }: { bucket: string }) {
       title="Delete bucket"
       submit="Delete bucket"
       danger
-      confirm={bucket}
-      done={`Deleted ${bucket}`}
+      confirm={undoable ? undefined : bucket}
       onSubmit={remove}
       command={aws(["s3api", "delete-bucket"], { bucket })}
     >

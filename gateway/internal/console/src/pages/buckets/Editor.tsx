@@ -10,6 +10,7 @@ import { CodeBlock } from "../../ui/Command";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Field, Input } from "../../ui/Field";
 import { Loaded } from "../../ui/States";
+import { runAction, toast } from "../../ui/Toast";
 import { mayRead, type Setting } from "./documents";
 
 /** A setting of one bucket, with the value that the user has seen. */
@@ -39,6 +40,8 @@ interface EditProps<T> {
   submit?: string;
   danger?: boolean;
   confirm?: string;
+  /** Offers Undo, which puts the earlier value back. */
+  undoable?: boolean;
   wide?: boolean;
   impact?: ComponentChildren;
   children: ComponentChildren;
@@ -49,6 +52,7 @@ export function EditDialog<T>({
   current: { bucket, setting, value },
   next,
   submit = "Save",
+  undoable,
   children,
   ...rest
 }: EditProps<T>) {
@@ -63,9 +67,15 @@ export function EditDialog<T>({
       throw new Error("Somebody else changed this setting to the value above. Submit again to replace it, or cancel.");
     }
     await setting.save(bucket, wanted);
+    const undo = async () => {
+      if (JSON.stringify(await setting.load(bucket)) !== JSON.stringify(wanted))
+        throw new Error("Nothing was undone, because the setting has changed again.");
+      await setting.save(bucket, now);
+    };
+    toast("Saved", "good", undoable ? () => runAction(undo, "Undone") : undefined);
   };
   return (
-    <FormDialog {...rest} submit={submit} onSubmit={save} done="Saved" command={() => setting.command(bucket, next())}>
+    <FormDialog {...rest} submit={submit} onSubmit={save} command={() => setting.command(bucket, next())}>
       {children}
       {theirs && <CodeBlock text={theirs} />}
     </FormDialog>

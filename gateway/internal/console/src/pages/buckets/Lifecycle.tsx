@@ -78,7 +78,7 @@ function RuleImpact({ bucket, rule }: { bucket: string; rule: LifecycleRule }) {
       <strong>This rule also applies to existing objects</strong>
       <InWords rule={rule} />
       {deletes === "objects" && <Affected label={`Covered${tags}`} {...scope} />}
-      {due && <Affected label={`Old enough to be deleted within a day${tags}`} {...scope} modified_before={due} />}
+      {due && <Affected label={`Already old enough${tags}`} {...scope} modified_before={due} />}
     </Impact>
   );
 }

@@ -75,6 +75,8 @@ function Linked(warning: Warning) {
 
 export function Health({ status }: { status: StatusAnswer }) {
   const unavailable = status.health === "unavailable";
+  // During an upgrade, a gateway that knows no codes may answer.
+  const problems = status.problems ?? status.reasons.map((message) => ({ message }));
   const advice = remedies(status);
   return (
     <>
@@ -88,7 +90,7 @@ export function Health({ status }: { status: StatusAnswer }) {
           }
         >
           <ul>
-            {status.problems.map((problem) => (
+            {problems.map((problem) => (
               <li key={problem.message}>
                 <Linked {...problem} />
               </li>

@@ -1,5 +1,6 @@
 // Saves the listing of a selection as a CSV file.
 
+import { csvCell, saveCSV } from "../../../lib/export";
 import { count } from "../../../lib/format";
 import { FormDialog } from "../../../ui/Dialog";
 import { findCommand, objectCommand } from "../commands";
@@ -13,27 +14,19 @@ import { objectsOf, type Selection, walkObjects } from "./selection";
 /** The file is built in memory, and spreadsheets hold no more rows. */
 const rowsMax = 1_000_000;
 
-/**
- * Quotes a key, and keeps a spreadsheet from running it as a formula. One that splits at semicolons,
- * tabs or line ends may begin a cell there too.
- */
-const cell = (key: string) =>
-  `"${key.replace(/(^|[;\t\r\n])(?=[\s"]*[=+\-@＝＋－＠])/g, "$1'").replaceAll('"', '""')}"`;
-
 async function runExport(job: Job, selection: Selection): Promise<void> {
-  // Without the byte order mark, Excel does not read the file as UTF-8.
-  const parts = ["\ufeffKey,Size in bytes,Modified (UTC)\r\n"];
+  const parts = ["Key,Size in bytes,Modified (UTC)\r\n"];
   for await (const entries of walkObjects(selection, job.signal)) {
     parts.push(
-      entries.map(({ key, size, modified }) => `${cell(key)},${size},${new Date(modified).toISOString()}\r\n`).join(""),
+      entries
+        .map(({ key, size, modified }) => `${csvCell(key)},${size},${new Date(modified).toISOString()}\r\n`)
+        .join(""),
     );
     job.count("done", entries.length);
     if (job.progress.peek().done > rowsMax)
       throw new Error(`No file was saved, because there are more than ${count(rowsMax)} objects. Use minikv find.`);
   }
-  const href = URL.createObjectURL(new Blob(parts, { type: "text/csv" }));
-  Object.assign(document.createElement("a"), { href, download: zipName(selection).replace(/zip$/, "csv") }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  saveCSV(zipName(selection).replace(/zip$/, "csv"), parts);
 }
 
 export function ExportDialog({ selection }: { selection: Selection }) {
