@@ -37,7 +37,8 @@ func (v *victim) change(who testCaller, method, key, body string) {
 func (v *victim) requireBodies(want map[string]string) {
 	v.T.Helper()
 	for key, body := range want {
-		if got := v.send(probe{target: "/shop/" + key}, v.root); body == "" {
+		got := v.send(probe{target: "/shop/" + key}, v.root)
+		if body == "" {
 			require.Equal(v.T, "404 NoSuchKey", got.summary(), key)
 		} else {
 			require.Equal(v.T, body, got.body, key)
