@@ -150,7 +150,7 @@ fullTest("s3:* does not open the past, and the pages name the permission", async
   await expect(button(page, "Show deleted")).toBeHidden();
   await page.goto(`${store.first.consoleURL}#/buckets/albums/history`);
   await expect(page.locator(".empty")).toContainText(/do not have permission.*undo:Read/);
-  await tab(page, "Replication");
+  await page.goto(`${store.first.consoleURL}#/buckets/albums/replication`);
   await expect(page.locator(".empty")).toContainText(/do not have permission.*admin:GetBucketTarget/);
   await tab(page, "Notifications");
   await expect(page.getByText("admin:ServerInfo")).toBeVisible();

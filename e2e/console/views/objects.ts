@@ -63,8 +63,8 @@ async function seed(store: Store): Promise<void> {
     ),
     put("teaser.mp4", "video/mp4", new Uint8Array(2_400_000)),
   ]);
-  for (const key of ["draft-layout.pdf", "rejected/cover.pdf"]) {
-    await put(key, "application/pdf", "draft");
+  for (const key of ["draft-layout.txt", "rejected/cover.pdf"]) {
+    await put(key, "text/plain", "draft");
     await store.s3("DELETE", bucket, prefix + key);
   }
 }
@@ -128,7 +128,7 @@ export const objects: Views = {
   seed,
   views: [
     list("objects", select, false),
-    { name: "objects-deleted", route: folder({ deleted: "1" }), shows: "draft-layout.pdf", extra: true },
+    { name: "objects-deleted", route: folder({ deleted: "1" }), shows: "draft-layout.txt", extra: true },
     {
       name: "objects-search",
       route: objectsRoute(bucket, { search: "1", sort: "largest", larger: "10 KiB" }),
@@ -219,10 +219,10 @@ export const objects: Views = {
     details("object-metadata-edit", "campaign-banner.png", "metadata", "approved", click("Edit headers")),
     details("object-acl", "campaign-banner.png", "access", "Full control", click("Edit access control list")),
     details("object-versions", "campaign-banner.png", "versions", "Current"),
-    details("object-deleted", "draft-layout.pdf", "", "This object was deleted"),
+    details("object-deleted", "draft-layout.txt", "", "This object was deleted"),
     {
       name: "object-deleted-preview",
-      route: folder({ deleted: "1", key: `${prefix}draft-layout.pdf` }),
+      route: folder({ deleted: "1", key: `${prefix}draft-layout.txt` }),
       shows: "This is the last one",
       extra: true,
     },
