@@ -50,7 +50,7 @@ func (g *Gateway) newConsole(meter *door.Meter) *console.Server {
 		Callers: g.Callers, Root: opt.Accounts.Root, Region: opt.Region,
 		Admin: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { g.rest.ServeHTTP(w, r) }),
 		URL:   own.URL, S3URL: own.S3URL, S3: address(opt.S3), REST: address(opt.REST), TLS: opt.TLS, Proxies: opt.TrustedProxies,
-		Dev: opt.RESTAnonymousRoot, Plaintext: own.Plaintext, OIDC: console.OIDC{
+		Dev: opt.RESTAnonymousRoot, Plaintext: own.Plaintext, LDAP: opt.LDAP.Enabled(), OIDC: console.OIDC{
 			Issuer: own.OIDC.Issuer, Label: own.OIDC.Label, Scopes: own.OIDC.Scopes, Roles: own.OIDC.Roles,
 		},
 		SessionDuration: own.SessionDuration, IdleTimeout: opt.IdleTimeout,

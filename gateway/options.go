@@ -16,6 +16,7 @@ import (
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
+	"minikv/internal/ldap"
 	"minikv/internal/monitor"
 	"minikv/internal/notifyconfig"
 	"minikv/internal/object"
@@ -57,6 +58,9 @@ type Options struct {
 
 	// Console, if set, turns the web console on.
 	Console *ConsoleOptions
+
+	// LDAP is the directory whose users can sign in. The zero value turns that off.
+	LDAP LDAPOptions
 
 	// DefaultBuckets are created for root if they are missing.
 	DefaultBuckets []string
@@ -127,6 +131,9 @@ type Options struct {
 	// be nil.
 	ComesBack func() string
 }
+
+// LDAPOptions describe an LDAP directory.
+type LDAPOptions = ldap.Config
 
 // Backend connects a gateway to the coordinators and volumes. Metadata is required. Volumes is
 // required too, unless Metadata returns nil.

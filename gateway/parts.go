@@ -64,6 +64,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.Identities = identity.NewWithOptions(meta, g.Ring, directory, identity.Options{
 		Region: opt.Region, Issuers: g.issuers, DataKeys: g.Keys, Objects: g.Objects,
 		Decider: &identity.Decider{Principal: g.Callers.Principal, Bucket: g.Objects.Ruled},
+		Root:    opt.Accounts.Root, LDAP: opt.LDAP, Log: g.log.Named("identity"),
 	})
 
 	if opt.Metrics == nil {
@@ -104,7 +105,7 @@ func (g *Gateway) runWorkers(ctx context.Context) {
 	}
 	worker.Run(ctx, worker.Config{
 		Meta: g.Origins, Node: g.opt.Node, Every: g.opt.WorkerInterval, Log: g.log.Named("workers"),
-		Tasks: []worker.Task{g.Objects.Mover(), g.feed.Task(g.notify.Kind()), g.feed.Task(g.replication.Kind())},
+		Tasks: []worker.Task{g.Objects.Mover(), g.feed.Task(g.notify.Kind()), g.feed.Task(g.replication.Kind()), g.Identities.LDAPTask()},
 	})
 }
 

@@ -47,7 +47,17 @@ func (c *Callers) rightsOf(row *metapb.CallerAnswer, account *iam.Account, index
 	}
 	r.ARN = iam.ARN(account.AccountID, "user", who.Path, who.Name)
 	r.Name, r.UserID, r.Tags = who.Name, who.Id, tagsOf(who)
-	r.Policies = c.policiesOf(row)
+	r.Policies, r.Said = c.policiesOf(row), map[string][]string{}
+	if key.GetPolicy() == "" && key.GetExpiresMs() == 0 && !slices.Contains(who.Login.GetEarlierKeys(), key.GetAccessKey()) {
+		r.Said[iam.SelfServiceKey] = []string{who.Name}
+	}
+	if entry := who.Ldap; entry != nil {
+		r.Name = entry.Dn // MinIO gives aws:username this value
+		r.Said["ldap:user"], r.Said["ldap:username"] = []string{entry.Dn}, []string{entry.Login}
+		for _, group := range entry.Groups {
+			r.Said["ldap:groups"] = append(r.Said["ldap:groups"], group.Value)
+		}
+	}
 	return r
 }
 

@@ -1,6 +1,8 @@
 package callers
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -42,6 +44,9 @@ type Session struct {
 	// SingleSignOn marks a session that the web console has started for a person, who never receives
 	// its secret.
 	SingleSignOn bool `json:"c,omitempty"`
+	// SignIn is set for a session that began with a password. The session ends when it is no longer
+	// the user's SignInProof.
+	SignIn []byte `json:"l,omitempty"`
 }
 
 // TokenMax is the maximum length of a session token in bytes. Browsers and proxies drop longer
@@ -72,6 +77,15 @@ func (s *Session) Token(ctx context.Context, ring *keyring.Ring) (string, error)
 func HashSecret(secret string) []byte {
 	h := sha256.Sum256([]byte("minikv session of " + secret))
 	return h[:16]
+}
+
+// SignInProof returns a value that changes when a user's password does, or when the user leaves the
+// LDAP directory. It returns nil for an identity that cannot sign in.
+func SignInProof(user *metapb.IdentityRow) []byte {
+	if secret := cmp.Or(user.GetLogin().GetHash(), user.GetLdap().GetSessionNonce()); secret != "" {
+		return HashSecret(secret)
+	}
+	return nil
 }
 
 // findSession returns the caller with a session token, or nil if the token is not valid. An expired
@@ -169,15 +183,18 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cache
 	var rights *iam.Rights
 	if row.Caller.GetKind() == object.KindRole {
 		rights = c.roleRights(row, account, x, a.Index)
-	} else if x.Base != "" {
-		// A session that is not a role's needs a base key, so that the ability to encrypt tokens is
-		// not enough to become root.
+	} else if x.Base != "" || len(x.SignIn) > 0 && bytes.Equal(x.SignIn, SignInProof(row.Caller)) {
+		// A session that is not a role's needs a base key or a password, so that the ability to
+		// encrypt tokens is not enough to become root.
 		rights = c.rightsOf(row, account, a.Index)
 	}
 	if rights == nil {
 		return nil, nil
 	}
 	rights.Session, rights.Issued = true, time.Unix(x.Issued, 0)
+	if rights.Role == "" && (x.Base != "" || len(x.Policies) > 0) {
+		delete(rights.Said, iam.SelfServiceKey)
+	}
 	if len(x.Policies) > 0 { // an Allow in any one session policy is enough
 		all := make([]*policy.Policy, len(x.Policies))
 		for i, p := range x.Policies {

@@ -136,6 +136,12 @@ func (r *Request) headerValue(name string) []string {
 	return singleValue(strings.Trim(strings.Join(lines, ","), ", \t"))
 }
 
+// DescribesCaller reports whether the value of a condition key depends only on the caller.
+func DescribesCaller(key string) bool {
+	return strings.HasPrefix(key, "aws:principal") || strings.HasPrefix(key, "ldap:") ||
+		key == "aws:userid" || key == "aws:username" || key == iam.SelfServiceKey
+}
+
 // callerValue returns the values of a condition key that describes the caller. A configured user
 // counts as the root of its own account, but also has an aws:username, which is its access key.
 func (r *Request) callerValue(key string) []string {

@@ -37,9 +37,9 @@ func (s *Simulation) Value(key string) []string {
 	switch key {
 	case "aws:resourceaccount", "s3:resourceaccount":
 		return singleValue(s.Owner)
-	case "aws:currenttime", "aws:epochtime", "aws:userid", "aws:username", "aws:viaawsservice":
+	case "aws:currenttime", "aws:epochtime", "aws:viaawsservice":
 	default:
-		if !strings.HasPrefix(key, "aws:principal") {
+		if !DescribesCaller(key) {
 			return nil
 		}
 	}

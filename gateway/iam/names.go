@@ -52,6 +52,9 @@ var Managed = map[string]string{
 	managedPrefix + "IAMFullAccess": allowAll("iam:*"),
 	managedPrefix + "IAMReadOnlyAccess": `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
 		`"Action":["iam:Get*","iam:List*","iam:GenerateCredentialReport","iam:SimulatePrincipalPolicy"],"Resource":"*"}]}`,
+	SelfService: `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
+		`"Action":["iam:ChangePassword","iam:CreateAccessKey","iam:DeleteAccessKey","iam:GetUser","iam:ListAccessKeys","iam:UpdateAccessKey"],` +
+		`"Resource":["arn:aws:iam::*:user/${minikv:SelfServiceUser}","arn:aws:iam::*:user/*/${minikv:SelfServiceUser}"]}]}`,
 
 	// These built-in policies of MinIO have no equivalent on AWS.
 	managedPrefix + "writeonly":   allowAll("s3:PutObject", "s3:PutObjectTagging"), // in MinIO, PutObject also allows tags
@@ -59,6 +62,14 @@ var Managed = map[string]string{
 }
 
 const managedPrefix = "arn:aws:iam::aws:policy/"
+
+// SelfService is the ARN of the built-in policy that lets users manage their own access keys and
+// password. SelfServiceKey is the variable with which it names the user. That has a value only for
+// credentials that could not escape a restriction by creating an access key.
+const (
+	SelfService    = managedPrefix + "IAMUserSelfService"
+	SelfServiceKey = "minikv:selfserviceuser"
+)
 
 func allowAll(actions ...string) string {
 	return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` + strings.Join(actions, `","`) + `"],"Resource":"*"}]}`

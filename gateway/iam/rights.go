@@ -26,7 +26,8 @@ type Rights struct {
 	Name   string // for aws:username; "" for a role session
 	UserID string // for aws:userid
 	Tags   map[string]string
-	// Said holds the claims of a web identity token, by condition key.
+	// Said holds further condition keys of the caller, such as the claims of a web identity token or
+	// the groups of a directory user.
 	Said map[string][]string
 
 	// Session reports that the caller uses a session token rather than a long-term access key.
@@ -51,15 +52,18 @@ func (a *Account) Unlimited() bool {
 	return a != Anonymous && (rights == nil || rights.Root && len(rights.Limits) == 0)
 }
 
-// Subject returns the sub claim of a web identity, or "" for other callers.
+// Subject returns the sub claim of a web identity or the DN of a directory user, and otherwise "".
 func (x *Rights) Subject() string {
 	for key, values := range x.Said {
-		if strings.HasSuffix(key, ":sub") && len(values) == 1 {
+		if (strings.HasSuffix(key, ":sub") || key == "ldap:user") && len(values) == 1 {
 			return values[0]
 		}
 	}
 	return ""
 }
+
+// FromLDAP reports whether the caller is a user of the LDAP directory. x may be nil.
+func (x *Rights) FromLDAP() bool { return x != nil && x.Said["ldap:user"] != nil }
 
 // Stored holds the Rights by which one request is authorized. They can be replaced while the
 // request runs, if they turn out to be stale.

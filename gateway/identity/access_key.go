@@ -59,6 +59,9 @@ func (d *Draft) newKey(user *metapb.IdentityRow, id, secret string) (*metapb.Acc
 	if len(user.AccessKeys) >= accessKeysMax {
 		return nil, fail(LimitExceeded, "Cannot exceed quota for AccessKeysPerUser: %d", accessKeysMax)
 	}
+	if user.Ldap.GetMissing() {
+		return nil, fail(NoSuchEntity, "%s is no longer in the LDAP directory.", user.Ldap.Dn)
+	}
 	sealed, err := d.dir.ring.SealStored(d.ctx, callers.SecretPurpose(id), []byte(secret))
 	if err != nil {
 		return nil, err

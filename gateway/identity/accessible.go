@@ -227,7 +227,7 @@ func (p probe) usable(places []policy.Place, public bool) bool {
 	stranger.who = &iam.Account{CanonicalID: "stranger", AccountID: "stranger"}
 	simulated := facts.Simulation{Who: stranger.who}
 	stranger.facts = func(key string) []string {
-		if strings.HasPrefix(key, "aws:principal") || key == "aws:userid" || key == "aws:username" {
+		if facts.DescribesCaller(key) {
 			return simulated.Value(key)
 		}
 		return p.facts(key)

@@ -11,21 +11,26 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 	"sync"
 
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
 	"minikv/gateway/callers"
 	"minikv/gateway/iam"
+	"minikv/gateway/internal/attempts"
+	"minikv/gateway/internal/password"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/gateway/oidc"
 	"minikv/internal/errs"
+	"minikv/internal/ldap"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -43,6 +48,13 @@ type Directory struct {
 	region       string           // used in the ARNs of KMS keys and in presigned URLs
 	retrySlot    chan struct{}    // a lock that serializes actions that retry after a conflict
 	fullyCounted sync.Map         // set of accounts whose initial usage count is complete
+
+	root      func() *iam.Account // if nil, nobody can sign in with a password
+	hasher    *password.Hasher
+	failures  attempts.Limiter
+	ldap      ldap.Config
+	ldapConns chan struct{} // has an element for each open connection of a request
+	log       *zap.Logger
 }
 
 // Options enable the optional features of a Directory.
@@ -52,6 +64,10 @@ type Options struct {
 	Decider  *Decider         // enables policy simulation; may be nil
 	DataKeys *kms.Keys        // lets RotateKeyring re-encrypt Vault's data keys; may be nil
 	Objects  *objects.Objects // enables ListAccessibleBuckets, CheckPermissions and Presign; may be nil
+
+	Root func() *iam.Account // returns the store's root; enables SignIn and is required for LDAP
+	LDAP ldap.Config
+	Log  *zap.Logger // may be nil
 }
 
 // New returns a Directory for the identities in meta, without optional features.
@@ -65,6 +81,7 @@ func NewWithOptions(meta metadata.Store, ring *keyring.Ring, settings *iam.Direc
 	return &Directory{
 		meta: meta, ring: ring, settings: settings, retrySlot: make(chan struct{}, 1),
 		region: opt.Region, issuers: opt.Issuers, decider: opt.Decider, keys: opt.DataKeys, objects: opt.Objects,
+		root: opt.Root, hasher: password.NewHasher(), ldap: opt.LDAP, ldapConns: make(chan struct{}, ldapConnsMax), log: cmp.Or(opt.Log, zap.NewNop()),
 	}
 }
 
@@ -83,6 +100,7 @@ type Ask struct {
 	Key, Secret string
 	Session     *callers.Session          // nil unless the caller uses temporary credentials
 	Facts       func(key string) []string // returns the request's values for a policy condition key
+	Address     string                    // the client's IP address, by which wrong passwords are limited
 	// Heard, if not nil, is called with each authorization decision, for the audit log. Do also calls
 	// it once before the action runs, with an empty ARN and a zero Decision.
 	Heard func(action iam.Action, arn string, d iam.Decision)
@@ -210,6 +228,7 @@ type Draft struct {
 	// singleSignOn marks the sessions that the action creates as single sign-on sessions of the web
 	// console.
 	singleSignOn bool
+	unstored     unstoredRow
 }
 
 // Who returns the caller.
@@ -323,6 +342,12 @@ func (d *Draft) Page(kind uint32, after string, limit uint32) (rows []*metapb.Id
 
 // Put adds a new or changed identity to the changes to commit.
 func (d *Draft) Put(row *metapb.IdentityRow) {
+	if row == d.unstored.row {
+		if d.unstored.replaces != nil { // it must give up its name first
+			d.Put(d.unstored.replaces)
+		}
+		d.unstored = unstoredRow{}
+	}
 	row.Account = d.change.Account
 	if !slices.Contains(d.change.Put, row) {
 		d.change.Put = append(d.change.Put, row)
@@ -344,24 +369,46 @@ func (d *Draft) DeleteKey(key string) { d.change.DeleteKeys = append(d.change.De
 // commit applies the Draft's changes atomically. It fails with errs.Conflict if the account has
 // changed since it was read, and with errs.StaleIAM if the caller's permissions have changed.
 func (d *Draft) commit() error {
+	if row := d.unstored.row; row != nil {
+		return fail(NoSuchEntity, "%s is in the LDAP directory, but has not signed in here and has no policy of its own.", row.Ldap.Dn)
+	}
 	if !d.changes() {
 		return nil
 	}
-	// Restricted credentials must not change identities, because they could create a key or user
-	// without their restrictions.
-	if r := d.ask.Who.Rights(); r != nil && len(r.Limits) > 0 {
-		return fail(AccessDenied, "User: %s is not authorized to perform: %s with credentials that a policy limits", d.ask.Who.ARN(), d.action)
-	}
-	if !strings.HasPrefix(d.action, KMS+":") { // changing a KMS key cannot grant access
-		if err := d.refuseOwnSession(); err != nil {
-			return err
-		}
+	if err := cmp.Or(d.mayChangeIdentities(), d.checkSignInLevel()); err != nil {
+		return err
 	}
 	if err := metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelIdentity); err != nil {
 		return errs.Wrap("identity", err)
 	}
 	_, err := d.dir.meta.Do(d.ctx, &metapb.Command{Caller: d.rules.Ref(), Op: &metapb.Command_ChangeIdentity{ChangeIdentity: &d.change}})
 	return errs.Wrap("identity", err)
+}
+
+// mayChangeIdentities refuses credentials that must not change identities, whatever their policies
+// allow.
+func (d *Draft) mayChangeIdentities() error {
+	// Restricted credentials could create a key or user without their restrictions.
+	if r := d.ask.Who.Rights(); r != nil && len(r.Limits) > 0 {
+		return fail(AccessDenied, "User: %s is not authorized to perform: %s with credentials that a policy limits", d.ask.Who.ARN(), d.action)
+	}
+	if strings.HasPrefix(d.action, KMS+":") { // changing a KMS key cannot grant access
+		return nil
+	}
+	return d.refuseOwnSession()
+}
+
+// checkSignInLevel refuses to store a password or an LDAP entry if that would raise the format
+// level, and so prevent a downgrade.
+func (d *Draft) checkSignInLevel() error {
+	needed := slices.ContainsFunc(d.change.Put, func(row *metapb.IdentityRow) bool { return row.Login != nil || row.Ldap != nil })
+	if !needed || d.dir.HasLevel(object.LevelSignIn) {
+		return nil
+	}
+	if err := d.dir.meta.RefreshLayout(d.ctx); err != nil || d.dir.HasLevel(object.LevelSignIn) {
+		return err
+	}
+	return fail(InvalidInput, "Passwords and LDAP need format level %d: run minikv format raise.", object.LevelSignIn)
 }
 
 // changes reports whether the Draft has anything to commit.

@@ -25,6 +25,16 @@ const (
 	IDPCommunicationError   Code = "IDPCommunicationError"
 	ConcurrentModification  Code = "ConcurrentModification"
 
+	invalidUserType         Code = "InvalidUserType"
+	passwordPolicyViolation Code = "PasswordPolicyViolation"
+	ldapUnavailable         Code = "ServiceUnavailable"
+
+	// WrongPassword is the code of a refused sign-in. It is the code that MinIO uses.
+	WrongPassword Code = "InvalidParameterValue"
+	// These codes of a sign-in are specific to minikv.
+	passwordResetRequired Code = "PasswordResetRequired"
+	tooManyFailures       Code = "TooManyFailures"
+
 	// rewrapFailed is specific to minikv. It means that the key ring was rotated, but Vault did not
 	// re-encrypt all data keys.
 	rewrapFailed Code = "RewrapFailed"
@@ -33,8 +43,12 @@ const (
 // Status returns the HTTP status for the error code.
 func (c Code) Status() int {
 	switch c {
-	case AccessDenied:
+	case AccessDenied, passwordResetRequired:
 		return 403
+	case tooManyFailures:
+		return 429
+	case ldapUnavailable:
+		return 503
 	case NotImplemented:
 		return 501
 	case NoSuchEntity, noMinIOUser, noMinIOGroup, noMinIOPolicy, noMinIOKey, noBucket:

@@ -20,10 +20,11 @@ const (
 type Group struct {
 	Path, GroupName, GroupId, Arn string
 	CreateDate                    Time
+	DN                            string `json:",omitempty"` // set for a group of the LDAP directory
 }
 
 func (d *Draft) groupOf(row *metapb.IdentityRow) *Group {
-	return &Group{row.Path, row.Name, row.Id, d.ARN("group", row.Path, row.Name), Time(row.CreatedMs)}
+	return &Group{row.Path, row.Name, row.Id, d.ARN("group", row.Path, row.Name), Time(row.CreatedMs), row.Ldap.GetDn()}
 }
 
 func byName(a, b *metapb.IdentityRow) int {
@@ -119,6 +120,8 @@ var groupActions = []Verb{
 // addToGroup adds user to group. The user must not be a member yet.
 func (d *Draft) addToGroup(group, user *metapb.IdentityRow) error {
 	switch {
+	case group.Ldap != nil:
+		return checkLocalGroup(group)
 	case len(user.Groups) >= groupsMax:
 		return fail(LimitExceeded, "A user can be in at most %d groups.", groupsMax)
 	case !d.membersIndexed && len(group.Members) >= groupMembersMax:
@@ -139,10 +142,10 @@ func (d *Draft) findGroupAndUser(group, user string) (g, u *metapb.IdentityRow, 
 	if g, err = d.find(groups, group); err != nil {
 		return nil, nil, err
 	}
-	if err = checkName("UserName", user, nameMax); err != nil {
+	if err = checkLocalGroup(g); err != nil {
 		return nil, nil, err
 	}
-	if u, err = d.Named(object.KindUser, user); err == nil && u == nil {
+	if u, err = d.lookUp(users, user, d.arnOf(g)); err == nil && u == nil {
 		err = fail(NoSuchEntity, "The user with name %s cannot be found.", user)
 	}
 	return g, u, err

@@ -71,10 +71,7 @@ func (d *Draft) findOrSelf(user string) (*metapb.IdentityRow, error) {
 // find reads the identity of kind k with the given name, and authorizes the action on it. It
 // returns a NoSuchEntity error only after the authorization has succeeded.
 func (d *Draft) find(k kind, name string) (*metapb.IdentityRow, error) {
-	if err := checkName(k.noun+"Name", name, k.nameMax); err != nil {
-		return nil, err
-	}
-	row, err := d.Named(k.number, name)
+	row, err := d.lookUp(k, name, d.ARN(k.arnKind(), "/", name))
 	if err != nil {
 		return nil, err
 	}
@@ -149,6 +146,9 @@ func (d *Draft) create(k kind, name, path, boundary string, tags []Tag) (*metapb
 // rename changes an identity's name and path, and authorizes the action on the new ARN. An empty
 // name or path is left unchanged.
 func (d *Draft) rename(k kind, row *metapb.IdentityRow, name, path string) error {
+	if row.Ldap != nil {
+		return fail(InvalidInput, "The name and the path of %s come from the LDAP directory, and cannot be changed.", row.Name)
+	}
 	if path != "" {
 		p, err := checkPath(path)
 		if err != nil {
@@ -247,6 +247,9 @@ func (d *Draft) checkForcedDelete(row *metapb.IdentityRow) error {
 	if len(row.AccessKeys) > 0 {
 		refusals = append(refusals, d.checkNotDenied("iam:DeleteAccessKey", row))
 	}
+	if row.Login != nil {
+		refusals = append(refusals, d.checkNotDenied("iam:DeleteLoginProfile", row))
+	}
 	if len(row.Inline) > 0 {
 		refusals = append(refusals, d.checkNotDenied("iam:Delete"+of+"Policy", row))
 	}
@@ -277,9 +280,12 @@ func attachedOwnPolicies(row *metapb.IdentityRow) []string {
 	return slices.DeleteFunc(slices.Clone(row.Attached), func(id string) bool { return strings.HasPrefix(id, builtinPrefix) })
 }
 
-// checkDeletable returns a DeleteConflict error if an identity still has access keys, policies,
-// groups or members.
+// checkDeletable returns a DeleteConflict error if an identity still has a password, access keys,
+// policies, groups or members.
 func checkDeletable(row *metapb.IdentityRow) error {
+	if row.Login != nil {
+		return fail(DeleteConflict, "Cannot delete entity, must delete login profile first.")
+	}
 	for _, has := range []struct {
 		n    int
 		what string

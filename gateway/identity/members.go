@@ -32,6 +32,10 @@ func (d *Draft) readMembers(limit uint32, rows ...*metapb.IdentityRow) error {
 
 // membersOf reads the rows of all members of a group or policy.
 func (d *Draft) membersOf(row *metapb.IdentityRow) (all []*metapb.IdentityRow, err error) {
+	if row.Ldap != nil {
+		all, err = d.ldapUsers()
+		return slices.DeleteFunc(all, func(user *metapb.IdentityRow) bool { return !isInLDAPGroup(user, row) }), err
+	}
 	if err := d.readMembers(allMembers, row); err != nil {
 		return nil, err
 	}

@@ -64,6 +64,12 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 	}
 	of := map[string]string{}
 	for _, g := range groups {
+		if g.Ldap != nil {
+			if !g.Disabled {
+				exportPolicies(all, all.GroupPolicies, g, policies)
+			}
+			continue
+		}
 		of[g.Id] = g.Name
 		all.Groups[g.Name] = minioadmin.Group{Version: 1, Status: stateOf(g), Members: []string{}, UpdatedAt: time.UnixMilli(g.CreatedMs).UTC()}
 		exportPolicies(all, all.GroupPolicies, g, policies)
@@ -76,7 +82,17 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 	if err != nil {
 		return nil, err
 	}
+	if all.Own.Omitted, err = d.omissions(everyone); err != nil {
+		return nil, err
+	}
 	for _, u := range everyone {
+		if u.Ldap != nil {
+			if err := d.exportLDAPUser(all, u, policies); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		owners = append(owners, u)
 		all.Users[u.Name] = minioadmin.User{Status: stateOf(u)}
 		exportPolicies(all, all.UserPolicies, u, policies)
 		for _, id := range u.Groups {
@@ -85,7 +101,7 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 			all.Groups[of[id]] = g
 		}
 	}
-	for _, owner := range append(owners, everyone...) {
+	for _, owner := range owners {
 		if err := d.exportKeys(all, owner); err != nil {
 			return nil, err
 		}
@@ -99,8 +115,7 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 			all.Users[owner.Name], all.Own.Keyless = u, append(all.Own.Keyless, owner.Name)
 		}
 	}
-	all.Own.Omitted, err = d.omissions(everyone)
-	return all, err
+	return all, nil
 }
 
 // omissions lists the parts of the account that MinIO's export format cannot represent.
@@ -108,6 +123,9 @@ func (d *Draft) omissions(everyone []*metapb.IdentityRow) (all []minioadmin.Omis
 	for _, u := range everyone {
 		if len(u.Tags) > 0 || u.Path != "/" {
 			all = append(all, minioadmin.Omission{Kind: KindUser, Name: u.Name, Why: "The tags and the path of a user are not copied."})
+		}
+		if u.Login != nil {
+			all = append(all, minioadmin.Omission{Kind: KindUser, Name: u.Name, Why: "Passwords are never exported: set a new one."})
 		}
 	}
 	for _, kind := range []uint32{object.KindRole, object.KindProvider} {
@@ -128,7 +146,8 @@ func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping
 	var names []string
 	for _, id := range who.Attached {
 		p := policies[id]
-		if p == nil {
+		// A directory user gets the self-service policy again, and so does a user with a new password.
+		if p == nil || id == iam.SelfService && (who.Ldap != nil || who.Login != nil) {
 			continue
 		}
 		name := p.Name
@@ -140,7 +159,7 @@ func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping
 		names = append(names, name)
 	}
 	for _, p := range who.Inline {
-		name := strings.ReplaceAll(who.Name+"-"+p.Name, ",", "_")
+		name := strings.NewReplacer(",", "_", "~", "-").Replace(who.Name + "-" + p.Name)
 		for all.Policies[name] != nil {
 			name += "-"
 		}
@@ -148,7 +167,7 @@ func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping
 		names = append(names, name)
 	}
 	if len(names) > 0 {
-		to[who.Name] = minioadmin.Mapping{Version: 1, Policy: strings.Join(names, ","), UpdatedAt: time.UnixMilli(who.CreatedMs).UTC()}
+		to[minioHolderName(who)] = minioadmin.Mapping{Version: 1, Policy: strings.Join(names, ","), UpdatedAt: time.UnixMilli(who.CreatedMs).UTC()}
 	}
 }
 
@@ -165,6 +184,9 @@ func (d *Draft) exportKeys(all *minioadmin.Identities, owner *metapb.IdentityRow
 				return err
 			}
 			key := serviceAccount(d.ownerName(owner), row, string(secret))
+			if entry := owner.Ldap; entry != nil {
+				key.Claims["ldapUser"], key.Claims["ldapUsername"], key.Groups = entry.Dn, entry.Login, each(entry.Groups, (*metapb.Pair).GetValue)
+			}
 			switch {
 			case row.AccessKey != owner.Name || owner.Kind != object.KindUser:
 				all.Keys[row.AccessKey] = key
@@ -196,4 +218,30 @@ func serviceAccount(parent string, row *metapb.AccessKeyRow, secret string) mini
 		k.Expiration = &t
 	}
 	return k
+}
+
+// exportLDAPUser adds a directory user to an export. MinIO's format has only a list of policies for
+// such a user, so its local groups and its restrictions are exported as policies.
+func (d *Draft) exportLDAPUser(all *minioadmin.Identities, user *metapb.IdentityRow, policies map[string]*metapb.IdentityRow) error {
+	if user.Ldap.Missing { // its DN may belong to another person by now
+		all.Own.Omitted = append(all.Own.Omitted, minioadmin.Omission{Kind: KindUser, Name: user.Name, Why: "The user is no longer in the LDAP directory."})
+		return nil
+	}
+	local, err := d.ByID(user.Groups...)
+	if err != nil {
+		return err
+	}
+	for _, group := range local {
+		if !group.Disabled {
+			user.Attached, user.Inline = append(user.Attached, group.Attached...), append(user.Inline, group.Inline...)
+		}
+	}
+	if user.Disabled {
+		user.Inline = append(user.Inline, &metapb.Pair{Name: "disabled", Value: denyPolicy("*")})
+	}
+	if !slices.Contains(user.Attached, iam.SelfService) {
+		user.Inline = append(user.Inline, &metapb.Pair{Name: "no-access-keys", Value: denyPolicy(opAddKey.admin)})
+	}
+	exportPolicies(all, all.OtherPolicies, user, policies)
+	return d.exportKeys(all, user)
 }

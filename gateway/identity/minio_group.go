@@ -150,6 +150,9 @@ func (d *Draft) minioRemoveMembers(name string, members []string) error {
 	if err != nil {
 		return err
 	}
+	if err := checkLocalGroup(group); err != nil {
+		return err
+	}
 	if len(members) == 0 {
 		if err := d.readMembers(1, group); err != nil {
 			return err

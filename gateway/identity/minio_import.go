@@ -10,6 +10,7 @@ import (
 
 	"minikv/gateway/callers"
 	"minikv/gateway/minioadmin"
+	"minikv/internal/ldap"
 	"minikv/internal/object"
 )
 
@@ -98,13 +99,15 @@ func (x *Directory) SyncMinIO(ctx context.Context, ask Ask, all *minioadmin.Iden
 	}); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{i.importPolicies, i.importGroups, i.importUsers, i.importKeys, i.removeDeletedAtSource, i.saveCreated} {
+	for _, step := range []func() error{i.importPolicies, i.importGroups, i.importUsers, i.importLDAP, i.importKeys, i.removeDeletedAtSource, i.saveCreated} {
 		if err := step(); err != nil {
 			return i.results, err
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(all.OtherPolicies)) {
-		i.recordFailure(KindUser, name, "users of LDAP and OpenID Connect are not in the export: see docs/guides/temporary-credentials.md for web identities")
+		if ldap.NormalizeDN(name) == "" {
+			i.recordFailure(KindUser, name, "users of OpenID Connect are not in the export: see docs/guides/temporary-credentials.md for web identities")
+		}
 	}
 	return i.results, nil
 }
@@ -148,11 +151,11 @@ func (i *importer) importOne(kind, name string, f func(d *Draft) (Taken, error))
 }
 
 // changeOne runs f for one identity and records the result. An *Error that concerns only this
-// identity becomes the result's Why. AccessDenied and internal errors are returned, because they
-// would affect all other identities too.
+// identity becomes the result's Why. AccessDenied, an outage of the LDAP directory and internal
+// errors are returned, because they would affect other identities too.
 func (i *importer) changeOne(kind, name string, f func(d *Draft) (Taken, error)) error {
 	t, err := i.runAction(f)
-	if e := (*Error)(nil); errors.As(err, &e) && e.Code != AccessDenied {
+	if e := (*Error)(nil); errors.As(err, &e) && e.Code != AccessDenied && e.Code != ldapUnavailable {
 		t, err = Taken{Why: e.Message}, nil
 	}
 	t.Kind, t.Name = kind, name
@@ -187,7 +190,7 @@ func errDiffers(kind, name, what string) error {
 
 func (i *importer) importPolicies() error {
 	used := map[string]bool{}
-	for _, of := range []map[string]minioadmin.Mapping{i.all.UserPolicies, i.all.GroupPolicies} {
+	for _, of := range []map[string]minioadmin.Mapping{i.all.UserPolicies, i.all.GroupPolicies, i.all.OtherPolicies} {
 		for _, m := range of {
 			for _, name := range policyList(m) {
 				used[name] = true

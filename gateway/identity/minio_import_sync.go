@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"minikv/gateway/callers"
+	"minikv/gateway/iam"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -210,6 +211,14 @@ func (i *importer) removeRow(d *Draft, kind uint32, name string) (Taken, error) 
 	row, err := d.Named(kind, name)
 	if err != nil || row == nil {
 		return Taken{}, err
+	}
+	// A directory user still exists. Only its own policies are gone, and its groups may have others.
+	if kind == object.KindUser && row.Ldap != nil && i.owns(row) {
+		hadPolicies := hasOwnPolicies(row)
+		row.Attached = slices.DeleteFunc(row.Attached, func(id string) bool { return id != iam.SelfService })
+		row.Inline, row.Imported = nil, ""
+		d.Put(row)
+		return Taken{Updated: hadPolicies}, nil
 	}
 	if err := d.readMembers(1, row); err != nil {
 		return Taken{}, err

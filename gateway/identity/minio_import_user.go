@@ -249,8 +249,8 @@ func (i *importer) importKeys() error {
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
 		key := keys[id]
 		_, ofUser := i.all.Users[key.Parent]
-		if !ofUser && !hasOnlyMinIOClaims(key.Claims) {
-			i.recordFailure(KindKey, id, "It belongs to "+key.Parent+", a user of LDAP or OpenID Connect.")
+		if !ofUser && !isLDAPKey(key) && !hasOnlyMinIOClaims(key.Claims) {
+			i.recordFailure(KindKey, id, "It belongs to "+key.Parent+", a user of OpenID Connect.")
 			continue
 		}
 		if err := i.importOne(KindKey, id, func(d *Draft) (Taken, error) { return i.importKey(d, id, key, root) }); err != nil {
@@ -267,6 +267,8 @@ func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount
 		if owner, err = d.find(users, from.Parent); err != nil {
 			err = cmp.Or(dependencyErr, err)
 		}
+	} else if isLDAPKey(from) {
+		owner, dependencyErr, err = i.ldapKeyOwner(d, from.Parent)
 	} else if owner, err = d.self(); err == nil && from.Parent != cmp.Or(root, d.ownerName(owner)) {
 		err = fail(InvalidInput, "It belongs to %s, which is neither a user nor root.", from.Parent)
 	}

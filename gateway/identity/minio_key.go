@@ -3,6 +3,7 @@ package identity
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -23,8 +24,9 @@ type minioKey struct {
 	// without it.
 	Expiration Time `json:"expiration"`
 
-	UserType     string `json:"userType,omitempty"`
-	UserProvider string `json:"userProvider,omitempty"`
+	UserType     string            `json:"userType,omitempty"`
+	UserProvider string            `json:"userProvider,omitempty"`
+	LDAP         map[string]string `json:"ldapSpecificInfo,omitempty"`
 }
 
 func minioKeyOf(owner string, row *metapb.AccessKeyRow) *minioKey {
@@ -42,7 +44,7 @@ func minioKeyOf(owner string, row *metapb.AccessKeyRow) *minioKey {
 // user or an account's root.
 func (d *Draft) ownerName(row *metapb.IdentityRow) string {
 	if row.Kind != object.KindAccount {
-		return row.Name
+		return minioHolderName(row)
 	}
 	if a := d.dir.settings.Configured(row.Id); a != nil {
 		return a.AccessKey
@@ -123,46 +125,51 @@ func setKeyOptions(key *metapb.AccessKeyRow, policy json.RawMessage, expiration 
 
 type minioKeyRequest struct{ AccessKey, User string }
 
+type minioNewKey struct {
+	TargetUser, AccessKey, SecretKey, Name, Description string
+	Policy                                              json.RawMessage
+	Expiration                                          *time.Time
+}
+
+// minioAddKey creates a service account for the user that findOwner finds and authorizes.
+func (d *Draft) minioAddKey(q *minioNewKey, findOwner ownerFinder) (any, error) {
+	d.authorizeAs(opAddKey)
+	id, secret := q.AccessKey, q.SecretKey
+	if id == "" {
+		id = newID("AKIA")
+	}
+	if secret == "" {
+		secret = newSecret()
+	}
+	if err := cmp.Or(checkChosenCredentials(id, secret), checkKeyPolicy(q.Policy)); err != nil {
+		return nil, err
+	}
+	owner, err := findOwner(q.TargetUser)
+	if err == nil {
+		err = d.checkKeyUnused(id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	key, err := d.newKey(owner, id, secret)
+	if err == nil {
+		err = setKeyOptions(key, q.Policy, q.Expiration, q.Name, q.Description)
+	}
+	if err != nil {
+		return nil, err
+	}
+	type credentials struct {
+		AccessKey  string `json:"accessKey"`
+		SecretKey  string `json:"secretKey"`
+		Expiration Time   `json:"expiration"`
+	}
+	return struct {
+		Credentials credentials `json:"credentials"`
+	}{credentials{id, secret, Time(key.ExpiresMs)}}, nil
+}
+
 var minioKeyActions = []Verb{
-	newAction("add-service-account", func(d *Draft, q *struct {
-		TargetUser, AccessKey, SecretKey, Name, Description string
-		Policy                                              json.RawMessage
-		Expiration                                          *time.Time
-	}) (any, error) {
-		d.authorizeAs(opAddKey)
-		id, secret := q.AccessKey, q.SecretKey
-		if id == "" {
-			id = newID("AKIA")
-		}
-		if secret == "" {
-			secret = newSecret()
-		}
-		if err := cmp.Or(checkChosenCredentials(id, secret), checkKeyPolicy(q.Policy)); err != nil {
-			return nil, err
-		}
-		owner, err := d.minioOwner(q.TargetUser)
-		if err == nil {
-			err = d.checkKeyUnused(id)
-		}
-		if err != nil {
-			return nil, err
-		}
-		key, err := d.newKey(owner, id, secret)
-		if err == nil {
-			err = setKeyOptions(key, q.Policy, q.Expiration, q.Name, q.Description)
-		}
-		if err != nil {
-			return nil, err
-		}
-		type credentials struct {
-			AccessKey  string `json:"accessKey"`
-			SecretKey  string `json:"secretKey"`
-			Expiration Time   `json:"expiration"`
-		}
-		return struct {
-			Credentials credentials `json:"credentials"`
-		}{credentials{id, secret, Time(key.ExpiresMs)}}, nil
-	}),
+	newAction("add-service-account", func(d *Draft, q *minioNewKey) (any, error) { return d.minioAddKey(q, d.minioOwner) }),
 	newAction("update-service-account", func(d *Draft, q *struct {
 		AccessKey, NewSecretKey, NewStatus, NewName, NewDescription string
 		NewPolicy                                                   json.RawMessage
@@ -225,37 +232,49 @@ var minioKeyActions = []Verb{
 		ListType string
 	}) (any, error) {
 		d.authorizeAs(opListKeys)
-		if !q.All {
-			if len(q.Users) == 0 {
-				q.Users = []string{""}
-			}
-			var owners []*metapb.IdentityRow
-			for _, name := range q.Users {
-				owner, err := d.minioOwner(name)
-				if err != nil {
-					return nil, err
-				}
-				owners = append(owners, owner)
-			}
-			return d.serviceAccounts(owners...)
-		}
-		owners, err := d.listAll(object.KindUser)
-		if err == nil {
-			err = d.May(d.ARN("user", "", ""))
-		}
+		owners, err := d.keyOwners(q.All, q.Users, d.minioOwner)
 		if err != nil {
 			return nil, err
 		}
-		owners = slices.DeleteFunc(owners, func(row *metapb.IdentityRow) bool { return d.denial("iam:ListAccessKeys", row).Denied })
-		if d.callerIsRoot() {
-			itself, err := d.ByID(d.change.Account)
+		return d.serviceAccounts(owners...)
+	}),
+}
+
+// An ownerFinder finds the owner of access keys by name, and authorizes the action on it.
+type ownerFinder func(name string) (*metapb.IdentityRow, error)
+
+// keyOwners returns the owners whose access keys a request lists: all that the caller may see, the
+// named ones, or else the caller.
+func (d *Draft) keyOwners(all bool, names []string, findOwner ownerFinder) (owners []*metapb.IdentityRow, err error) {
+	if !all {
+		if len(names) == 0 {
+			names = []string{""}
+		}
+		for _, name := range names {
+			owner, err := findOwner(name)
 			if err != nil {
 				return nil, err
 			}
-			owners = append(itself, owners...)
+			owners = append(owners, owner)
 		}
-		return d.serviceAccounts(owners...)
-	}),
+		return owners, nil
+	}
+	if owners, err = d.listAll(object.KindUser); err == nil {
+		err = d.May(d.ARN("user", "", ""))
+	}
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == AccessDenied {
+		// Only after exactly this message does mc ask for the caller's own keys instead.
+		e.Message = "Access Denied."
+	}
+	if err != nil {
+		return nil, err
+	}
+	owners = slices.DeleteFunc(owners, func(row *metapb.IdentityRow) bool { return d.denial("iam:ListAccessKeys", row).Denied })
+	if !d.callerIsRoot() {
+		return owners, nil
+	}
+	itself, err := d.ByID(d.change.Account)
+	return append(itself, owners...), err
 }
 
 func minioKeyInfo(d *Draft, q *minioKeyRequest) (any, error) {
@@ -266,6 +285,9 @@ func minioKeyInfo(d *Draft, q *minioKeyRequest) (any, error) {
 	}
 	k := minioKeyOf(d.ownerName(owner), key)
 	k.Policy, k.UserType, k.UserProvider = key.Policy, "Service Account", "builtin"
+	if owner.Ldap != nil {
+		k.UserProvider, k.LDAP = "ldap", map[string]string{"username": owner.Ldap.Login}
+	}
 	return k, nil
 }
 

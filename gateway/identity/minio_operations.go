@@ -77,6 +77,7 @@ var (
 		"iam:DeleteUserPolicy iam:DeleteGroupPolicy iam:DeleteRolePolicy", "", "")
 	_ = newOperation("admin:GetPolicy", "iam:ListPolicyVersions iam:GetUserPolicy iam:GetGroupPolicy iam:GetRolePolicy", "", "")
 	_ = newOperation("admin:ListServiceAccounts", "iam:GetAccessKeyLastUsed", "", "")
+	_ = newOperation("admin:CreateUser", "iam:CreateLoginProfile iam:UpdateLoginProfile", "", "")
 	_ = newOperation("admin:KMSCreateKey", "kms:CreateKey", "", "")
 )
 

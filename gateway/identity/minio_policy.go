@@ -87,6 +87,22 @@ func errPolicyAlreadyApplied() error {
 	return fail(policyAlreadyApplied, "The policy change has no effect: it is already applied.")
 }
 
+func minioAttachPolicies(d *Draft, q *minioChange) (any, error) {
+	names, err := d.minioAttach(q, false)
+	if err == nil && len(names) == 0 {
+		err = errPolicyAlreadyApplied()
+	}
+	return &minioChanged{Attached: names, UpdatedAt: Time(now())}, err
+}
+
+func minioDetachPolicies(d *Draft, q *minioChange) (any, error) {
+	names, err := d.minioAttach(q, true)
+	if err == nil && len(names) == 0 {
+		err = errPolicyAlreadyApplied()
+	}
+	return &minioChanged{Detached: names, UpdatedAt: Time(now())}, err
+}
+
 var minioPolicyActions = []Verb{
 	newAction("add-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
 		d.authorizeAs(opPutPolicy)
@@ -155,20 +171,8 @@ var minioPolicyActions = []Verb{
 		}
 		return all, nil
 	}),
-	newAction("idp/builtin/policy/attach", func(d *Draft, q *minioChange) (any, error) {
-		names, err := d.minioAttach(q, false)
-		if err == nil && len(names) == 0 {
-			err = errPolicyAlreadyApplied()
-		}
-		return &minioChanged{Attached: names, UpdatedAt: Time(now())}, err
-	}),
-	newAction("idp/builtin/policy/detach", func(d *Draft, q *minioChange) (any, error) {
-		names, err := d.minioAttach(q, true)
-		if err == nil && len(names) == 0 {
-			err = errPolicyAlreadyApplied()
-		}
-		return &minioChanged{Detached: names, UpdatedAt: Time(now())}, err
-	}),
+	newAction("idp/builtin/policy/attach", minioAttachPolicies),
+	newAction("idp/builtin/policy/detach", minioDetachPolicies),
 	// Older clients use this call, which replaces all attached policies with the named ones.
 	newAction("set-user-or-group-policy", func(d *Draft, q *struct {
 		PolicyName, UserOrGroup string

@@ -151,9 +151,9 @@ type signingKey struct {
 }
 
 // signingKey chooses credentials that have the caller's permissions and expire no later than the
-// caller's own. The exception is a download link for a single sign-on user, who has no access key
-// that could sign it: that link may outlive the session. It allows only its own request, and only
-// as long as the role does.
+// caller's own. The exception is a download link for a console user who has signed in without an
+// access key: that link may outlive the session. It allows only its own request, and only as long
+// as the role or user may make it.
 func (d *Draft) signingKey(q *presignRequest) (signingKey, error) {
 	with, session := signingKey{kind: "key", key: d.ask.Key, secret: d.ask.Secret}, d.ask.Session
 	switch {

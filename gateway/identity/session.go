@@ -96,6 +96,10 @@ var stsActions = []Verb{
 			}
 			return struct{ Credentials *Credentials }{c}, nil
 		}
+		// A role's session would outlast the user's removal from the directory.
+		if d.ask.Who.Rights().FromLDAP() {
+			return nil, fail(AccessDenied, "Users of the LDAP directory cannot assume roles. Attach the role's policies to the user or to a group.")
+		}
 		role, digits, err := d.findRole(q.RoleArn)
 		if err != nil {
 			return nil, err
@@ -116,6 +120,7 @@ var stsActions = []Verb{
 		return struct{ Credentials *Credentials }{c}, err
 	}),
 	webIdentityAction,
+	ldapIdentityAction,
 	presignAction,
 	newAction("GetCallerIdentity", func(d *Draft, _ *struct{}) (any, error) {
 		// The empty query fails if the caller's credentials have been revoked.
@@ -183,11 +188,11 @@ func (d *Draft) checkOwnSessionNotDenied(q *assumeRequest) error {
 	return nil
 }
 
-// refuseOwnSession returns an error if the caller uses temporary credentials that are not from a
-// role. If such credentials could change identities or read secrets, their holder could keep access
-// after they expire.
+// refuseOwnSession returns an error if the caller uses temporary credentials that come from an
+// access key instead of a role or a sign-in. If such credentials could change identities or read
+// secrets, their holder could keep access after they expire.
 func (d *Draft) refuseOwnSession() error {
-	if r := d.ask.Who.Rights(); r == nil || !r.Session || r.Role != "" {
+	if r := d.ask.Who.Rights(); r == nil || !r.Session || r.Role != "" || d.signedIn() {
 		return nil
 	}
 	return fail(AccessDenied, "User: %s is not authorized to perform: %s with temporary credentials that are not from a role. Use an access key, or assume a role.",

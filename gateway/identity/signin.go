@@ -1,162 +1,133 @@
 package identity
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"regexp"
 	"strings"
 	"time"
 
+	"minikv/gateway/callers"
 	"minikv/gateway/iam"
-	"minikv/gateway/oidc"
+	"minikv/gateway/internal/attempts"
+	"minikv/gateway/rates"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
-// WebSignIn is a request for a role session for a user whose ID token has already been verified.
-type WebSignIn struct {
-	Claims  *oidc.Claims
-	Account string // 12-digit ID of the account in which role names are looked up
-	// Roles lists role names or ARNs in order of preference. If it is empty, all roles of Account are
-	// tried.
-	Roles []string
-	// Duration is the requested length of the session. It is capped at the role's maximum.
-	Duration time.Duration
+// SignIn is a request for a session of the web console, by name and password.
+type SignIn struct {
+	// Name is a user of root's account, ACCOUNT/USER for another account, or an LDAP login.
+	Name, Password string
+	LDAP           bool   // check the password with the LDAP directory, and only there
+	NewPassword    string // replaces a password that must be reset
+	Duration       time.Duration
 }
 
-// AssumeFirstRole is like AssumeRoleWithWebIdentity for the first of q.Roles that trusts the token.
-// It uses only the Facts and Heard fields of ask. Unlike that action, it treats the email address
-// of a token without an email_verified claim as unverified.
-func (x *Directory) AssumeFirstRole(ctx context.Context, ask Ask, q WebSignIn) (*Credentials, error) {
-	ask.Who = iam.Anonymous
-	assume := Verb{Name: WithWebIdentity, do: func(d *Draft, _ func(any) error) (any, error) { return d.assumeFirstRole(&q) }}
-	credentials, err := x.run(ctx, assume, STS+":"+WithWebIdentity, ask)
-	if err != nil {
-		return nil, err
-	}
-	return credentials.(*Credentials), nil
+// SignIn checks a password, and returns temporary credentials with the user's permissions. It uses
+// only the Address and Heard fields of ask. An unknown name, a wrong password and a disabled user
+// all give the same error, with the code WrongPassword.
+func (x *Directory) SignIn(ctx context.Context, ask Ask, q SignIn) (credentials *Credentials, err error) {
+	q.Name = strings.TrimSpace(q.Name)
+	err = x.runAsServer(ctx, ask, "sts:SignIn", func(d *Draft) error {
+		check := d.signInLocally
+		if q.LDAP {
+			check, q.Duration = d.signInWithLDAP, min(q.Duration, ownSessionMax*time.Second)
+		}
+		user, err := check(&q)
+		if err == nil {
+			d.singleSignOn = true
+			credentials, err = d.signInSession(user, q.Duration, "", nil)
+		}
+		return err
+	})
+	return credentials, err
 }
 
-func (d *Draft) assumeFirstRole(q *WebSignIn) (*Credentials, error) {
-	roles, err := d.candidateRoles(q)
-	if err != nil {
-		return nil, err
+// runAsServer runs f as an action on root's account that needs no authorization.
+func (x *Directory) runAsServer(ctx context.Context, ask Ask, action string, f func(d *Draft) error) error {
+	if x.root == nil {
+		return fail(NotImplemented, "Signing in with a password is not available here.")
 	}
-	name := sessionNameOf(q.Claims)
-	d.singleSignOn = true
-	providers := map[string]*metapb.IdentityRow{} // keyed by account ID
-	for _, role := range roles {
-		account := d.dir.settings.ByID(role.Account)
-		if account == nil { // the account was just removed from the settings
-			continue
-		}
-		digits := account.AccountID
-		if providers[digits] == nil {
-			if providers[digits], err = d.inAccount(digits).providerForClaims(q.Claims, digits); err != nil {
-				return nil, err
-			}
-		}
-		if !d.trusts(role, digits, providers[digits], q.Claims, name, emailVerified(q.Claims, false)) {
-			continue
-		}
-		if d.ask.Heard != nil {
-			d.ask.Heard(iam.Action(d.action), iam.ARN(digits, "role", role.Path, role.Name), iam.Decision{Allowed: true})
-		}
-		seconds := min(max(int(q.Duration.Seconds()), sessionMin), int(role.SessionMaxS))
-		a, err := d.assume(role, digits, &assumeRequest{RoleSessionName: name, DurationSeconds: seconds}, claimConditionValues(providers[digits], q.Claims))
+	verb := Verb{do: func(d *Draft, _ func(any) error) (any, error) { return nil, f(d) }}
+	_, err := x.run(object.WithCaller(ctx, nil), verb, action, Ask{Who: x.root(), Address: ask.Address, Heard: ask.Heard})
+	return err
+}
+
+// WrongPasswordMessage is the message of every sign-in whose credentials are not valid.
+const WrongPasswordMessage = "The name or the password is wrong, or the user or access key is disabled."
+
+func errWrongPassword() error { return fail(WrongPassword, WrongPasswordMessage) }
+
+func (d *Draft) signInLocally(q *SignIn) (*metapb.IdentityRow, error) {
+	name := q.Name
+	if account, user, ok := strings.Cut(name, "/"); ok {
+		row, err := d.accountsDraft().Named(object.KindAccount, account)
 		if err != nil {
 			return nil, err
 		}
-		return a.Credentials, nil
-	}
-	if hint := withheldHint(q.Claims); hint != "" {
-		return nil, fail(AccessDenied, "No role trusts %s%s", name, hint)
-	}
-	groups, _ := q.Claims.Values("groups")
-	return nil, fail(AccessDenied, "No role trusts %s (groups: %s). Ask an administrator to allow your group in a role's trust policy.",
-		name, cmp.Or(strings.Join(groups, ", "), "none in the ID token"))
-}
-
-// candidateRoles reads the roles to try. It skips roles that do not exist, so that deleting one
-// role does not lock out the users of the others.
-func (d *Draft) candidateRoles(q *WebSignIn) (roles []*metapb.IdentityRow, err error) {
-	own := d.inAccount(q.Account)
-	for _, name := range q.Roles {
-		var role *metapb.IdentityRow
-		if roleARN.MatchString(name) {
-			role, _, err = d.findRole(name)
-		} else {
-			role, err = own.Named(object.KindRole, name)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if role != nil {
-			roles = append(roles, role)
+		if row != nil {
+			name, d.change.Account = user, row.Id
+		} else if len(account) == 12 {
+			name, d.change.Account = user, d.dir.settings.ByDigits(account).CanonicalID
 		}
 	}
-	for after, more := "", len(q.Roles) == 0; more; {
-		var page []*metapb.IdentityRow
-		if page, more, err = own.Page(object.KindRole, after, pageMax); err != nil {
-			return nil, err
-		}
-		for _, role := range page {
-			roles, after = append(roles, role), role.Name
-		}
+	user, err := d.Named(object.KindUser, name)
+	if err != nil {
+		return nil, err
 	}
-	d.index = max(d.index, own.index)
-	if len(roles) == 0 && len(q.Roles) > 0 {
-		return nil, fail(AccessDenied, "None of the roles for single sign-on exists: %s.", strings.Join(q.Roles, ", "))
+	if user != nil {
+		d.auditSignIn(user, false)
 	}
-	return roles, nil
+	switch ok, err := d.checkPassword(name, user, q.Password); {
+	case err != nil:
+		return nil, err
+	case !ok:
+		return nil, errWrongPassword()
+	case !user.Login.ResetRequired && q.NewPassword != "":
+		return nil, fail(ValidationError, "The password need not be reset. Sign in, and change it afterward.")
+	case !user.Login.ResetRequired:
+		return user, nil
+	case q.NewPassword == "":
+		return nil, fail(passwordResetRequired, "Choose a new password to sign in.")
+	}
+	return user, d.changePassword(user, q.Password, q.NewPassword)
 }
 
-// providerForClaims returns the account's OpenID Connect provider for a token's issuer and client
-// ID, or an error if none is registered.
-func (d *Draft) providerForClaims(c *oidc.Claims, digits string) (*metapb.IdentityRow, error) {
-	_, host, _ := strings.Cut(c.Issuer, "://")
-	row, err := d.Named(object.KindProvider, host)
-	if err == nil && (row == nil || row.Path+row.Name != c.Issuer || c.Client(row.ClientIds) == "") {
-		err = fail(InvalidIdentityToken, "The account %s has no OpenID Connect provider with the URL %s and the client ID %s. An administrator must register it.",
-			digits, c.Issuer, strings.Join(c.Clients(), " or "))
+// limitFailures runs check, unless too many checks have failed for one of the keys.
+func (d *Draft) limitFailures(check func() (bool, error), keys ...attempts.Key) (bool, error) {
+	if wait := d.dir.failures.Reserve(time.Now(), keys...); wait > 0 {
+		return false, fail(tooManyFailures, "Too many sign-ins have failed for this name or from this address. Try again in %s seconds.", rates.RetryAfter(wait))
 	}
-	return row, err
+	ok, err := check()
+	// An attempt that the client abandoned stays counted, because its timing may reveal the result.
+	if ok || err != nil && d.ctx.Err() == nil {
+		d.dir.failures.Release(keys...)
+	}
+	return ok, err
 }
 
-var notInSessionName = regexp.MustCompile(`[^\w+=,.@-]`)
-
-// sessionNameMax is the length of the longest session name.
-const sessionNameMax = 64
-
-// sessionNameOf returns the role session name for a user. Policies and logs rely on this name, so
-// it must identify one person. A verified email address or the subject is used as is, if it is a
-// valid session name. A user name, which people can choose, and any name that had to be altered end
-// with a digest of the issuer and the subject.
-func sessionNameOf(c *oidc.Claims) string {
-	name, unique := c.Subject, true
-	if names, _ := c.Values("preferred_username"); len(names) == 1 && names[0] != "" && names[0] != c.Subject {
-		name, unique = names[0], false
+// accountDigits returns the 12-digit ID of an identity's account, or "" if the account is gone.
+func (d *Draft) accountDigits(row *metapb.IdentityRow) string {
+	if account := d.dir.settings.ByID(row.Account); account != nil {
+		return account.AccountID
 	}
-	if emails, _ := c.Values("email"); len(emails) == 1 && emails[0] != "" && emailVerified(c, false) {
-		name, unique = emails[0], true
-	}
-	clean := notInSessionName.ReplaceAllString(name, "-")
-	if unique && clean == name && len(name) >= 2 && len(name) <= sessionNameMax {
-		return name
-	}
-	sum := sha256.Sum256([]byte(c.Issuer + " " + c.Subject))
-	digest := "=" + hex.EncodeToString(sum[:6])
-	return clean[:min(len(clean), sessionNameMax-len(digest))] + digest
+	return ""
 }
 
-// emailVerified reports whether the issuer has verified the token's email address. It returns
-// byDefault if the token has no email_verified claim.
-func emailVerified(c *oidc.Claims, byDefault bool) bool {
-	values, ok := c.Values("email_verified")
-	if ok && len(values) == 0 {
-		return byDefault
+// auditSignIn names the user in the audit record. The name that was typed is never logged, because
+// people type their password there by mistake.
+func (d *Draft) auditSignIn(user *metapb.IdentityRow, allowed bool) {
+	if d.ask.Heard != nil {
+		d.ask.Heard(iam.Action(d.action), iam.ARN(d.accountDigits(user), "user", user.Path, user.Name), iam.Decision{Allowed: allowed})
 	}
-	return len(values) == 1 && strings.EqualFold(values[0], "true")
 }
+
+// signInSession issues temporary credentials for a user whose password has been checked.
+func (d *Draft) signInSession(user *metapb.IdentityRow, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
+	s := &callers.Session{Of: user.Id, Account: user.Account, SignIn: callers.SignInProof(user), SingleSignOn: d.singleSignOn}
+	credentials, err := d.issueCredentials(s, d.accountDigits(user), life, limit, arns)
+	d.auditSignIn(user, err == nil)
+	return credentials, err
+}
+
+// signedIn reports whether the caller's session began with a password.
+func (d *Draft) signedIn() bool { return d.ask.Session != nil && d.ask.Session.SignIn != nil }

@@ -39,8 +39,6 @@ var unsupportedFeatureActions = []Verb{
 			Page
 		}{}, d.authorizeAccountWide()
 	}),
-	newAction("GetLoginProfile", noLogin),
-	newAction("DeleteLoginProfile", noLogin),
 }
 
 // checkUserExists authorizes the action on the named user and checks that the user exists.
@@ -56,12 +54,4 @@ func (d *Draft) authorizeAccountWide() error {
 		return err
 	}
 	return d.May("*")
-}
-
-// noLogin handles the login profile actions. It always fails, because users have no passwords.
-func noLogin(d *Draft, q *struct{ UserName string }) (any, error) {
-	if err := d.checkUserExists(q.UserName); err != nil {
-		return nil, err
-	}
-	return nil, fail(NoSuchEntity, "Login Profile for User %s cannot be found.", q.UserName)
 }

@@ -17,6 +17,11 @@ type User struct {
 	CreateDate Time
 	Tags       []Tag  `json:",omitempty"`
 	Status     string `json:",omitempty"` // Inactive if the user is disabled, otherwise absent
+
+	HasPassword    bool   `json:",omitempty"`
+	DN             string `json:",omitempty"` // set for a user of the LDAP directory
+	Login          string `json:",omitempty"` // the name with which a directory user signs in
+	NotInDirectory bool   `json:",omitempty"` // the user has left the LDAP directory, and is locked out
 }
 
 func (d *Draft) userOf(row *metapb.IdentityRow) *User {
@@ -31,6 +36,7 @@ func (d *Draft) userOf(row *metapb.IdentityRow) *User {
 	return &User{
 		Status: status, Path: row.Path, UserName: row.Name, UserId: row.Id, Arn: d.ARN("user", row.Path, row.Name),
 		CreateDate: Time(row.CreatedMs), Tags: tagsOf(row),
+		HasPassword: row.Login != nil, DN: row.Ldap.GetDn(), Login: row.Ldap.GetLogin(), NotInDirectory: row.Ldap.GetMissing(),
 	}
 }
 
@@ -107,7 +113,7 @@ var userActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		all, err := d.ByID(row.Groups...)
+		all, err := d.groupsOfUser(row)
 		if err != nil {
 			return nil, err
 		}

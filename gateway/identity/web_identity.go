@@ -21,7 +21,7 @@ func (x *Directory) Issuers(v *oidc.Verifier) *Directory {
 	return x
 }
 
-// WithWebIdentity is the name of the only action that needs no request signature. The caller
+// WithWebIdentity is the name of an action that needs no request signature. The caller
 // authenticates with a token from an OpenID Connect provider instead.
 const WithWebIdentity = "AssumeRoleWithWebIdentity"
 

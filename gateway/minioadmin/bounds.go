@@ -108,7 +108,7 @@ func (x *Identities) checkSizes() error {
 		}
 	}
 	names := 0
-	for _, of := range []map[string]Mapping{x.UserPolicies, x.GroupPolicies} {
+	for _, of := range []map[string]Mapping{x.UserPolicies, x.GroupPolicies, x.OtherPolicies} {
 		for name, m := range of {
 			if len(m.Policy) > mappingBytesMax {
 				return fmt.Errorf("the names of the policies of %.128q have more than %d KiB", name, mappingBytesMax>>10)
@@ -129,6 +129,13 @@ func (x *Identities) checkNames() error {
 	names = slices.AppendSeq(names, maps.Keys(x.Users))
 	names = slices.AppendSeq(names, maps.Keys(x.Groups))
 	names = slices.AppendSeq(names, maps.Keys(x.OtherPolicies))
+	for _, mappings := range []map[string]Mapping{x.UserPolicies, x.GroupPolicies} {
+		for name := range mappings {
+			if strings.Contains(name, "=") { // a DN is not among the users and groups
+				names = append(names, name)
+			}
+		}
+	}
 	keys := []map[string]ServiceAccount{x.Keys}
 	if x.Own != nil {
 		keys = append(keys, x.Own.Keys)

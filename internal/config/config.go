@@ -1,6 +1,6 @@
 // Package config loads the configuration of `minikv serve` into a [Config]. One table of settings
 // defines the flags, environment variables, file keys, defaults, validation and documentation.
-// Begin with that table in settings.go, which cluster.go and disks.go extend, and with [Load].
+// Begin with that table in settings.go, which other files extend, and with [Load].
 //
 // Invariants:
 //
@@ -20,6 +20,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"minikv/internal/ldap"
 
 	"minikv/internal/notifyconfig"
 )
@@ -53,6 +55,7 @@ type Config struct {
 	TLSKey         string
 	S3URL          string // public URL of the S3 API, without a final slash; empty if unknown
 	Console        Console
+	LDAP           ldap.Config
 
 	// RootUser and RootPassword are empty if they are not configured. The server then uses the
 	// credentials that it generated and stored at its first start.

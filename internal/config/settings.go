@@ -50,6 +50,7 @@ const (
 	groupCommon     = "Common"
 	groupAccess     = "Access Control"
 	groupConsole    = "Web Console"
+	groupLDAP       = "LDAP"
 	groupBuckets    = "Bucket and Domain"
 	groupStore      = "Storage"
 	groupEncryption = "Encryption"
@@ -59,7 +60,7 @@ const (
 	groupAdvanced   = "Advanced"
 )
 
-// settings is the table of all settings. The init functions of cluster.go and disks.go add to it.
+// settings is the table of all settings. The init functions of other files add to it.
 var settings = []*setting{
 	{key: "data", typ: "path", def: "./data", group: groupCommon, allowed: "a path",
 		usage: "data directory; for several disks, repeat the flag or give a list in the file",

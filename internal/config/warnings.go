@@ -53,13 +53,16 @@ func (c *Config) warnIfWorldReadable(file *koanf.Koanf) {
 	}
 }
 
-// warnOfMinIOCredentials warns if the environment has MinIO's root credentials, which are ignored,
-// and no root user is configured.
+// warnOfMinIOCredentials warns if the environment has MinIO's root credentials or LDAP server,
+// which are ignored, and minikv's own settings for them are missing.
 func (c *Config) warnOfMinIOCredentials(environ []string) {
 	for _, line := range environ {
 		name, value, _ := strings.Cut(line, "=")
 		if value != "" && c.RootUser == "" && (name == "MINIO_ROOT_USER" || name == "MINIO_ACCESS_KEY") {
 			c.warn("%s is a MinIO variable and is ignored; set the root credentials with MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD", name)
+		}
+		if value != "" && !c.LDAP.Enabled() && name == "MINIO_IDENTITY_LDAP_SERVER_ADDR" {
+			c.warn("%s is set, but LDAP is off; outside of the MinIO-compatible mode, use the ldap.* settings (docs/guides/ldap.md)", name)
 		}
 	}
 }

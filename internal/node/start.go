@@ -74,6 +74,8 @@ func (n *Node) gatewayOptions() gateway.Options {
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,
 		Waiting: n.waiting, ComesBack: n.reclaimNotice,
 	}
+	opt.LDAP = c.LDAP
+	opt.LDAP.Dial = n.opt.DialOutside
 	if c.Pprof {
 		opt.Pprof = telemetry.PprofHandler()
 	}

@@ -156,6 +156,9 @@ var (
 
 	ProblemStagingStalled = newProblem("staging-stalled", Degraded,
 		"Staged objects cannot be moved from the metadata to volumes.", "Resolve the cause in the message.")
+	ProblemLDAPFailing = newProblem("ldap-failing", Degraded,
+		"The LDAP directory cannot be used. Existing access keys and sessions keep working, even if their users have left the directory.",
+		"Resolve the cause in the message; see [LDAP](../guides/ldap.md#outages).")
 	ProblemWorkerFailing = newProblem("worker-failing", Degraded,
 		"A background worker of the store fails.", "Resolve the cause in the message.")
 	ProblemChangesLost = newProblem("changes-lost", Degraded,

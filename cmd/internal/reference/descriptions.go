@@ -142,13 +142,19 @@ var verbSections = []struct {
 		{"iam/ListSSHPublicKeys", "Always returns an empty list."},
 		{"iam/ListServiceSpecificCredentials", "Always returns an empty list."},
 		{"iam/ListSigningCertificates", "Always returns an empty list."},
-		{"iam/GetLoginProfile", "Always fails with `NoSuchEntity`, because users have no passwords."},
-		{"iam/DeleteLoginProfile", "Always fails with `NoSuchEntity`, because users have no passwords."},
+	}},
+	{"Passwords", "A password signs in to the web console, and never signs a request. It has 8 to 128 characters.", []verb{
+		{"iam/CreateLoginProfile", "Gives a user a password, and attaches the policy `IAMUserSelfService`."},
+		{"iam/GetLoginProfile", "Shows when a user got a password, and whether it must be reset."},
+		{"iam/UpdateLoginProfile", "Replaces a user's password, which ends the sessions that began with it, or requires a reset."},
+		{"iam/DeleteLoginProfile", "Removes a user's password, and the policy that came with it."},
+		{"iam/ChangePassword", "Changes the caller's own password."},
 	}},
 	{"Temporary credentials (STS)", "`DurationSeconds` is at least 900. `Policy` and `PolicyArns` are session policies, which " +
 		"restrict the credentials.", []verb{
 		{"sts/AssumeRole", "Returns temporary credentials for a role, valid for one hour by default. Without `RoleArn`, the " +
 			"credentials have the caller's own permissions, as on MinIO."},
+		{"sts/AssumeRoleWithLDAPIdentity", "Exchanges the password of an LDAP user for temporary credentials. At the S3 port, it needs no signature."},
 		{"sts/AssumeRoleWithWebIdentity", "Exchanges an OpenID Connect token for temporary credentials of a role."},
 		{"sts/GetSessionToken", "Returns temporary credentials with the caller's own permissions, valid for 12 hours by default " +
 			"and at most 36."},

@@ -14,31 +14,55 @@ import (
 func newUsers(e *env) *cobra.Command {
 	return parentCommand("user", "Manage the users of your account",
 		"Manage the users of your account. A user's permissions come from its own policies and "+
-			"those of its groups.",
-		newUserAdd(e), newUserList(e), newUserShow(e), newUserCan(e), newUserRemove(e),
+			"those of its groups. Name a user of the LDAP directory as ldap:LOGIN or ldap:DN.",
+		newUserAdd(e), newUserList(e), newUserShow(e), newUserCan(e), newUserPassword(e), newUserRemove(e),
 		newUserStatusChange(e, "disable", "Disable a user, so that all of its access keys are rejected", "Inactive"), newUserStatusChange(e, "enable", "Enable a disabled user", "Active"))
 }
 
 func newUserAdd(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "add NAME", Short: "Create a user with an access key", Args: oneArg("name"),
-		Example: "  minikv user add bob --policy readwrite\n  minikv user add backup --policy only-backups --group machines",
+		Use: "add NAME", Short: "Create a user with an access key or a password", Args: oneArg("name"),
+		Example: "  minikv user add bob --policy readwrite\n  minikv user add backup --policy only-backups --group machines\n" +
+			"  minikv user add ann --policy readwrite --password",
 	}
 	policies := c.Flags().StringSlice("policy", nil, "policy to attach: readonly, readwrite or another from minikv policy list; may be repeated")
 	groups := c.Flags().StringSlice("group", nil, "group to add the user to; may be repeated")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*identity.AccessKey, error) {
-		user, key := args[0], accessKeyResult{}
-		err := createIdentity(ctx, cl, "User", request{"UserName": user}, *policies, func() (err error) {
+	withPassword := c.Flags().Bool("password", false, "give the user a password for the web console instead of an access key; it is read from a prompt or standard input")
+	temporary := c.Flags().Bool("temporary", false, "with --password, "+temporaryHelp)
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (result any, err error) {
+		user := args[0]
+		var passwords []string
+		if *withPassword {
+			passwords, err = e.readPasswords(ctx, "Password")
+		} else if *temporary {
+			err = usagef("--temporary needs --password")
+		}
+		if err != nil {
+			return nil, err
+		}
+		err = createIdentity(ctx, cl, "User", request{"UserName": user}, *policies, func() error {
 			for _, g := range *groups {
 				if _, err := callIAM[noResult](ctx, cl, "AddUserToGroup", request{"UserName": user, "GroupName": g}); err != nil {
 					return err
 				}
 			}
-			key, err = callIAM[accessKeyResult](ctx, cl, "CreateAccessKey", request{"UserName": user})
+			if *withPassword {
+				made, err := callIAM[struct{ LoginProfile identity.LoginProfile }](ctx, cl, "CreateLoginProfile",
+					request{"UserName": user, "Password": passwords[0], "PasswordResetRequired": *temporary})
+				result = made.LoginProfile
+				return err
+			}
+			made, err := callIAM[accessKeyResult](ctx, cl, "CreateAccessKey", request{"UserName": user})
+			result = made.AccessKey
 			return err
 		})
-		return key.AccessKey, err
-	}, func(k *identity.AccessKey) error { return showKey(e, k) })
+		return result, err
+	}, func(result any) error {
+		if key, ok := result.(*identity.AccessKey); ok {
+			return showKey(e, key)
+		}
+		return nil
+	})
 	return c
 }
 
@@ -59,6 +83,9 @@ func newUserList(e *env) *cobra.Command {
 func userStatusText(u *identity.User) string {
 	if u.Status != "" {
 		return "disabled"
+	}
+	if u.NotInDirectory {
+		return "not-in-directory"
 	}
 	return "active"
 }
@@ -93,6 +120,12 @@ func newUserShow(e *env) *cobra.Command {
 	}, func(s *userDetails) error {
 		fmt.Fprintf(e.out, "name      %s\narn       %s\nstatus    %s\ncreated   %s\ngroups    %s\npolicies  %s\n", s.User.UserName, s.User.Arn, userStatusText(s.User), s.User.CreateDate,
 			orDash(strings.Join(s.Groups, ", ")), orDash(strings.Join(s.Policies, ", ")))
+		if s.User.HasPassword {
+			fmt.Fprintln(e.out, "password  set")
+		}
+		if s.User.DN != "" {
+			fmt.Fprintf(e.out, "dn        %s\nlogin     %s\n", printable(s.User.DN), printable(s.User.Login))
+		}
 		for _, k := range s.Keys {
 			fmt.Fprintf(e.out, "key       %s %s\n", k.AccessKeyId, keyStatusText(&k))
 		}
@@ -120,7 +153,11 @@ func policiesOf(ctx context.Context, cl *client.Client, noun, name string) ([]st
 func newUserRemove(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "remove NAME", Short: "Remove a user and its access keys", Args: oneArg("name")}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
-		return callIAM[noResult](ctx, cl, "DeleteUser", request{"UserName": args[0], "Force": true})
+		_, err := callIAM[noResult](ctx, cl, "DeleteUser", request{"UserName": args[0], "Force": true})
+		if err == nil && identity.IsLDAPName(args[0]) {
+			fmt.Fprintln(e.err, "minikv: a user who is still in the directory can sign in again through a group; minikv user disable prevents that")
+		}
+		return noResult{}, err
 	}, printNothing)
 	return c
 }

@@ -27,6 +27,7 @@ var serviceLinkVariables = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HO
 var unsupportedVariables = []struct{ prefix, instead string }{
 	{"MINIO_KMS_", "minikv generates its own encryption keys (docs/guides/encryption.md)"},
 	{"MINIO_IDENTITY_OPENID_", "for single sign-on, set MINIKV_CONSOLE_OIDC_ISSUER and create roles (docs/guides/console.md)"},
+	{ldapPrefix, "minikv has no such LDAP setting, and ignores it (docs/guides/ldap.md)"},
 	{"MINIO_IDENTITY_", "users and identity providers are configured with `minikv` or `aws iam` (docs/guides/temporary-credentials.md)"},
 	{"MINIO_POLICY_PLUGIN_", "minikv evaluates policies itself"},
 	{"MINIO_AUDIT_", "for an audit log, set MINIKV_AUDIT_FILE or MINIKV_AUDIT_WEBHOOK (docs/guides/audit-log.md)"},
@@ -70,6 +71,7 @@ func (p *plan) translate() {
 		}
 	}
 	p.translateConsole()
+	p.translateLDAP()
 	var unused, unknown []string
 	byReason := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(v)) {
@@ -84,7 +86,7 @@ func (p *plan) translate() {
 			if p.caDir != "" {
 				set["MINIO_CERTS_DIR"] = p.caDir
 			}
-		case usedVariables.MatchString(name), serviceLinkVariables.MatchString(name):
+		case usedVariables.MatchString(name), isLDAPVariable(name), serviceLinkVariables.MatchString(name):
 		case why != "":
 			byReason[why] = append(byReason[why], name)
 		case ignoredVariables.MatchString(name):

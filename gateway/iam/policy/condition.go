@@ -263,6 +263,9 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 					return nil, malformed("Invalid value %q for the operator %s and the condition key %s", v, m.name, x.name)
 				}
 				c.tests = append(c.tests, t)
+				if strings.HasPrefix(c.key, "ldap:") && strings.HasPrefix(name, "String") {
+					c.tests = append(c.tests, ldapTest(op, v, variables))
+				}
 				if c.key == "s3:prefix" && !c.negated && !c.null {
 					p, _ := parsePattern(v, name == "StringLike", variables) // compile has already validated v
 					c.prefixes = append(c.prefixes, p)

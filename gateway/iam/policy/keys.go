@@ -24,6 +24,7 @@ var keyNames = strings.Fields(`aws:CurrentTime aws:EpochTime aws:MultiFactorAuth
 	s3:x-amz-object-if-match s3:x-amz-object-ownership s3:x-amz-server-side-encryption
 	s3:x-amz-server-side-encryption-aws-kms-key-id s3:x-amz-server-side-encryption-customer-algorithm
 	s3:x-amz-storage-class s3:x-amz-website-redirect-location
+	ldap:groups ldap:user ldap:username minikv:SelfServiceUser
 
 	aws:AssumedRoot aws:CalledVia aws:CalledViaFirst aws:CalledViaLast aws:ChatbotSourceArn
 	aws:Ec2InstanceSourcePrivateIPv4 aws:Ec2InstanceSourceVpc aws:FederatedProvider

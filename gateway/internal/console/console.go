@@ -37,6 +37,7 @@ import (
 	"minikv/gateway/door"
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/attempts"
 	"minikv/gateway/internal/request"
 	"minikv/gateway/oidc"
 	"minikv/internal/monitor"
@@ -58,7 +59,8 @@ type Config struct {
 	TLS       *tls.Config
 	Proxies   []netip.Prefix
 	Dev       bool // requests without a session act as root
-	Plaintext bool // allows sign-in with an access key without TLS
+	Plaintext bool // allows sign-in with an access key or a password without TLS
+	LDAP      bool // offers sign-in with the LDAP directory
 	OIDC      OIDC // optional
 
 	SessionDuration time.Duration // 12 hours if zero
@@ -94,7 +96,7 @@ type Server struct {
 	pipeline request.Pipeline
 	backend  atomic.Pointer[Backend] // nil until Open
 	origins  http.CrossOriginProtection
-	failures failures
+	failures attempts.Limiter
 	files    bundle
 }
 

@@ -154,14 +154,7 @@ func (c *call) assumeRole(identities *identity.Directory, claims *oidc.Claims) (
 	if err != nil {
 		return nil, err
 	}
-	u := &user{binding: c.binding, session: session{
-		AccessKey: credentials.AccessKeyId, Token: credentials.SessionToken,
-		Expires: min(int64(credentials.Expiration), time.Now().Add(cfg.SessionDuration).UnixMilli()),
-	}}
-	if u.found, err = cfg.Callers.Current(ctx, u.AccessKey, u.Token); err == nil && u.found == nil {
-		err = fail(http.StatusForbidden, "AccessDenied", "The role or its account is disabled.")
-	}
-	return u, err
+	return c.userWith(credentials)
 }
 
 // takeLogin reads and deletes the cookie of the pending sign-in with the given OAuth state, and

@@ -4,7 +4,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,15 +51,4 @@ func FuzzCookie(f *testing.F) {
 			require.True(t, strings.HasPrefix(value, text))
 		}
 	})
-}
-
-func TestFailuresExpire(t *testing.T) {
-	var f failures
-	now := time.Now()
-	for range failuresMax {
-		require.Zero(t, f.reserve("2001:db8::1", now))
-	}
-	require.Equal(t, failureWindow-time.Second, f.reserve("2001:db8::2", now.Add(time.Second)), "the same /64")
-	require.Zero(t, f.reserve("2001:db8:1::1", now))
-	require.Zero(t, f.reserve("2001:db8::1", now.Add(failureWindow)))
 }

@@ -61,7 +61,7 @@ func (b binding) cookieName() string { return "minikv-" + hex.EncodeToString(b[:
 type session struct {
 	ID        string `json:"i"`
 	AccessKey string `json:"k"`
-	Token     string `json:"t,omitempty"` // the session token of a role's temporary credentials
+	Token     string `json:"t,omitempty"` // the session token of temporary credentials
 	Expires   int64  `json:"e"`           // Unix time in milliseconds
 }
 

@@ -2,10 +2,15 @@ package console
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
 
+	"minikv/gateway/identity"
+	"minikv/gateway/internal/attempts"
+	"minikv/gateway/rates"
 	"minikv/internal/buildinfo"
 )
 
@@ -15,6 +20,7 @@ type sessionInfo struct {
 	KeySignIn        bool      `json:"key_sign_in"`
 	KeySignInRefusal string    `json:"key_sign_in_refusal"`
 	Plaintext        bool      `json:"plaintext"`
+	LDAP             bool      `json:"ldap"`
 	OIDC             *oidcInfo `json:"oidc"`
 	S3URL            string    `json:"s3_url"`
 	RESTURL          string    `json:"rest_url"`
@@ -34,6 +40,7 @@ type userInfo struct {
 	Root        bool      `json:"root"`         // the user is the store's root
 	AccountRoot bool      `json:"account_root"` // the user is the root of its account
 	AccessKey   string    `json:"access_key,omitempty"`
+	SignIn      string    `json:"sign_in,omitempty"` // password or ldap, if the session began with one
 	Expires     time.Time `json:"expires"`
 }
 
@@ -51,8 +58,16 @@ func (u *user) info() *userInfo {
 	case info.AccountRoot:
 	case rights.Role != "":
 		info.Kind, info.Name, info.AccessKey = "role", rights.ARN[strings.LastIndexByte(rights.ARN, '/')+1:], ""
+	case rights.FromLDAP():
+		info.Kind, info.Name = "user", rights.Said["ldap:username"][0]
 	default:
 		info.Kind, info.Name = "user", rights.Name
+	}
+	if s := u.found.Session(); s != nil && s.SignIn != nil {
+		info.SignIn, info.AccessKey = "password", ""
+		if rights.FromLDAP() {
+			info.SignIn = "ldap"
+		}
 	}
 	return info
 }
@@ -61,7 +76,7 @@ func (u *user) info() *userInfo {
 func (c *call) sendSession(u *user) error {
 	cfg, page := &c.s.cfg, c.pageURL()
 	info := sessionInfo{
-		KeySignInRefusal: c.keySignInRefusal(), Plaintext: c.isPlaintext(), Region: cfg.Region,
+		KeySignInRefusal: c.keySignInRefusal(), Plaintext: c.isPlaintext(), Region: cfg.Region, LDAP: cfg.LDAP,
 		S3URL: cmp.Or(cfg.S3URL, c.s.portURL(cfg.S3, page.Host)), RESTURL: c.restURL(page),
 	}
 	info.KeySignIn = info.KeySignInRefusal == ""
@@ -75,8 +90,8 @@ func (c *call) sendSession(u *user) error {
 	return c.sendJSON(http.StatusOK, info)
 }
 
-// keySignInRefusal returns the reason why sign-in with an access key is not allowed for this
-// request, or "" if it is allowed.
+// keySignInRefusal returns the reason why sign-in with an access key or a password is not allowed
+// for this request, or "" if it is allowed.
 func (c *call) keySignInRefusal() string {
 	if err := c.checkOwnOrigin(); err != nil {
 		return failureOf(err).Message
@@ -84,7 +99,7 @@ func (c *call) keySignInRefusal() string {
 	if c.s.cfg.Plaintext || !c.isPlaintext() {
 		return ""
 	}
-	return "This connection would send the secret key without TLS. " +
+	return "This connection would send the password or secret key without TLS. " +
 		"Set tls-cert and tls-key, use a proxy with HTTPS, or open the console at localhost. On a trusted network, set console.plaintext."
 }
 
@@ -95,43 +110,122 @@ func (c *call) getSession() error {
 	return c.sendSession(c.currentUser())
 }
 
+// signInForm is the body of POST /session. It has either an access key or a user name.
+type signInForm struct {
+	AccessKey string `json:"access_key"`
+	SecretKey string `json:"secret_key"`
+
+	// Without LDAP, User and Password may also be an access key and its secret, because that is what
+	// root and the users of `mc admin user add` know as their name and password.
+	User        string `json:"user"`
+	Password    string `json:"password"`
+	LDAP        bool   `json:"ldap"`
+	NewPassword string `json:"new_password"`
+}
+
 func (c *call) signIn() error {
 	c.Operation = "console-sign-in"
 	if refusal := c.keySignInRefusal(); refusal != "" {
 		return fail(http.StatusForbidden, "AccessDenied", "%s", refusal)
 	}
-	var form struct {
-		AccessKey string `json:"access_key"`
-		SecretKey string `json:"secret_key"`
-	}
+	var form signInForm
 	if err := c.readJSON(&form, shortBodyMax); err != nil {
 		return err
 	}
-	if form.AccessKey == "" || form.SecretKey == "" {
-		return badRequest("Enter an access key and its secret key.")
+	byKey := form.AccessKey != "" && form.SecretKey != "" && form == signInForm{AccessKey: form.AccessKey, SecretKey: form.SecretKey}
+	byName := form.User != "" && form.Password != "" && form.AccessKey+form.SecretKey == ""
+	if !byKey && !byName {
+		return badRequest("Enter a user name and its password, or an access key and its secret key.")
 	}
 	release, err := c.reserveAttempt()
 	if err != nil {
 		return err
 	}
-	opened := c.s.backend.Load() != nil
-	found, err := c.s.cfg.Callers.Current(c.HTTP.Context(), form.AccessKey, "")
-	if err == nil && found == nil && !opened {
-		err = errStarting
+	u, err := c.checkCredentials(&form)
+	if err == nil || failureOf(err).status != http.StatusUnauthorized && c.HTTP.Context().Err() == nil {
+		release()
 	}
-	if err == nil && !found.Holds(form.SecretKey) {
-		return fail(http.StatusUnauthorized, "InvalidCredentials", "The access key or the secret key is wrong, or the key is disabled or has expired.")
-	}
-	release()
 	if err != nil {
 		return err
 	}
-	u := &user{found: found, binding: c.binding}
-	u.AccessKey, u.Expires = form.AccessKey, time.Now().Add(c.s.cfg.SessionDuration).UnixMilli()
 	if err := c.startSession(u, "", c.pageURL().Scheme == "https"); err != nil {
 		return err
 	}
 	return c.sendSession(u)
+}
+
+func invalidCredentials(message string) error {
+	return fail(http.StatusUnauthorized, "InvalidCredentials", "%s", message)
+}
+
+// checkCredentials returns the user that a sign-in form authenticates. Unless the form asks for
+// LDAP, its secret never reaches the directory.
+func (c *call) checkCredentials(form *signInForm) (*user, error) {
+	ctx := c.HTTP.Context()
+	if form.LDAP || form.NewPassword != "" {
+		return c.checkPassword(ctx, form)
+	}
+	opened := c.s.backend.Load() != nil
+	found, err := c.s.cfg.Callers.Current(ctx, cmp.Or(form.AccessKey, form.User), "")
+	switch {
+	case err != nil:
+		return nil, err
+	case found == nil && !opened:
+		return nil, errStarting
+	case found.Holds(cmp.Or(form.SecretKey, form.Password)):
+		expires := time.Now().Add(c.s.cfg.SessionDuration).UnixMilli()
+		return &user{found: found, binding: c.binding, session: session{AccessKey: found.AccessKey, Expires: expires}}, nil
+	case form.User == "":
+		return nil, invalidCredentials("The access key or the secret key is wrong, or the key is disabled or has expired.")
+	}
+	u, err := c.checkPassword(ctx, form)
+	// A secret key was wrong. That must count as a failure, also if no password could be checked.
+	if err != nil && found != nil && failureOf(err).status >= http.StatusTooManyRequests {
+		err = invalidCredentials(identity.WrongPasswordMessage)
+	}
+	return u, err
+}
+
+func (c *call) checkPassword(ctx context.Context, form *signInForm) (*user, error) {
+	backend := c.s.backend.Load()
+	if backend == nil {
+		return nil, errStarting
+	}
+	credentials, err := backend.Identities.SignIn(ctx, c.IdentityAsk(c.ConditionKey, nil), identity.SignIn{
+		Name: form.User, Password: form.Password, LDAP: form.LDAP, NewPassword: form.NewPassword, Duration: c.s.cfg.SessionDuration,
+	})
+	if e, ok := errors.AsType[*identity.Error](err); ok && e.Code == identity.WrongPassword {
+		return nil, invalidCredentials(e.Message)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.userWith(credentials)
+}
+
+// userWith returns the user who has the given temporary credentials.
+func (c *call) userWith(credentials *identity.Credentials) (u *user, err error) {
+	ctx, cfg := c.HTTP.Context(), &c.s.cfg
+	u = &user{binding: c.binding, session: session{
+		AccessKey: credentials.AccessKeyId, Token: credentials.SessionToken,
+		Expires: min(int64(credentials.Expiration), time.Now().Add(cfg.SessionDuration).UnixMilli()),
+	}}
+	if u.found, err = cfg.Callers.Current(ctx, u.AccessKey, u.Token); err == nil && u.found == nil {
+		err = fail(http.StatusForbidden, "AccessDenied", "The user, role or account is disabled.")
+	}
+	return u, err
+}
+
+// reserveAttempt returns an error if the client's address has had too many failed sign-ins.
+// Otherwise it counts this attempt as a failure until release is called.
+func (c *call) reserveAttempt() (release func(), err error) {
+	address := c.client().Address()
+	if wait := c.s.failures.Reserve(time.Now(), attempts.Address(address)); wait > 0 {
+		seconds := rates.RetryAfter(wait)
+		c.Header().Set("Retry-After", seconds)
+		return nil, fail(http.StatusTooManyRequests, "TooManyFailures", "Too many sign-ins from %s have failed. Try again in %s seconds.", address, seconds)
+	}
+	return func() { c.s.failures.Release(attempts.Address(address)) }, nil
 }
 
 func (c *call) signOut() error {

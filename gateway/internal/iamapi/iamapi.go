@@ -42,7 +42,11 @@ func (c *call) Handle() error {
 	if err != nil {
 		return err
 	}
-	form, malformed := url.ParseQuery(string(body))
+	parameters := string(body)
+	if service == unsigned {
+		parameters += "&" + c.HTTP.URL.RawQuery
+	}
+	form, malformed := url.ParseQuery(parameters)
 	c.setOperationName(service, form.Get("Action"))
 	if service == unsigned {
 		return c.runUnsignedAction(form, malformed)
@@ -71,13 +75,13 @@ func (c *call) setOperationName(service, action string) {
 	}
 }
 
-// runUnsignedAction handles a request without a signature. Only AssumeRoleWithWebIdentity is
-// allowed, because the identity provider's token authenticates it.
+// runUnsignedAction handles a request without a signature. Only the actions that a token or a
+// password authenticates are allowed.
 func (c *call) runUnsignedAction(form url.Values, malformed error) error {
 	switch {
 	case malformed != nil:
 		return s3.NewError(s3.CodeInvalidArgument, "")
-	case form.Get("Action") != identity.WithWebIdentity:
+	case form.Get("Action") != identity.WithWebIdentity && form.Get("Action") != identity.WithLDAPIdentity:
 		return &s3.Error{Code: "MissingAuthenticationToken", Status: http.StatusForbidden, Message: "Request is missing Authentication Token"}
 	}
 	c.Account, c.Auth = iam.Anonymous, &sigv4.Result{Identity: sigv4.Identity{Type: sigv4.AuthAnonymous}}
@@ -106,8 +110,10 @@ func (c *call) runAction(service string, form url.Values) error {
 	if err != nil {
 		return request.IdentityError(err)
 	}
-	// The web identity token was valid, so record its issuer and subject as the caller for the logs.
-	if c.Account == iam.Anonymous {
+	// The password or token was valid, so record its owner as the caller for the logs.
+	if session, ok := answer.(*identity.LDAPSession); ok && c.Account == iam.Anonymous {
+		c.Account = &iam.Account{Stored: iam.NewStored(&iam.Rights{ARN: session.Arn})}
+	} else if c.Account == iam.Anonymous {
 		if t, err := oidc.Parse(strings.TrimSpace(form.Get("WebIdentityToken")), time.Now()); err == nil {
 			c.Account = &iam.Account{Stored: iam.NewStored(&iam.Rights{ARN: t.Issuer() + ":" + t.Subject()})}
 		}
@@ -137,6 +143,10 @@ const unsigned = "unsigned"
 func queryService(r *http.Request) string {
 	if r.Method != http.MethodPost {
 		return ""
+	}
+	// MinIO also takes the parameters of this action in the query string.
+	if len(r.Header["Authorization"]) == 0 && strings.Contains(r.URL.RawQuery, "Action="+identity.WithLDAPIdentity) {
+		return unsigned
 	}
 	kind, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
 	if !strings.EqualFold(strings.TrimSpace(kind), queryFormType) {

@@ -94,6 +94,12 @@ var minioCalls = map[string]minioCall{
 	"set-bucket-quota":            {},
 	"datausageinfo":               {get: true},
 	"info":                        {get: true},
+
+	"idp/ldap/policy/attach":         {encryptedRequest: true, encryptedResponse: true},
+	"idp/ldap/policy/detach":         {encryptedRequest: true, encryptedResponse: true},
+	"idp/ldap/policy-entities":       {get: true, encryptedResponse: true},
+	"idp/ldap/add-service-account":   {encryptedRequest: true, encryptedResponse: true},
+	"idp/ldap/list-access-keys-bulk": {get: true, encryptedResponse: true},
 }
 
 // liveCalls are the calls that respond with a stream.

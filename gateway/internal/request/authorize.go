@@ -37,7 +37,8 @@ func (r *Request) facts() facts.Request {
 // IdentityAsk returns the authorization request for an action on users, roles, policies or keys.
 // decode fills in the action's parameters.
 func (r *Request) IdentityAsk(conditionKey func(string) []string, decode func(any) error) identity.Ask {
-	ask := identity.Ask{Who: r.Account, Facts: conditionKey, Heard: r.Trail.Identity, Decode: decode}
+	client := r.facts()
+	ask := identity.Ask{Who: r.Account, Address: client.Address(), Facts: conditionKey, Heard: r.Trail.Identity, Decode: decode}
 	if r.Found != nil {
 		ask.Key, ask.Secret, ask.Session = r.Found.AccessKey, r.Found.Secret, r.Found.Session()
 	}

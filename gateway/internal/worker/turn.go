@@ -26,6 +26,14 @@ func (t *Turn) Advance(ctx context.Context, position []byte) error {
 	return t.propose(ctx, t.Progress(position))
 }
 
+// Heartbeat shows other gateways that the holder is alive. Unlike Advance, it keeps the stored
+// error, because the step that failed has not succeeded yet.
+func (t *Turn) Heartbeat(ctx context.Context) error {
+	op := t.Progress(nil)
+	op.Error, op.ErrorKind = t.row.Error, t.row.ErrorKind
+	return t.propose(ctx, op)
+}
+
 // Progress returns the operation that Advance would propose, so that the caller can include it in
 // another command. The caller must call Advanced after that command has succeeded.
 func (t *Turn) Progress(position []byte) *metapb.AdvanceWorker {

@@ -7,6 +7,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/config"
 	"minikv/internal/findings"
+	"minikv/internal/ldap"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -25,6 +26,8 @@ func judgeWorkers(a *ops.StatusAnswer, r *report) {
 		case judgeFinding(&w, r):
 		case w.Name == object.Mover:
 			r.add(ops.ProblemStagingStalled, "staged objects cannot be moved to volumes, and stay in the metadata: %s", w.Error)
+		case w.Name == ldap.Worker:
+			r.add(ops.ProblemLDAPFailing, "users are not being checked against the LDAP directory: %s", w.Error)
 		default:
 			r.add(ops.ProblemWorkerFailing, "the background worker %s fails: %s", w.Name, w.Error)
 		}

@@ -13,17 +13,15 @@ package sender
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 	"unicode"
 
+	"minikv/internal/certs"
 	"minikv/internal/errs"
 	"minikv/internal/notifyconfig"
 	"minikv/internal/reach"
@@ -219,26 +217,7 @@ func tlsConfig(t *notifyconfig.Target) (*tls.Config, error) {
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
-	if t.CAFile == "" {
-		return c, nil
-	}
-	if c.RootCAs, _ = x509.SystemCertPool(); c.RootCAs == nil {
-		c.RootCAs = x509.NewCertPool()
-	}
-	if entries, err := os.ReadDir(t.CAFile); err == nil {
-		for _, e := range entries {
-			// Entries that are unreadable or contain no certificate are ignored.
-			pem, _ := os.ReadFile(filepath.Join(t.CAFile, e.Name()))
-			c.RootCAs.AppendCertsFromPEM(pem)
-		}
-		return c, nil
-	}
-	pem, err := os.ReadFile(t.CAFile)
-	if err != nil {
-		return nil, fmt.Errorf("cannot load the CA certificates: %w", err)
-	}
-	if !c.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("cannot load the CA certificates: %s has no certificate in PEM format", t.CAFile)
-	}
-	return c, nil
+	var err error
+	c.RootCAs, err = certs.SystemPoolWith(t.CAFile)
+	return c, err
 }

@@ -1,0 +1,40 @@
+package policy
+
+import (
+	"encoding/hex"
+	"regexp"
+	"strings"
+)
+
+// ldapTest compiles a comparison with a login or DN that ignores what directories ignore. A Deny
+// would otherwise have no effect if it spelled a DN differently than the directory does.
+func ldapTest(op operator, want string, variables bool) valueTest {
+	test, ok := op.compile(foldDN(want), variables)
+	return func(r *Request, have string) bool { return ok && test(r, foldDN(have)) }
+}
+
+var (
+	dnSeparator = regexp.MustCompile(` *([,=+]) *`)
+	dnEscape    = regexp.MustCompile(`\\([0-9A-Fa-f]{2}|.)`)
+)
+
+// foldDN gives a DN, which may contain wildcards, one letter case and one form of escapes, and
+// removes the spaces around its separators.
+func foldDN(dn string) string {
+	if strings.Contains(dn, `\`) {
+		dn = dnEscape.ReplaceAllStringFunc(dn, func(escape string) string {
+			char, err := hex.DecodeString(escape[1:])
+			if err != nil {
+				char = []byte(escape[1:])
+			}
+			if strings.ContainsAny(string(char), `,=+\*?$`) {
+				return `\` + hex.EncodeToString(char)
+			}
+			return string(char)
+		})
+	}
+	if strings.Contains(dn, " ") {
+		dn = dnSeparator.ReplaceAllString(dn, "$1")
+	}
+	return strings.ToLower(dn)
+}

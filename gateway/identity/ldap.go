@@ -1,0 +1,258 @@
+package identity
+
+// This file keeps the rows of the users and groups of an LDAP directory. They are ordinary rows of
+// root's account, whose names are derived from their DNs. A row is stored when it first gets
+// something of its own, such as a policy, or when its user signs in.
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"regexp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/iam"
+	"minikv/internal/ldap"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Neither prefix is allowed in the name of a local user or group.
+const (
+	ldapNamePrefix = "ldap~" // begins a generated name
+	// LDAPPrefix, followed by a login or a DN, stands for a generated name in requests.
+	LDAPPrefix = "ldap:"
+)
+
+// ldapConnsMax limits the connections that requests have open to the directory.
+const ldapConnsMax = 16
+
+var notInLDAPName = regexp.MustCompile(`[^a-z0-9._]+`)
+
+// ldapName returns the name of the row for a DN, such as ldap~ann-0123456789abcdef.
+func ldapName(dn string) string {
+	normalized := cmp.Or(ldap.NormalizeDN(dn), dn)
+	sum := sha256.Sum256([]byte(normalized))
+	label := notInLDAPName.ReplaceAllString(ldap.FirstValue(dn), "_")
+	return ldapNamePrefix + label[:min(len(label), 24)] + "-" + hex.EncodeToString(sum[:8])
+}
+
+// IsLDAPName reports whether a name in a request is that of a directory user or group.
+func IsLDAPName(name string) bool {
+	return strings.HasPrefix(name, LDAPPrefix) || strings.HasPrefix(name, ldapNamePrefix)
+}
+
+// HasLDAP reports whether an LDAP directory is configured.
+func (x *Directory) HasLDAP() bool { return x.ldap.Enabled() }
+
+func errNoLDAP() error {
+	return fail(InvalidInput, "No LDAP directory is configured: set ldap.address (docs/guides/ldap.md).")
+}
+
+// askLDAP calls f with a connection to the directory. Its error is an *Error with details that only
+// administrators may see.
+func (x *Directory) askLDAP(ctx context.Context, f func(*ldap.Conn) error) error {
+	if !x.HasLDAP() {
+		return errNoLDAP()
+	}
+	select {
+	case x.ldapConns <- struct{}{}:
+		defer func() { <-x.ldapConns }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	conn, err := x.ldap.Connect(ctx)
+	if err == nil {
+		defer conn.Close()
+		err = f(conn)
+	}
+	if err != nil {
+		return fail(ldapUnavailable, "The LDAP directory cannot be used: %s", err)
+	}
+	return nil
+}
+
+// lookUp returns the user, group or role with a name, or nil. Unlike Named, it validates the name
+// and understands LDAPPrefix. The row of a directory entry may not be stored yet. If lookUp has to
+// ask the directory, it first authorizes the action on the resource arn.
+func (d *Draft) lookUp(k kind, name, arn string) (*metapb.IdentityRow, error) {
+	entry, ofLDAP := strings.CutPrefix(name, LDAPPrefix)
+	if !ofLDAP || k == roles {
+		if err := checkName(k.noun+"Name", strings.TrimPrefix(name, ldapNamePrefix), k.nameMax); err != nil {
+			return nil, err
+		}
+		return d.Named(k.number, name)
+	}
+	stored, err := d.storedLDAPRow(k, entry)
+	if err != nil || stored != nil && !stored.Ldap.Missing || d.dir.root == nil || d.dir.root().CanonicalID != d.change.Account {
+		return stored, err
+	}
+	if err := d.May(arn); err != nil {
+		return nil, err
+	}
+	row, err := d.fetchLDAPRow(k, entry)
+	if row == nil && stored != nil { // an administrator can still inspect and remove a former user
+		return stored, nil
+	}
+	return row, err
+}
+
+// storedLDAPRow returns the stored row for a DN or login, or nil unless there is exactly one.
+func (d *Draft) storedLDAPRow(k kind, entry string) (*metapb.IdentityRow, error) {
+	if k == groups || ldap.NormalizeDN(entry) != "" {
+		return d.Named(k.number, ldapName(entry))
+	}
+	rows, err := d.ldapUsers()
+	rows = slices.DeleteFunc(rows, func(row *metapb.IdentityRow) bool { return ldap.Fold(row.Ldap.Login) != ldap.Fold(entry) })
+	if err != nil || len(rows) != 1 {
+		return nil, err
+	}
+	return rows[0], nil
+}
+
+// ldapUsers returns the stored directory users, without those whose DN has passed to a new entry.
+func (d *Draft) ldapUsers() ([]*metapb.IdentityRow, error) {
+	rows, err := d.listAll(object.KindUser)
+	return slices.DeleteFunc(rows, func(row *metapb.IdentityRow) bool { return !isCurrentLDAPRow(row) }), err
+}
+
+func isCurrentLDAPRow(row *metapb.IdentityRow) bool {
+	return row.Ldap != nil && row.Name == ldapName(row.Ldap.Dn)
+}
+
+// fetchLDAPRow returns the row for the directory's entry with a DN or login, or nil if the
+// directory has none. The caller must Put the row to store it.
+func (d *Draft) fetchLDAPRow(k kind, entry string) (*metapb.IdentityRow, error) {
+	var user *ldap.User
+	var group string
+	isDN := ldap.NormalizeDN(entry) != ""
+	if k == groups && !isDN {
+		return nil, fail(ValidationError, "An LDAP group is named by its DN, such as cn=dev,ou=groups,dc=example,dc=org, and not by %q.", entry)
+	}
+	err := d.dir.askLDAP(d.ctx, func(conn *ldap.Conn) (err error) {
+		switch {
+		case k == groups:
+			group, err = conn.Group(entry)
+		case isDN:
+			user, err = conn.UserByDN(entry, "")
+		default:
+			user, err = conn.UserByLogin(entry)
+		}
+		return err
+	})
+	switch {
+	case err != nil || user == nil && group == "":
+		return nil, err
+	case user != nil:
+		row, _, err := d.ldapUserRow(user)
+		return row, err
+	}
+	row, err := d.Named(object.KindGroup, ldapName(group))
+	if err == nil && row == nil {
+		row = d.newLDAPRow(groups, &metapb.LdapEntry{Dn: group})
+	}
+	return row, err
+}
+
+// unstoredRow is the row of a directory entry that is stored only if the action calls Put with it.
+type unstoredRow struct {
+	row *metapb.IdentityRow
+	// replaces is the row of an earlier entry with the same DN, or nil. It is kept under another
+	// name, so that an administrator can still see its policies and keys.
+	replaces *metapb.IdentityRow
+}
+
+func (d *Draft) newLDAPRow(k kind, entry *metapb.LdapEntry) *metapb.IdentityRow {
+	d.unstored = unstoredRow{row: &metapb.IdentityRow{
+		Id: newID(k.prefix), Kind: k.number, Account: d.change.Account, Name: ldapName(entry.Dn), Path: "/", CreatedMs: now(), Ldap: entry,
+	}}
+	return d.unstored.row
+}
+
+// ldapUserRow returns the row for a user of the directory, with the directory's current data, and
+// reports whether that differs from what is stored.
+func (d *Draft) ldapUserRow(user *ldap.User) (row *metapb.IdentityRow, changed bool, err error) {
+	old, err := d.Named(object.KindUser, ldapName(user.DN))
+	if err != nil {
+		return nil, false, err
+	}
+	if old != nil && isSameUser(old.Ldap, user) {
+		stored := old.Ldap
+		old.Ldap = updatedEntry(stored, user)
+		return old, !proto.Equal(stored, old.Ldap), nil
+	}
+	row = d.newLDAPRow(users, updatedEntry(new(metapb.LdapEntry), user))
+	row.Attached = []string{iam.SelfService}
+	if old != nil {
+		old.Name, old.Ldap = old.Name+"-"+strings.ToLower(old.Id[len(old.Id)-8:]), updatedEntry(old.Ldap, nil)
+		d.unstored.replaces = old
+	}
+	return row, true, nil
+}
+
+// isSameUser reports whether user, which may be nil, is the entry that was stored, and not a new
+// one with the same DN.
+func isSameUser(stored *metapb.LdapEntry, user *ldap.User) bool {
+	return user != nil && (stored.Uuid == user.UUID || stored.Uuid == "" || user.UUID == "")
+}
+
+// updatedEntry returns what to store for a user, given the directory's entry at its DN or nil.
+func updatedEntry(stored *metapb.LdapEntry, user *ldap.User) *metapb.LdapEntry {
+	if !isSameUser(stored, user) { // without the nonce, old sessions stay invalid if the user returns
+		return &metapb.LdapEntry{Dn: stored.Dn, Login: stored.Login, Uuid: stored.Uuid, Missing: true}
+	}
+	in := make(map[string]string, len(user.Groups))
+	for _, dn := range user.Groups {
+		in[ldapName(dn)] = dn
+	}
+	return &metapb.LdapEntry{
+		Dn: user.DN, Login: user.Login, Uuid: cmp.Or(user.UUID, stored.Uuid), Groups: object.Pairs(in),
+		SessionNonce: cmp.Or(stored.SessionNonce, rand.Text()),
+	}
+}
+
+func isInLDAPGroup(user, group *metapb.IdentityRow) bool {
+	return slices.ContainsFunc(user.Ldap.GetGroups(), func(in *metapb.Pair) bool { return in.Name == group.Name })
+}
+
+// isInGroup reports whether a user is a member of a local group or an LDAP group.
+func isInGroup(user, group *metapb.IdentityRow) bool {
+	return slices.Contains(user.Groups, group.Id) || isInLDAPGroup(user, group)
+}
+
+// groupsOfUser returns a user's local groups, and its LDAP groups that have a row.
+func (d *Draft) groupsOfUser(user *metapb.IdentityRow) ([]*metapb.IdentityRow, error) {
+	if len(user.Ldap.GetGroups()) == 0 {
+		return d.ByID(user.Groups...)
+	}
+	all, err := d.listAll(object.KindGroup)
+	return slices.DeleteFunc(all, func(group *metapb.IdentityRow) bool { return !isInGroup(user, group) }), err
+}
+
+// checkLocalGroup refuses a change of the members of an LDAP group.
+func checkLocalGroup(group *metapb.IdentityRow) error {
+	if group.Ldap != nil {
+		return fail(InvalidInput, "The members of %s come from the LDAP directory: change them there.", group.Ldap.Dn)
+	}
+	return nil
+}
+
+// hasOwnPolicies reports whether a user or group has a policy other than the self-service policy.
+func hasOwnPolicies(row *metapb.IdentityRow) bool {
+	return len(row.Inline)+len(without(row.Attached, iam.SelfService)) > 0
+}
+
+// hasAnyPolicy reports whether an administrator has given a policy to a user or one of its groups.
+func (d *Draft) hasAnyPolicy(user *metapb.IdentityRow) (bool, error) {
+	in, err := d.groupsOfUser(user)
+	return hasOwnPolicies(user) || slices.ContainsFunc(in, func(group *metapb.IdentityRow) bool { return !group.Disabled && hasOwnPolicies(group) }), err
+}
+
+func errNoPolicy(code Code, user *metapb.IdentityRow) error {
+	return fail(code, "No policy is attached to %s or to any of its groups. An administrator must attach one.", user.Ldap.Dn)
+}

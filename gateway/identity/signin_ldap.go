@@ -1,0 +1,116 @@
+package identity
+
+import (
+	"strings"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/attempts"
+	"minikv/internal/ldap"
+	"minikv/proto/metapb"
+)
+
+// WithLDAPIdentity is the name of MinIO's STS action that exchanges a directory user's password for
+// temporary credentials. It needs no request signature.
+const WithLDAPIdentity = "AssumeRoleWithLDAPIdentity"
+
+// ldapInputMax limits the login and the password that are sent to the directory, in bytes.
+const ldapInputMax = 1024
+
+// LDAPSession is the response of the action WithLDAPIdentity.
+type LDAPSession struct {
+	Credentials *Credentials
+	Arn         string // the ARN of the user
+}
+
+var ldapIdentityAction = newAction(WithLDAPIdentity, func(d *Draft, q *struct {
+	LDAPUsername, LDAPPassword, Policy string
+	DurationSeconds                    int
+	PolicyArns                         []managedARN
+
+	RoleArn         string `here:"no"`
+	TokenRevokeType string `here:"no"`
+}) (any, error) {
+	life, err := sessionDuration(q.DurationSeconds, sessionDefault, ownSessionMax)
+	if err != nil {
+		return nil, err
+	}
+	user, err := d.signInWithLDAP(&SignIn{Name: strings.TrimSpace(q.LDAPUsername), Password: q.LDAPPassword})
+	if err != nil {
+		return nil, err
+	}
+	credentials, err := d.signInSession(user, life, q.Policy, q.PolicyArns)
+	return &LDAPSession{credentials, iam.ARN(d.accountDigits(user), "user", user.Path, user.Name)}, err
+})
+
+// signInWithLDAP checks a password with the directory, and returns the user's row. It commits the
+// user's current groups on its own, so that they also apply if the sign-in is then refused.
+func (d *Draft) signInWithLDAP(q *SignIn) (user *metapb.IdentityRow, err error) {
+	switch {
+	case !d.dir.HasLDAP():
+		return nil, errNoLDAP()
+	case q.NewPassword != "":
+		return nil, fail(ValidationError, "The password of a directory user is changed in the LDAP directory.")
+	}
+	var entry *ldap.User
+	ok, err := d.limitFailures(func() (ok bool, err error) {
+		entry, ok, err = d.checkLDAPPassword(q.Name, q.Password)
+		return ok, err
+	}, attempts.Name(LDAPPrefix+ldap.Fold(q.Name)), attempts.Address(d.ask.Address))
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return nil, errWrongPassword()
+	}
+	hasPolicy := false
+	err = d.dir.runAsServer(d.ctx, *d.ask, d.action, func(d *Draft) (err error) {
+		var changed bool
+		if user, changed, err = d.ldapUserRow(entry); err == nil {
+			hasPolicy, err = d.hasAnyPolicy(user)
+		}
+		if !hasPolicy && user == d.unstored.row {
+			d.unstored = unstoredRow{}
+		} else if changed {
+			d.Put(user)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case user.Disabled:
+		return nil, errWrongPassword()
+	case !hasPolicy:
+		return nil, errNoPolicy(WrongPassword, user)
+	}
+	return user, nil
+}
+
+func (d *Draft) checkLDAPPassword(login, password string) (entry *ldap.User, ok bool, err error) {
+	if login == "" || password == "" || max(len(login), len(password)) > ldapInputMax {
+		return nil, false, nil
+	}
+	err = d.dir.askLDAP(d.ctx, func(conn *ldap.Conn) (err error) {
+		if entry, err = conn.UserByLogin(login); err != nil || entry == nil {
+			return err
+		}
+		name := ldapName(entry.DN)
+		d.auditSignIn(&metapb.IdentityRow{Account: d.dir.root().CanonicalID, Name: name}, false)
+		// Many logins can find one entry, so the entry has a limit of its own. Reaching it looks like
+		// a wrong password, because the limit's error would reveal that the entry exists.
+		ok, _ = d.limitFailures(func() (ok bool, _ error) {
+			ok, err = conn.CheckPassword(entry.DN, password)
+			return ok, err
+		}, attempts.Name(name))
+		return err
+	})
+	if err != nil && d.ctx.Err() == nil {
+		d.dir.log.Warn("a sign-in with LDAP failed", zap.Error(err))
+	}
+	if err != nil {
+		return nil, false, fail(ldapUnavailable, "The LDAP directory cannot be used at the moment. The server's log has the cause.")
+	}
+	return entry, ok, nil
+}

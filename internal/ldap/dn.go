@@ -1,0 +1,67 @@
+package ldap
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	goldap "github.com/go-ldap/ldap/v3"
+)
+
+// dnBytesMax limits the DNs that are parsed, since clients can send any text as one.
+const dnBytesMax = 2048
+
+var (
+	attributeType = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*$`)
+	// berValue matches a value in BER encoding, whose length field could demand gigabytes of memory.
+	berValue = regexp.MustCompile(`= *#`)
+)
+
+// parseDN parses a DN and folds its values. It returns nil if text is not a DN.
+func parseDN(text string) *goldap.DN {
+	if len(text) > dnBytesMax || berValue.MatchString(text) {
+		return nil
+	}
+	dn, err := goldap.ParseDN(text)
+	if err != nil || len(dn.RDNs) == 0 {
+		return nil
+	}
+	for _, rdn := range dn.RDNs {
+		for _, a := range rdn.Attributes {
+			if a.Value = Fold(a.Value); a.Value == "" || !attributeType.MatchString(a.Type) {
+				return nil
+			}
+		}
+	}
+	return dn
+}
+
+// Fold removes the differences that directories ignore in a name: letter case and extra spaces.
+func Fold(name string) string { return strings.ToLower(strings.Join(strings.Fields(name), " ")) }
+
+// NormalizeDN returns the same text for all spellings of a DN, or "" if text is not a DN. The names
+// of stored users and groups are derived from the result, so it must never change.
+func NormalizeDN(text string) string {
+	if dn := parseDN(text); dn != nil {
+		return dn.String()
+	}
+	return ""
+}
+
+// FirstValue returns the folded value of a DN's first component, such as ann for uid=Ann,dc=org.
+func FirstValue(text string) string {
+	dn := parseDN(text)
+	if dn == nil {
+		return ""
+	}
+	return slices.MinFunc(dn.RDNs[0].Attributes, func(a, b *goldap.AttributeTypeAndValue) int { return strings.Compare(a.Value, b.Value) }).Value
+}
+
+// within reports whether a DN is one of the bases, or lies below one.
+func within(text, bases string) bool {
+	dn := parseDN(text)
+	return dn != nil && slices.ContainsFunc(splitBases(bases), func(text string) bool {
+		base := parseDN(text)
+		return base.Equal(dn) || base.AncestorOf(dn)
+	})
+}

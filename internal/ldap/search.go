@@ -1,0 +1,151 @@
+package ldap
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	goldap "github.com/go-ldap/ldap/v3"
+)
+
+// entriesMax limits the result of a search, and so the groups of a user. A longer result is an
+// error, because a group that is left out may have a Deny.
+const entriesMax = 1024
+
+// noAttributes requests only the DNs of entries (RFC 4511, section 4.5.1.8).
+var noAttributes = []string{"1.1"}
+
+// User is a user's entry in the directory.
+type User struct {
+	DN string
+	// Login comes from the entry, and not from what was typed, so that a user cannot avoid a policy
+	// by spelling the name differently.
+	Login  string
+	UUID   string   // empty if the entry has neither entryUUID nor objectGUID
+	Groups []string // sorted DNs
+}
+
+// UserByLogin returns the user with a login, or nil unless exactly one entry matches.
+func (c *Conn) UserByLogin(login string) (*User, error) {
+	dns, err := c.searchBases(c.cfg.UserBase, expand(c.cfg.UserFilter, login, ""))
+	if err != nil || len(dns) != 1 {
+		return nil, err
+	}
+	return c.UserByDN(dns[0], "")
+}
+
+// UserByDN returns the user with a DN, or nil if the user filter does not find that entry. It also
+// returns nil if another entry has the same login, unless that login is knownLogin: of two such
+// users, only the one who had the login first keeps access.
+func (c *Conn) UserByDN(dn, knownLogin string) (*User, error) {
+	items := loginItem.FindAllStringSubmatch(c.cfg.UserFilter, -1)
+	attributes := []string{"entryUUID", "objectGUID"}
+	for _, item := range items {
+		attributes = append(attributes, item[1])
+	}
+	entry, err := c.read(dn, c.cfg.UserBase, loginItem.ReplaceAllString(c.cfg.UserFilter, "(${1}=${2}*${3})"), attributes)
+	if err != nil || entry == nil {
+		return nil, err
+	}
+	user := &User{DN: entry.DN, Login: loginOf(entry, items), UUID: cmp.Or(
+		entry.GetEqualFoldAttributeValue("entryUUID"), hex.EncodeToString(entry.GetEqualFoldRawAttributeValue("objectGUID")))}
+	if user.Login == "" {
+		return nil, fmt.Errorf("cannot read the attribute %s of %s: allow ldap.bind-dn to read it", items[0][1], entry.DN)
+	}
+	same, err := c.searchBases(c.cfg.UserBase, expand(c.cfg.UserFilter, user.Login, ""))
+	if err != nil || len(same) == 0 || len(same) > 1 && user.Login != knownLogin {
+		return nil, err
+	}
+	if user.Groups, err = c.searchBases(c.cfg.GroupBase, expand(c.cfg.GroupFilter, user.Login, user.DN)); err != nil {
+		return nil, err
+	}
+	return user, nil
+}
+
+// loginOf returns an entry's login for the first of the filter's items that it has a value for. Of
+// several values, it prefers the one in the DN.
+func loginOf(entry *goldap.Entry, items [][]string) (login string) {
+	for _, item := range items {
+		before, after := item[2], item[3]
+		for _, value := range slices.Sorted(slices.Values(entry.GetEqualFoldAttributeValues(item[1]))) {
+			end := len(value) - len(after)
+			fits := end > len(before) && strings.EqualFold(value[:len(before)], before) && strings.EqualFold(value[end:], after)
+			if fits && (login == "" || Fold(value) == FirstValue(entry.DN)) {
+				login = value[len(before):end]
+			}
+		}
+		if login != "" {
+			break
+		}
+	}
+	return login
+}
+
+// Group returns the directory's spelling of a group's DN, or "" if the group base has no such
+// entry.
+func (c *Conn) Group(dn string) (string, error) {
+	entry, err := c.read(dn, c.cfg.GroupBase, "(objectClass=*)", noAttributes)
+	if err != nil || entry == nil {
+		return "", err
+	}
+	return entry.DN, nil
+}
+
+// CheckBases returns an error unless all user and group bases can be read. Without this check, a
+// part of the directory that is missing or hidden would look as if its users had been removed.
+func (c *Conn) CheckBases() error {
+	for _, base := range splitBases(c.cfg.UserBase + ";" + c.cfg.GroupBase) {
+		if _, err := c.search(base, goldap.ScopeBaseObject, "(objectClass=*)", noAttributes); err != nil {
+			return fmt.Errorf("%w (check ldap.user-base, ldap.group-base and the rights of ldap.bind-dn)", err)
+		}
+	}
+	return nil
+}
+
+func expand(filter, login, dn string) string {
+	return strings.NewReplacer("%s", goldap.EscapeFilter(login), "%d", goldap.EscapeFilter(dn)).Replace(filter)
+}
+
+// read returns the entry with a DN, or nil unless it lies within bases and matches filter.
+func (c *Conn) read(dn, bases, filter string, attributes []string) (*goldap.Entry, error) {
+	if !within(dn, bases) {
+		return nil, nil
+	}
+	entries, err := c.search(dn, goldap.ScopeBaseObject, filter, attributes)
+	if goldap.IsErrorAnyOf(err, goldap.LDAPResultNoSuchObject, goldap.LDAPResultInvalidDNSyntax) {
+		return nil, nil
+	}
+	if err != nil || len(entries) == 0 {
+		return nil, err
+	}
+	return entries[0], nil
+}
+
+// searchBases returns the sorted DNs of the entries below bases that match filter.
+func (c *Conn) searchBases(bases, filter string) (dns []string, err error) {
+	for _, base := range splitBases(bases) {
+		entries, err := c.search(base, goldap.ScopeWholeSubtree, filter, noAttributes)
+		if err != nil {
+			return nil, err
+		}
+		for _, entry := range entries {
+			dns = append(dns, entry.DN)
+		}
+	}
+	slices.Sort(dns)
+	return slices.Compact(dns), nil // the bases may overlap
+}
+
+// search does not follow referrals, which would send the bind password to other servers.
+func (c *Conn) search(base string, scope int, filter string, attributes []string) ([]*goldap.Entry, error) {
+	defer c.limitTime()()
+	result, err := c.client.Search(&goldap.SearchRequest{
+		BaseDN: strings.TrimLeft(base, " "), Scope: scope, Filter: filter, Attributes: attributes, SizeLimit: entriesMax, EnforceSizeLimit: true,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the LDAP search in %s failed: %w", base, err)
+	}
+	return result.Entries, nil
+}
