@@ -105,6 +105,7 @@ var allowedImporters = map[string][]string{
 	"go.opentelemetry.io":                 {"minikv/internal/tracing"},
 	"minikv/internal/tracing/otlp":        {wiring},
 	"github.com/aws/aws-sdk-go-v2":        {"minikv/cmd", "minikv/internal/s3client"},
+	"github.com/go-ldap/ldap/v3":          {"minikv/internal/ldap", "minikv/e2e"},
 	"github.com/go-jose/go-jose/v4":       {"minikv/gateway/oidc"},
 	"github.com/nats-io":                  {"minikv/gateway/internal/notify/sender"},
 	"github.com/twmb/franz-go":            {"minikv/gateway/internal/notify/sender"},

@@ -155,6 +155,11 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 		"HTTPS_PROXY=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9",
 		"NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1",
 		"NODES_S3="+strings.Join(s3, " "), "NODES_REST="+strings.Join(rest, " "), "NOT_RUN="+strings.Join(skipped, "\n"))
+	if strings.Contains(commands, " ldap:") {
+		for name, value := range harness.StartSlapd(t).Env() {
+			bash.Env = append(bash.Env, name+"="+value)
+		}
+	}
 	bash.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	bash.Cancel = func() error { return syscall.Kill(-bash.Process.Pid, syscall.SIGTERM) }
 	bash.WaitDelay = 10 * time.Second

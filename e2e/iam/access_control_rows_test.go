@@ -75,8 +75,9 @@ type adminRow struct {
 }
 
 const (
-	victimBucket = `{"bucket":"bkt"}`
-	outsideKeys  = `"endpoint":"OUTSIDE","access_key":"a","secret_key":"long-secret"`
+	tooManyFailures = "429 TooManyFailures"
+	victimBucket    = `{"bucket":"bkt"}`
+	outsideKeys     = `"endpoint":"OUTSIDE","access_key":"a","secret_key":"long-secret"`
 )
 
 // adminRows has the requests for each operation of internal/ops.
@@ -166,7 +167,7 @@ var extensionRows = map[string][]probe{
 	"console GET /assets/": {{audience: everyone}}, "console HEAD /assets/": {{audience: everyone}},
 	"console GET /session":       {{audience: everyone}},
 	"console DELETE /session":    {{audience: everyone}},
-	"console POST /session":      {{body: `{"access_key":"rootkey","secret_key":"wrong"}`}},
+	"console POST /session":      {{body: `{"access_key":"rootkey","secret_key":"wrong"}`, refusal: tooManyFailures}, {body: `{"user":"u","password":"wrong"}`, refusal: tooManyFailures}},
 	"console POST /oidc/start":   {{audience: everyone}},
 	"console GET /oidc/callback": {{audience: everyone}},
 	"console POST /ticket":       {{body: `{"bucket":"bkt","key":"k","mode":"save"}`, checkAllowed: true}},
@@ -285,7 +286,7 @@ func (v *victim) actionProbes(service string) (all []probe) {
 			switch verb {
 			case "GetCallerIdentity", "GetSessionToken":
 				p.audience = anyIdentity
-			case identity.WithWebIdentity:
+			case identity.WithWebIdentity, identity.WithLDAPIdentity:
 				p.audience = everyone
 			}
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/fakeldap"
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/minioadmin"
 	"minikv/sigv4"
@@ -143,9 +144,11 @@ func startVictim(t *testing.T) *victim {
 	}))
 	t.Cleanup(outside.Close)
 	v.outside = outside.URL
+	env := fakeldap.Start(t, "u", "secret-login").Env()
+	env["MINIO_NOTIFY_WEBHOOK_ENABLE_outside"], env["MINIO_NOTIFY_WEBHOOK_ENDPOINT_outside"] = "on", outside.URL
 	n := harness.Start(t, harness.Options{
 		Args: []string{"--reach.allow", "127.0.0.1", "--rest-bucket", "bkt", "--pprof"},
-		Env:  map[string]string{"MINIO_NOTIFY_WEBHOOK_ENABLE_outside": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_outside": outside.URL},
+		Env:  env,
 	})
 	v.Sender = &inproc.Sender{Store: &inproc.Store{T: t, URL: n.S3}, T: t, REST: n.REST}
 
@@ -156,6 +159,8 @@ func startVictim(t *testing.T) *victim {
 	identities.createEntities()
 	v.key = identities.lastKey
 	identities.mustCall("CreateUser", "UserName=secret-user")
+	identities.mustCall("AttachUserPolicy", "UserName=ldap:u&PolicyArn=p")
+	identities.mustCall("AttachUserPolicy", "UserName=ldap:secret-login&PolicyArn=p")
 	trust := fmt.Sprintf(`{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":%q}}`, v.account)
 	require.Empty(t, v.IAM(v.root.Caller, nil, "CreateRole", "RoleName", "hers", "AssumeRolePolicyDocument", policyOf(trust)))
 	v.admin("kms/CreateKey", `{"Name":"hers"}`)

@@ -91,8 +91,11 @@ var iamRows = map[string]iamActionRow{
 	"GetAccountSummary":                       readRow("", ""),
 	"GetGroup":                                readRow("GroupName=g", noEntity),
 	"GetGroupPolicy":                          readRow("GroupName=g&PolicyName=own", noEntity),
-	"DeleteLoginProfile":                      {"UserName=u", noEntity, noEntity, noAccess, noEntity, noEntity, noEntity},
-	"GetLoginProfile":                         {"UserName=u", noEntity, noEntity, noAccess, noEntity, noEntity, noEntity},
+	"ChangePassword":                          {"OldPassword=old-password&NewPassword=new-password", "InvalidUserType", noEntity, noAccess, "InvalidUserType", noAccess, "ValidationError"},
+	"CreateLoginProfile":                      writeRow("UserName=u2&Password=long-password", noEntity),
+	"DeleteLoginProfile":                      writeRow("UserName=u", noEntity),
+	"GetLoginProfile":                         readRow("UserName=u", noEntity),
+	"UpdateLoginProfile":                      writeRow("UserName=u&Password=long-password", noEntity),
 	"ListAccountAliases":                      readRow("", ""),
 	"ListMFADevices":                          readRow("UserName=u", noEntity),
 	"ListSSHPublicKeys":                       readRow("UserName=u", noEntity),
@@ -196,10 +199,12 @@ func TestIAMActionPermissions(t *testing.T) {
 	}
 }
 
-// iamRestoreActions maps each IAM action that removes something to the action and parameters that
-// recreate it.
+// iamRestoreActions maps each IAM action that cannot be repeated to the action and parameters that
+// undo it.
 var iamRestoreActions = map[string][]string{
 	"DeleteAccessKey":                         {"CreateAccessKey", "UserName=u"},
+	"CreateLoginProfile":                      {"DeleteLoginProfile", "UserName=u2"},
+	"DeleteLoginProfile":                      {"CreateLoginProfile", "UserName=u&Password=long-password"},
 	"DeleteAccount":                           {"CreateAccount", "AccountName=acme"},
 	"DeleteGroup":                             {"CreateGroup", "GroupName=g2"},
 	"DeleteGroupPolicy":                       {"PutGroupPolicy", "GroupName=g&PolicyName=own&PolicyDocument=" + anyPolicy},
@@ -270,4 +275,5 @@ func (x *iamFixture) createEntities() {
 		x.mustCall("Put"+noun+"Policy", who+"&PolicyName=own&PolicyDocument="+anyPolicy)
 	}
 	x.mustCall("CreateAccessKey", "UserName=u")
+	x.mustCall("CreateLoginProfile", "UserName=u&Password=long-password")
 }

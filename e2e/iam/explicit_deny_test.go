@@ -43,6 +43,12 @@ var equivalentActions = map[string]struct{ admin, verbs string }{
 	"update-group-members":        {"AddUserToGroup", "iam:AddUserToGroup iam:CreateGroup"},
 	"update-service-account":      {"UpdateServiceAccount", "iam:UpdateAccessKey"},
 	"user-info":                   {"GetUser", "iam:GetUser iam:ListGroupsForUser iam:ListAttachedUserPolicies"},
+
+	"idp/ldap/policy/attach":         {"AttachUserOrGroupPolicy", "iam:AttachUserPolicy iam:AttachGroupPolicy"},
+	"idp/ldap/policy/detach":         {"AttachUserOrGroupPolicy", "iam:DetachUserPolicy iam:DetachGroupPolicy"},
+	"idp/ldap/policy-entities":       {"ListUserPolicies", "iam:ListEntitiesForPolicy"},
+	"idp/ldap/add-service-account":   {"CreateServiceAccount", "iam:CreateAccessKey"},
+	"idp/ldap/list-access-keys-bulk": {"ListServiceAccounts", "iam:ListAccessKeys"},
 }
 
 // restOnlyActions has a request body for each usage and KMS action, which only the REST API offers.

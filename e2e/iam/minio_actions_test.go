@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"minikv/e2e/internal/fakeldap"
 	"minikv/e2e/internal/inproc"
+	"minikv/gateway"
 	"minikv/gateway/identity"
 )
 
@@ -53,6 +55,12 @@ var minioRows = map[string]minioRow{
 	"update-group-members":        {"PUT", "", `{"group":"team","members":["uma"]}`, noMinIOUser},
 	"update-service-account":      {"POST", "?accessKey=key-of-uma", `{"newStatus":"on"}`, noMinIOKey},
 	"user-info":                   {"GET", "?accessKey=uma", "", noMinIOUser},
+
+	"idp/ldap/policy/attach":         {"POST", "", `{"policies":["readwrite"],"user":"uma"}`, noMinIOUser},
+	"idp/ldap/policy/detach":         {"POST", "", `{"policies":["used"],"user":"uma"}`, noMinIOUser},
+	"idp/ldap/policy-entities":       {"GET", "", "", ""},
+	"idp/ldap/add-service-account":   {"PUT", "", `{"targetUser":"uma","accessKey":"NEW","secretKey":"long-secret"}`, noMinIOUser},
+	"idp/ldap/list-access-keys-bulk": {"GET", "?all=true", "", ""},
 }
 
 // minioRestoreCalls maps a call of MinIO's admin API to the call and body that undo it.
@@ -60,6 +68,8 @@ var minioRestoreCalls = map[string][2]string{
 	"delete-service-account":    {"add-service-account", `{"targetUser":"uma","accessKey":"key-of-uma","secretKey":"long-secret"}`},
 	"idp/builtin/policy/attach": {"idp/builtin/policy/detach", `{"policies":["spare"],"user":"uma"}`},
 	"idp/builtin/policy/detach": {"idp/builtin/policy/attach", `{"policies":["used"],"user":"uma"}`},
+	"idp/ldap/policy/attach":    {"idp/ldap/policy/detach", `{"policies":["readwrite"],"user":"uma"}`},
+	"idp/ldap/policy/detach":    {"idp/ldap/policy/attach", `{"policies":["used"],"user":"uma"}`},
 	"remove-canned-policy":      {"add-canned-policy?name=spare", inproc.Allows("s3:*", "*")},
 	"remove-user":               {"add-user?accessKey=tom", `{"secretKey":"long-secret"}`},
 }
@@ -68,7 +78,8 @@ var minioRestoreCalls = map[string][2]string{
 // fails for a call without a row in minioRows, so add a row that specifies which callers may use
 // the call.
 func TestMinIOAdminCallPermissions(t *testing.T) {
-	p := inproc.Start(t)
+	directory := fakeldap.Start(t, "uma")
+	p := inproc.Start(t, func(o *gateway.Options) { o.LDAP = directory.Config() })
 	p.Bucket()
 	root := inproc.Root
 	must := func(path, body string) {
@@ -80,7 +91,7 @@ func TestMinIOAdminCallPermissions(t *testing.T) {
 		{"add-user?accessKey=uma", `{"secretKey":"long-secret"}`}, minioRestoreCalls["remove-user"],
 		{"add-canned-policy?name=used", inproc.Allows("s3:*", "*")}, minioRestoreCalls["remove-canned-policy"],
 		{"update-group-members", `{"group":"team","members":["uma"]}`},
-		minioRestoreCalls["idp/builtin/policy/detach"], minioRestoreCalls["delete-service-account"],
+		minioRestoreCalls["idp/builtin/policy/detach"], minioRestoreCalls["delete-service-account"], minioRestoreCalls["idp/ldap/policy/detach"],
 	} {
 		must(made[0], made[1])
 	}

@@ -25,7 +25,7 @@ import (
 )
 
 // startMinIO starts a real MinIO server for the test. The script .ci/run installs its binary.
-func startMinIO(t *testing.T) *harness.Node {
+func startMinIO(t *testing.T, env ...string) *harness.Node {
 	t.Helper()
 	bin := testenv.Need(t, "minio")
 	addr := harness.FreePort(t)
@@ -35,6 +35,7 @@ func startMinIO(t *testing.T) *harness.Node {
 		// The unreachable proxy keeps MinIO from contacting other hosts.
 		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "HTTPS_PROXY=http://127.0.0.1:9",
 	}
+	cmd.Env = append(cmd.Env, env...)
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {

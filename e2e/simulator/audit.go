@@ -75,6 +75,9 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	for _, b := range s.buckets {
 		b.auditDerivedState()
 	}
+	if s.plan.has(signIn) {
+		s.auditPeople()
+	}
 	s.auditReports()
 	s.count("total: audits")
 	s.excused, s.dataWasDestroyed, s.changesWereLost = excuses{}, false, false

@@ -45,12 +45,13 @@ const (
 	contention   feature = "contention"
 	maintenance  feature = "maintenance"
 	changes      feature = "changes of disks and nodes"
+	signIn       feature = "passwords and LDAP"
 	quickRebuild feature = "short out-after"
 )
 
 var features = []feature{
 	staging, compression, encryption, multipart, versions, locks, lifecycle, quotas, softDelete, watchers, events,
-	replication, standby, contention, maintenance, changes, quickRebuild,
+	replication, standby, contention, maintenance, changes, quickRebuild, signIn,
 }
 
 // farJump is a clock error so large that the store never accepts the resulting time as correct.

@@ -30,7 +30,8 @@ type sim struct {
 	home, away *site
 	buckets    []*bucket
 	// thief is the access key that simulateKeyTheft treats as stolen.
-	thief credentials
+	thief  credentials
+	people people
 
 	// The following fields record the state between storms, for use by later faults.
 	inUse                []*disk // the disks that the home site uses
@@ -72,6 +73,9 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 	s.logf("plan", "seed %d: %s", seed, &s.plan)
 	s.count(fmt.Sprintf("layout: %d x %d disks, code %s", s.plan.nodes, s.plan.disks, s.plan.code))
 	s.startSites()
+	if s.plan.has(signIn) {
+		s.createPeople()
+	}
 	s.createBuckets()
 	s.auditReports()
 	for range s.plan.rounds {
@@ -108,8 +112,8 @@ func (s *sim) startSites() {
 	go func() { s.must(http.Serve(l, s.receiver), "the webhook") }()
 
 	s.fullDiskMayStopWrites.Store(s.plan.code != "off")
-	s.home = s.newSite("n", s.plan.layout, "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
-		fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: hook, type: webhook, url: "http://%s/"}]`, l.Addr()))
+	s.home = s.newSite("n", s.plan.layout, append(s.startDirectory(), "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
+		fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: hook, type: webhook, url: "http://%s/"}]`, l.Addr()))...)
 	if s.plan.has(replication) || s.plan.has(standby) {
 		s.away = s.newSite("away", layouts[0])
 	}

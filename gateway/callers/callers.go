@@ -298,6 +298,9 @@ func (c *Callers) load(ctx context.Context, s *store, accessKey string) (*cacheE
 	if rights == nil {
 		return nil, nil
 	}
+	if err := c.useLoginAsName(ctx, s, row.Caller, rights); err != nil {
+		return nil, err
+	}
 	secret, err := s.ring.Open(ctx, SecretPurpose(accessKey), key.Secret)
 	if err != nil {
 		return nil, errs.Wrap("callers.Find", err)

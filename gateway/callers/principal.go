@@ -45,6 +45,9 @@ func (c *Callers) Principal(ctx context.Context, id string) (*iam.Account, error
 	if rights == nil {
 		return nil, nil
 	}
+	if err := c.useLoginAsName(ctx, s, row.Caller, rights); err != nil {
+		return nil, err
+	}
 	account.Stored = iam.NewStored(rights)
 	return account, nil
 }

@@ -1,12 +1,14 @@
 package callers
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/iam/policy"
+	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -52,13 +54,29 @@ func (c *Callers) rightsOf(row *metapb.CallerAnswer, account *iam.Account, index
 		r.Said[iam.SelfServiceKey] = []string{who.Name}
 	}
 	if entry := who.Ldap; entry != nil {
-		r.Name = entry.Dn // MinIO gives aws:username this value
 		r.Said["ldap:user"], r.Said["ldap:username"] = []string{entry.Dn}, []string{entry.Login}
 		for _, group := range entry.Groups {
 			r.Said["ldap:groups"] = append(r.Said["ldap:groups"], group.Value)
 		}
 	}
 	return r
+}
+
+// useLoginAsName gives a directory user its login as aws:username, as MinIO does. If a local user
+// has that name, the directory user keeps its generated name, because it would otherwise get what
+// policies grant to the local one.
+func (c *Callers) useLoginAsName(ctx context.Context, s *store, user *metapb.IdentityRow, r *iam.Rights) error {
+	login := user.GetLdap().GetLogin()
+	if login == "" || c.settings.ByKey(login) != nil {
+		return nil
+	}
+	a, err := s.meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_Identities{Identities: &metapb.IdentitiesQuery{
+		Account: user.Account, Kind: object.KindUser, Name: login,
+	}}})
+	if err == nil && len(a.GetIdentities().GetRows()) == 0 {
+		r.Name = login
+	}
+	return errs.Wrap("callers.Find", err)
 }
 
 // policiesOf returns the inline and attached policies of a caller and its groups.

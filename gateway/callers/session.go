@@ -191,6 +191,9 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cache
 	if rights == nil {
 		return nil, nil
 	}
+	if err := c.useLoginAsName(ctx, s, row.Caller, rights); err != nil {
+		return nil, err
+	}
 	rights.Session, rights.Issued = true, time.Unix(x.Issued, 0)
 	if rights.Role == "" && (x.Base != "" || len(x.Policies) > 0) {
 		delete(rights.Said, iam.SelfServiceKey)

@@ -140,7 +140,7 @@ func (d *Draft) create(k kind, name, path, boundary string, tags []Tag) (*metapb
 		return nil, fail(EntityAlreadyExists, "%s with name %s already exists.", k.noun, old.Name)
 	}
 	row := &metapb.IdentityRow{Id: newID(k.prefix), Kind: k.number, Name: name, Path: path, CreatedMs: now()}
-	return row, setTags(row, tags)
+	return row, cmp.Or(setTags(row, tags), d.takeNameFromLDAP(k, name))
 }
 
 // rename changes an identity's name and path, and authorizes the action on the new ARN. An empty
@@ -173,7 +173,7 @@ func (d *Draft) rename(k kind, row *metapb.IdentityRow, name, path string) error
 		return err
 	}
 	d.Put(row)
-	return nil
+	return d.takeNameFromLDAP(k, row.Name)
 }
 
 // addForceDenials makes a forced deletion fail if a policy denies one of the actions that it

@@ -116,9 +116,38 @@ func (d *Draft) storedLDAPRow(k kind, entry string) (*metapb.IdentityRow, error)
 }
 
 // ldapUsers returns the stored directory users, without those whose DN has passed to a new entry.
-func (d *Draft) ldapUsers() ([]*metapb.IdentityRow, error) {
-	rows, err := d.listAll(object.KindUser)
-	return slices.DeleteFunc(rows, func(row *metapb.IdentityRow) bool { return !isCurrentLDAPRow(row) }), err
+func (d *Draft) ldapUsers() (all []*metapb.IdentityRow, err error) {
+	// The first page is short, because most stores have no such users.
+	for after, limit, more := ldapNamePrefix, uint32(1), true; more; limit = pageMax {
+		var rows []*metapb.IdentityRow
+		if rows, more, err = d.Page(object.KindUser, after, limit); err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			if row.Ldap == nil {
+				return all, nil
+			}
+			if after = row.Name; isCurrentLDAPRow(row) {
+				all = append(all, row)
+			}
+		}
+	}
+	return all, nil
+}
+
+// takeNameFromLDAP is called when a local user gets a name. It rewrites the rows of the directory
+// users with that login, so that gateways reload them and no longer give them that aws:username.
+func (d *Draft) takeNameFromLDAP(k kind, name string) error {
+	if k != users {
+		return nil
+	}
+	rows, err := d.ldapUsers()
+	for _, row := range rows {
+		if strings.EqualFold(row.Ldap.Login, name) {
+			d.Put(row)
+		}
+	}
+	return err
 }
 
 func isCurrentLDAPRow(row *metapb.IdentityRow) bool {

@@ -39,6 +39,7 @@ var sources = map[string]string{
 	"promtool":       "apt install prometheus",
 	"rclone":         "apt install rclone",
 	"s3cmd":          "apt install s3cmd",
+	"slapd":          "apt install slapd",
 	"tofu":           "conda-forge's opentofu and terraform-provider-aws",
 	"versitygw":      "go build in e2e/versitygw",
 

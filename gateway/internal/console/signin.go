@@ -40,6 +40,7 @@ type userInfo struct {
 	Root        bool      `json:"root"`         // the user is the store's root
 	AccountRoot bool      `json:"account_root"` // the user is the root of its account
 	AccessKey   string    `json:"access_key,omitempty"`
+	RootAccount bool      `json:"root_account"`      // the user is in the account of the store's root
 	SignIn      string    `json:"sign_in,omitempty"` // password or ldap, if the session began with one
 	Expires     time.Time `json:"expires"`
 }
@@ -86,6 +87,7 @@ func (c *call) sendSession(u *user) error {
 	}
 	if u != nil {
 		info.User = u.info()
+		info.User.RootAccount = u.found.Account.CanonicalID == cfg.Root().CanonicalID
 	}
 	return c.sendJSON(http.StatusOK, info)
 }

@@ -61,7 +61,20 @@ func (c *call) Handle() error {
 }
 
 // Fail implements request.Handler.
-func (c *call) Fail(err error) { c.FailAs(err, s3port.QueryErrors) }
+func (c *call) Fail(err error) {
+	if identity.Offers(identity.STS, c.Operation) {
+		c.FailAs(err, stsErrors)
+		return
+	}
+	c.FailAs(err, s3port.QueryErrors)
+}
+
+// stsErrors is s3port.QueryErrors with the namespace of STS, without which minio-go cannot read an
+// error.
+var stsErrors = s3port.ErrorFormat{ContentType: s3port.XML, Append: func(dst []byte, e *s3.Error, resource, requestID, hostID string) []byte {
+	plain := string(s3.AppendErrorResponse(nil, e, resource, requestID, hostID))
+	return append(dst, strings.Replace(plain, "<ErrorResponse>", `<ErrorResponse xmlns="`+namespaces[identity.STS]+`">`, 1)...)
+}}
 
 // setOperationName makes the request's action its operation name in logs and metrics, whether or
 // not the request succeeds. An unknown action keeps the generic name, because clients can send

@@ -1,0 +1,65 @@
+package ldap
+
+import (
+	"context"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	goldap "github.com/go-ldap/ldap/v3"
+	"github.com/stretchr/testify/require"
+)
+
+// normalized pins the results of NormalizeDN, from which the names of stored rows are derived.
+var normalized = map[string]string{
+	"UID=Ann , OU=People,DC=org": "uid=ann,ou=people,dc=org",
+	`cn=MÜLLER\2C  Jo,dc=org`:    `cn=m\c3\bcller\, jo,dc=org`,
+	"sn=b+cn=a,dc=org":           "cn=a+sn=b,dc=org",
+	"ann":                        "",
+	"cn=":                        "",
+	"cn=#04847fffffff":           "",
+}
+
+func TestNormalizeDN(t *testing.T) {
+	for dn, want := range normalized {
+		require.Equal(t, want, NormalizeDN(dn), dn)
+	}
+}
+
+func FuzzNames(f *testing.F) {
+	for dn := range normalized {
+		f.Add(dn)
+	}
+	f.Add("*)(uid=%d")
+	f.Fuzz(func(t *testing.T, text string) {
+		require.Equal(t, NormalizeDN(text) == "", FirstValue(text) == "")
+		filter, err := goldap.CompileFilter(expand("(uid=%s)", text, "dn"))
+		require.NoError(t, err)
+		require.EqualValues(t, goldap.FilterEqualityMatch, filter.Tag)
+		require.Equal(t, text, filter.Children[1].Data.String(), "a login stays a value")
+	})
+}
+
+func TestLoginComesFromTheEntry(t *testing.T) {
+	entry := goldap.NewEntry("uid=Zoe,dc=org", map[string][]string{"uid": {"Alias", "Zoe"}, "mail": {"a@other.test", "z@Corp.test"}})
+	for filter, want := range map[string]string{"(UID=%s)": "Zoe", "(mail=%s@corp.test)": "z", "(|(cn=%s)(uid=%s)(mail=%s))": "Zoe", "(cn=%s)": ""} {
+		require.Equal(t, want, loginOf(entry, loginItem.FindAllStringSubmatch(filter, -1)), filter)
+	}
+}
+
+func TestSilentServerTimesOut(t *testing.T) {
+	for _, mode := range []string{"on", StartTLS, NoTLS} {
+		synctest.Test(t, func(t *testing.T) {
+			client, server := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, server) }()
+			c := Config{Address: "silent.test", TLS: mode, BindDN: "cn=a", BindPassword: "b", UserBase: "dc=org", UserFilter: "(uid=%s)",
+				Dial: func(context.Context, string, string) (net.Conn, error) { return client, nil }}
+			began := time.Now()
+			_, err := c.Connect(t.Context())
+			require.ErrorContains(t, err, "silent.test")
+			require.Equal(t, timeout, time.Since(began))
+		})
+	}
+}
