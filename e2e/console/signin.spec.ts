@@ -12,7 +12,7 @@ test("a wrong secret is refused, a deep link survives, and no script can read a 
   await page.getByLabel("Access key").fill(root.accessKey);
   await page.getByLabel("Secret key").fill("not-the-secret");
   await page.keyboard.press("Enter");
-  await expect(page.getByText("The access key or the secret key is wrong")).toBeVisible();
+  await expect(page.getByText("The name or the password is wrong")).toBeVisible();
 
   await signIn(page, `${store.first.consoleURL}#/buckets`);
   await expect(page.getByRole("heading", { name: "Buckets", level: 1 })).toBeVisible();

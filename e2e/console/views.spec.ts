@@ -2,6 +2,7 @@
 // for WCAG 2.2 AA, and must not scroll sideways. With PICTURES set to a folder, it saves screenshots.
 import type { BrowserContext, Page } from "@playwright/test";
 import axe from "axe-core";
+import { Directory } from "./harness/directory";
 import { Store } from "./harness/store";
 import { expect, full, signIn, test, watch } from "./harness/test";
 import { Webhook } from "./harness/webhook";
@@ -13,6 +14,7 @@ import { live } from "./views/live";
 import { objects } from "./views/objects";
 import { protection } from "./views/protection";
 import { seedSample } from "./views/sample";
+import { signInViews } from "./views/signin";
 
 const pictures = process.env.PICTURES;
 const looks = [
@@ -23,6 +25,7 @@ const looks = [
 ] as const;
 
 let hook: Webhook;
+let directory: Directory;
 let store: Store;
 let context: BrowserContext;
 let violations: string[];
@@ -30,9 +33,10 @@ let page: Page;
 
 test.beforeAll(async ({ browser }) => {
   hook = await Webhook.start();
+  directory = await Directory.start();
   store = await Store.start({
     nodes: 3,
-    env: hook.env,
+    env: { ...hook.env, ...directory.env },
     args: ["--audit.bucket", "audit-log", "--access-logs.interval", "2s"],
   });
   await store.s3("PUT", "audit-log");
@@ -47,6 +51,7 @@ test.afterAll(async () => {
   await context?.close();
   await store?.stop();
   hook?.stop();
+  directory?.stop();
 });
 
 async function axeViolations(): Promise<string[]> {
@@ -67,7 +72,7 @@ const overflowing = () =>
       .map((e) => `${e.localName}.${e.className}`),
   );
 
-for (const { seed, views } of [buckets, objects, access, live, protection, consequences, cluster]) {
+for (const { seed, views } of [buckets, objects, access, signInViews, live, protection, consequences, cluster]) {
   let seeded: Promise<unknown> | undefined;
   for (const view of views.filter(({ extra }) => !extra || full || pictures)) {
     test(view.name, async () => {

@@ -1,4 +1,4 @@
-import { Check, ChevronRight, Keyboard, LogOut, Monitor, Moon, Sun } from "lucide";
+import { Check, ChevronRight, Keyboard, KeyRound, LogOut, Monitor, Moon, Sun } from "lucide";
 import type { ComponentChildren } from "preact";
 import { healthOf, useStatus } from "../lib/health";
 import { isDenied, storageKey } from "../lib/http";
@@ -86,6 +86,12 @@ export function Sidebar() {
             themeItem("dark", "Dark theme", Moon),
             themeItem("system", "System theme", Monitor),
             { label: "Keyboard shortcuts", icon: Keyboard, run: showShortcuts },
+            user().sign_in === "password" && {
+              label: "Change password",
+              icon: KeyRound,
+              needs: { action: "iam:ChangePassword", resource: user().arn },
+              run: async () => (await import("../pages/access/Password")).changePassword(),
+            },
             kind !== "dev" && { label: "Sign out", icon: LogOut, run: signOut },
           ]}
         >

@@ -9,7 +9,10 @@ export interface User {
   kind: "root" | "user" | "role" | "dev";
   root: boolean;
   account_root: boolean;
+  /** Whether the user is in the account of the store's root user. */
+  root_account: boolean;
   access_key?: string;
+  sign_in?: "password" | "ldap";
   expires?: string;
 }
 
@@ -18,6 +21,7 @@ export interface Session {
   key_sign_in: boolean;
   key_sign_in_refusal?: string;
   plaintext: boolean;
+  ldap: boolean;
   oidc: { label: string } | null;
   s3_url: string;
   rest_url: string;
@@ -48,8 +52,19 @@ export const loadSession = async (): Promise<void> => accept(await send("session
 /** Makes the other tabs load the session. */
 export const announceSignIn = (): void => localStorage.setItem(storageKey("signed-in"), String(Date.now()));
 
-export async function signIn(accessKey: string, secretKey: string): Promise<void> {
-  await accept(await send("session", jsonBody({ access_key: accessKey, secret_key: secretKey })));
+interface SignIn {
+  /** A user name or an access key. */
+  user: string;
+  password: string;
+  ldap?: boolean;
+  new_password?: string;
+}
+
+/** What a user of the signed-in account types as its name. */
+export const signInName = (name: string): string => (user().root_account ? name : `${user().account}/${name}`);
+
+export async function signIn(form: SignIn): Promise<void> {
+  await accept(await send("session", jsonBody(form)));
   announceSignIn();
 }
 

@@ -1,20 +1,24 @@
-// One dialog creates a user, its permissions and its first key.
+// One dialog creates a user, its permissions and its password or first key.
 import { useState } from "preact/hooks";
 import { minikv } from "../../lib/command";
 import { messageOf } from "../../lib/http";
+import { signInName } from "../../lib/session";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Checkbox, Segmented } from "../../ui/Field";
 import { Builder } from "./Builder";
 import { checkedStatements, newGrant } from "./grants";
-import { type AccessKey, arn, holderOf, iam, listGroups, type User } from "./iam";
+import { type AccessKey, arn, holderOf, iam, isFromLDAP, listGroups, type User } from "./iam";
 import { showNewKey } from "./NewKey";
+import { useLoginProfile } from "./Password";
 import { attach, attachCommand, inlineCommand, policyOptions, putInline } from "./Permissions";
 import { NameField } from "./PolicyDialog";
 import { type Option, Picker } from "./parts";
 import { documentOf, type Statement } from "./policy";
 
 export const groupOptions = async (signal: AbortSignal): Promise<Option[]> =>
-  (await listGroups(signal)).map((g) => ({ value: g.GroupName, label: g.GroupName }));
+  (await listGroups(signal))
+    .filter((g) => !isFromLDAP(g.GroupName))
+    .map((g) => ({ value: g.GroupName, label: g.GroupName }));
 
 /** Finishes a new user, group or role, or removes it, so that it is not in the way of a second attempt. */
 export async function finishOrUndo(finish: () => Promise<unknown>, undo: () => Promise<unknown>): Promise<void> {
@@ -43,16 +47,19 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
   const [grants, setGrants] = useState([{ ...newGrant(bucket), folder, write: true }]);
   const [chosen, setChosen] = useState({ groups: [] as string[], policies: [] as string[] });
   const [managesKeys, setManagesKeys] = useState(false);
+  const [credential, setCredential] = useState<"key" | "password">("key");
+  const profile = useLoginProfile();
+  const withPassword = credential === "password";
   const groups = mode === "groups" ? chosen.groups : [];
   const policies = mode === "policies" ? chosen.policies : [];
   const inline = (): [string, string][] => [
     ...(mode === "folder" ? [["bucket-access", documentOf(checkedStatements(grants))] as [string, string]] : []),
-    ...(managesKeys ? [["own-keys", documentOf([ownKeys(name)])] as [string, string]] : []),
+    ...(managesKeys && !withPassword ? [["own-keys", documentOf([ownKeys(name)])] as [string, string]] : []),
   ];
   const command = () => {
     const holder = { kind: "User", name } as const;
     return [
-      minikv(["user", "add", name]),
+      minikv(["user", "add", name], { password: withPassword, temporary: withPassword && profile.temporary }),
       ...groups.map((group) => minikv(["group", "join", group, name])),
       ...policies.map((policy) => attachCommand(holder, policy)),
       ...inline().map(([policy, document]) => inlineCommand("put", holder, policy, document)),
@@ -60,23 +67,51 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
   };
   const onSubmit = async () => {
     const documents = inline();
+    const login = withPassword && profile.request(name);
     const holder = holderOf((await iam<{ User: User }>("CreateUser", { UserName: name })).User);
     const finish = async () => {
       for (const GroupName of groups) await iam("AddUserToGroup", { GroupName, UserName: name });
       for (const policy of policies) await attach(holder, policy);
       for (const [policy, document] of documents) await putInline(holder, policy, document);
+      if (login) {
+        await iam("CreateLoginProfile", login);
+        return;
+      }
       const made = await iam<{ AccessKey: AccessKey }>("CreateAccessKey", { UserName: name });
       showNewKey(`The user ${name} was created`, made.AccessKey);
     };
     await finishOrUndo(finish, () => iam("DeleteUser", { UserName: name, Force: true }));
   };
   return (
-    <FormDialog title="Create user" submit="Create user" wide command={command} onSubmit={onSubmit}>
-      <NameField
-        value={name}
-        onChange={setName}
-        hint="A person or an application. It gets an access key for S3 clients and for this console."
-      />
+    <FormDialog
+      title="Create user"
+      submit="Create user"
+      done={withPassword ? `The user was created, and signs in as ${signInName(name)}.` : undefined}
+      wide
+      command={command}
+      onSubmit={onSubmit}
+    >
+      <NameField value={name} onChange={setName} />
+      <div class="stack tight">
+        <h3>Credentials</h3>
+        <div>
+          <Segmented
+            label="Credentials"
+            value={credential}
+            onChange={setCredential}
+            options={[
+              ["key", "Access key"],
+              ["password", "Password"],
+            ]}
+          />
+        </div>
+        <p class="hint">
+          {withPassword
+            ? "For a person, who signs in to this console and can create access keys there."
+            : "For an application or an S3 client. The key also signs in to this console."}
+        </p>
+        {withPassword && profile.fields}
+      </div>
       <div class="stack tight">
         <h3>Permissions</h3>
         <div>
@@ -103,12 +138,14 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
           />
         )}
       </div>
-      <Checkbox
-        label="Let the user manage its own access keys"
-        hint="For example, to rotate them. New keys never have more permissions than the user."
-        value={managesKeys}
-        onChange={setManagesKeys}
-      />
+      {!withPassword && (
+        <Checkbox
+          label="Let the user manage its own access keys"
+          hint="For example, to rotate them. New keys never have more permissions than the user."
+          value={managesKeys}
+          onChange={setManagesKeys}
+        />
+      )}
     </FormDialog>
   );
 }

@@ -11,6 +11,7 @@ import { Page } from "../../ui/Page";
 import { Empty } from "../../ui/States";
 import type { Column } from "../../ui/Table";
 import { finishOrUndo } from "./CreateUser";
+import { AddFromDirectoryButton, DirectoryCard } from "./Directory";
 import { arn, type Group, holderOf, iam, listGroups, may, membersOf, pageOf } from "./iam";
 import { MembershipCard } from "./Members";
 import { attach, attachCommand, PoliciesCard, PolicyNames, policyOptions, TesterCard } from "./Permissions";
@@ -61,14 +62,14 @@ const columns: Column<Group>[] = [
     sort: (g) => g.GroupName.toLowerCase(),
     cell: (g) => (
       <NameLink icon={Users} to={pageOf("Group", g.GroupName)}>
-        {g.GroupName}
+        {g.DN ?? g.GroupName}
       </NameLink>
     ),
   },
   {
     title: "Members",
     cell: (g) => (
-      <Lazy load={async (s) => <Names names={(await membersOf(g.GroupName, s)).map((u) => u.UserName)} />} />
+      <Lazy load={async (s) => <Names names={(await membersOf(g.GroupName, s)).map((u) => u.Login ?? u.UserName)} />} />
     ),
   },
   { title: "Policies", cell: (g) => <PolicyNames holder={holderOf(g)} /> },
@@ -89,13 +90,23 @@ export function Groups() {
     </Button>
   );
   return (
-    <Page title="Groups" description="Users that share policies." command={minikv(["group", "list"])} actions={create}>
+    <Page
+      title="Groups"
+      description="Users that share policies."
+      command={minikv(["group", "list"])}
+      actions={
+        <>
+          <AddFromDirectoryButton kind="Group" />
+          {create}
+        </>
+      }
+    >
       <List
         label="Groups"
         query={query}
         columns={columns}
         rowKey={(g) => g.Arn}
-        text={(g) => g.GroupName}
+        text={(g) => [g.GroupName, g.DN].join(" ")}
         empty={
           <Empty
             icon={Users}
@@ -130,6 +141,7 @@ export function GroupPage({ name }: { name: string }) {
               <PoliciesCard holder={holderOf(group)} />
               <MembershipCard holder={holderOf(group)} />
             </div>
+            {group.DN && <DirectoryCard dn={group.DN} />}
             <TesterCard holder={holderOf(group)} />
           </>
         )}

@@ -9,7 +9,19 @@ import { Card } from "../../ui/Page";
 import { Empty, Loaded } from "../../ui/States";
 import { type Column, Table } from "../../ui/Table";
 import { runAction } from "../../ui/Toast";
-import { arn, groupsOf, type Holder, holderOf, iam, listGroups, listUsers, may, membersOf, pageOf } from "./iam";
+import {
+  arn,
+  groupsOf,
+  type Holder,
+  holderOf,
+  iam,
+  isFromLDAP,
+  listGroups,
+  listUsers,
+  may,
+  membersOf,
+  pageOf,
+} from "./iam";
 import { PolicyNames } from "./Permissions";
 import { AddDialog, NameLink } from "./parts";
 
@@ -24,6 +36,7 @@ export function MembershipCard({ holder }: { holder: Holder }) {
     (await (ofUser ? listGroups : listUsers)(signal))
       .map(holderOf)
       .filter(({ name }) => !query.data?.some((other) => other.name === name))
+      .filter(({ name }) => !(ofUser && isFromLDAP(name)))
       .map(({ name }) => ({ value: name, label: name }));
   const add = () =>
     openDialog(
@@ -56,6 +69,9 @@ export function MembershipCard({ holder }: { holder: Holder }) {
               label: "Remove from group",
               icon: UserMinus,
               needs: may("RemoveUserFromGroup", (ofUser ? other : holder).arn),
+              unavailable: isFromLDAP((ofUser ? other : holder).name)
+                ? "Change this in the LDAP directory."
+                : undefined,
               command: minikv(["group", "leave", ...pair(other.name)]),
               run: () =>
                 runAction(() => change("RemoveUserFromGroup", other.name), "The user was removed from the group."),
@@ -65,7 +81,8 @@ export function MembershipCard({ holder }: { holder: Holder }) {
       ),
     },
   ];
-  const button = (
+  const editable = ofUser || !isFromLDAP(holder.name);
+  const button = editable && (
     <Button icon={Plus} needs={may("AddUserToGroup", ofUser ? arn("group/*") : holder.arn)} onClick={add}>
       {ofUser ? "Add to groups" : "Add users"}
     </Button>
@@ -74,7 +91,7 @@ export function MembershipCard({ holder }: { holder: Holder }) {
     <Empty
       icon={icon}
       title={ofUser ? "Not in any group" : "No members"}
-      command={minikv(["group", "join", ...pair(ofUser ? "GROUP" : "USER")])}
+      command={editable ? minikv(["group", "join", ...pair(ofUser ? "GROUP" : "USER")]) : undefined}
     >
       The members of a group have all of its policies.
     </Empty>

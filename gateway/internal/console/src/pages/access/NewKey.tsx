@@ -1,6 +1,8 @@
 // The only place that shows a secret key: once, right after it was created.
+import { Download } from "lucide";
 import { useState } from "preact/hooks";
 import { quote } from "../../lib/command";
+import { saveFile } from "../../lib/export";
 import { session } from "../../lib/session";
 import { Button } from "../../ui/Button";
 import { CodeBlock } from "../../ui/Command";
@@ -61,10 +63,17 @@ function NewKey({ title, accessKey }: { title: string; accessKey: AccessKey }) {
   const clients = Object.keys(settings) as (keyof typeof settings)[];
   const [client, setClient] = useState<keyof typeof settings>("aws");
   const [hint, ...lines] = settings[client];
-  const done = (
+  const download = () => {
+    const { AccessKeyId: id, SecretAccessKey: secretKey } = accessKey;
+    // `mc alias import` reads this format.
+    const content = { url: session().s3_url, accessKey: id, secretKey, api: "s3v4", path: "auto" };
+    saveFile(`${id}.json`, "application/json", [JSON.stringify(content, null, 2)]);
+  };
+  const done = (<>
+    <Button icon={Download} onClick={download}>Download</Button>
     <Button kind="primary" onClick={useCloseDialog()}>
       I have saved the secret key
-    </Button>
+    </Button></>
   );
   return (
     <Dialog title={title} wide footer={done}>

@@ -10,24 +10,29 @@ import { Page } from "../../ui/Page";
 import { Empty, Notice } from "../../ui/States";
 import type { Column } from "../../ui/Table";
 import { runAction } from "../../ui/Toast";
-import { Status } from "../../ui/Values";
+import { Badge, Status } from "../../ui/Values";
 import { createUser } from "./CreateUser";
+import { AddFromDirectoryButton, DirectoryCard } from "./Directory";
 import { arn, groupsOf, holderOf, iam, keysOf, listUsers, may, pageOf, type User } from "./iam";
 import { isUsable, KeysCard } from "./Keys";
 import { MembershipCard } from "./Members";
+import { PasswordCard } from "./Password";
 import { PoliciesCard, PolicyNames, TesterCard } from "./Permissions";
 import { About, confirmDelete, created, Details, Lazy, List, NameLink, Names } from "./parts";
 
-const UserStatus = ({ user }: { user: User }) =>
-  user.Status ? <Status tone="warn">Disabled</Status> : <Status tone="good">Active</Status>;
+const lockedOut = (user: User) => (user.Status ? "Disabled" : user.NotInDirectory ? "Not in the directory" : "");
 
-function userItems({ UserName, Arn, Status: disabled }: User): MenuItem[] {
+const UserStatus = ({ user }: { user: User }) => (
+  <Status tone={lockedOut(user) ? "warn" : "good"}>{lockedOut(user) || "Active"}</Status>
+);
+
+function userItems({ UserName, Arn, DN, Status: disabled }: User): MenuItem[] {
   const unavailable = Arn === signedIn().arn ? "You are signed in as this user." : undefined;
   const remove = () =>
     confirmDelete({
       noun: "user",
       name: UserName,
-      warning: "Its access keys and inline policies are deleted too. Objects that it uploaded stay.",
+      warning: `Its access keys and inline policies are deleted too. Objects that it uploaded stay.${DN ? " It can sign in again through an LDAP group; disable it to prevent that." : ""}`,
       command: minikv(["user", "remove", UserName]),
       run: () => iam("DeleteUser", { UserName, Force: true }),
       leave: true,
@@ -52,14 +57,15 @@ function userItems({ UserName, Arn, Status: disabled }: User): MenuItem[] {
 const columns: Column<User>[] = [
   {
     title: "Name",
-    sort: (u) => u.UserName.toLowerCase(),
+    sort: (u) => (u.Login ?? u.UserName).toLowerCase(),
     cell: (u) => (
       <NameLink icon={UserIcon} to={pageOf("User", u.UserName)}>
-        {u.UserName}
+        {u.Login ?? u.UserName}
+        {u.DN && <Badge>LDAP</Badge>}
       </NameLink>
     ),
   },
-  { title: "Status", sort: (u) => u.Status ?? "", cell: (u) => <UserStatus user={u} /> },
+  { title: "Status", sort: lockedOut, cell: (u) => <UserStatus user={u} /> },
   {
     title: "Groups",
     cell: (u) => <Lazy load={async (s) => <Names names={(await groupsOf(u.UserName, s)).map((g) => g.GroupName)} />} />,
@@ -90,16 +96,21 @@ export function Users() {
   return (
     <Page
       title="Users"
-      description="People and applications that have access keys in this account."
+      description="People and applications that have access to this account."
       command={minikv(["user", "list"])}
-      actions={create}
+      actions={
+        <>
+          <AddFromDirectoryButton kind="User" />
+          {create}
+        </>
+      }
     >
       <List
         label="Users"
         query={query}
         columns={columns}
         rowKey={(u) => u.Arn}
-        text={(u) => u.UserName}
+        text={(u) => [u.UserName, u.Login, u.DN].join(" ")}
         empty={
           <Empty
             icon={UserIcon}
@@ -123,7 +134,7 @@ export function UserPage({ name }: { name: string }) {
   const found = query.error ? undefined : query.data;
   return (
     <Page
-      title={name}
+      title={found?.Login ?? name}
       parents={[{ label: "Users", href: href(["users"]) }]}
       badges={found && <UserStatus user={found} />}
       description={found && <About entity={found} />}
@@ -133,13 +144,23 @@ export function UserPage({ name }: { name: string }) {
       <Details query={query}>
         {(user) => (
           <>
-            {user.Status && <Notice tone="warn">This user is disabled. All of its access keys are refused.</Notice>}
+            {user.Status && (
+              <Notice tone="warn">
+                This user is disabled. It cannot sign in, and all of its access keys are refused.
+              </Notice>
+            )}
+            {user.NotInDirectory && (
+              <Notice tone="warn">
+                This user is no longer in the LDAP directory. All of its access keys are refused.
+              </Notice>
+            )}
             <div class="columns">
               <PoliciesCard holder={holderOf(user)} />
               <MembershipCard holder={holderOf(user)} />
             </div>
             <KeysCard owner={holderOf(user)} />
-            {!user.Status && <TesterCard holder={holderOf(user)} />}
+            {user.DN ? <DirectoryCard dn={user.DN} login={user.Login} /> : <PasswordCard user={user} />}
+            {!lockedOut(user) && <TesterCard holder={holderOf(user)} />}
           </>
         )}
       </Details>

@@ -12,10 +12,16 @@ interface Entity {
 export interface User extends Entity {
   UserName: string;
   Status?: "Inactive";
+  HasPassword?: boolean;
+  /** The other fields are set only for a user of the LDAP directory. */
+  DN?: string;
+  Login?: string;
+  NotInDirectory?: boolean;
 }
 
 export interface Group extends Entity {
   GroupName: string;
+  DN?: string;
 }
 
 export interface Role extends Entity {
@@ -57,6 +63,9 @@ export const holderOf = (entity: User | Group | Role): Holder => {
   if ("GroupName" in entity) return { kind: "Group", name: entity.GroupName, arn: entity.Arn };
   return { kind: "Role", name: entity.RoleName, arn: entity.Arn };
 };
+
+/** Whether a name was generated for a user or group of the LDAP directory. */
+export const isFromLDAP = (name: string): boolean => name.startsWith("ldap~");
 
 export const pageOf = (kind: Kind, name: string): string => href([`${kind.toLowerCase()}s`, name]);
 
@@ -116,6 +125,7 @@ const builtIn: Record<string, string> = {
   AmazonS3ReadOnlyAccess: "List and download in all buckets",
   IAMFullAccess: "Manage users, groups, roles and policies",
   IAMReadOnlyAccess: "See users, groups, roles and policies",
+  IAMUserSelfService: "Manage one's own access keys and password",
   diagnostics: "See the state of the store",
   writeonly: "Upload to all buckets",
 };
