@@ -178,6 +178,7 @@ func TestIAMActionPermissions(t *testing.T) {
 	require.Empty(t, code)
 
 	x.createEntities()
+	x.mustCall("CreateLoginProfile", "UserName=u&Password=long-password")
 	for _, name := range identity.Names(identity.IAM) {
 		row, known := iamRows[name]
 		if !assert.True(t, known, "%s has no row", name) {
@@ -275,5 +276,4 @@ func (x *iamFixture) createEntities() {
 		x.mustCall("Put"+noun+"Policy", who+"&PolicyName=own&PolicyDocument="+anyPolicy)
 	}
 	x.mustCall("CreateAccessKey", "UserName=u")
-	x.mustCall("CreateLoginProfile", "UserName=u&Password=long-password")
 }

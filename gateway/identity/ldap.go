@@ -127,7 +127,8 @@ func (d *Draft) ldapUsers() (all []*metapb.IdentityRow, err error) {
 			if row.Ldap == nil {
 				return all, nil
 			}
-			if after = row.Name; isCurrentLDAPRow(row) {
+			after = row.Name
+			if isCurrentLDAPRow(row) {
 				all = append(all, row)
 			}
 		}

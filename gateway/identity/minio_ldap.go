@@ -31,7 +31,8 @@ var minioLDAPActions = []Verb{
 				if err != nil {
 					return nil, err
 				}
-				if names[i] = row.GetLdap().GetDn(); k == users && row != nil && row == d.unstored.row {
+				names[i] = row.GetLdap().GetDn()
+				if k == users && row != nil && row == d.unstored.row {
 					all = append(all, row)
 				}
 			}
