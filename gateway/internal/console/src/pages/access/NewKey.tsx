@@ -69,11 +69,15 @@ function NewKey({ title, accessKey }: { title: string; accessKey: AccessKey }) {
     const content = { url: session().s3_url, accessKey: id, secretKey, api: "s3v4", path: "auto" };
     saveFile(`${id}.json`, "application/json", [JSON.stringify(content, null, 2)]);
   };
-  const done = (<>
-    <Button icon={Download} onClick={download}>Download</Button>
-    <Button kind="primary" onClick={useCloseDialog()}>
-      I have saved the secret key
-    </Button></>
+  const done = (
+    <>
+      <Button icon={Download} onClick={download}>
+        Download
+      </Button>
+      <Button kind="primary" onClick={useCloseDialog()}>
+        I have saved the secret key
+      </Button>
+    </>
   );
   return (
     <Dialog title={title} wide footer={done}>

@@ -1,1 +1,0 @@
-import{a}from"./chunk-VCNJAO2O.js";import"./chunk-NGCEBDWX.js";import"./chunk-GY6FF5G3.js";import"./chunk-M4DXFAIY.js";import"./chunk-6ZYHGINI.js";import"./chunk-23YMQF25.js";import"./chunk-VC546G43.js";import"./chunk-MTWOFVP4.js";import"./chunk-L7WBTB4O.js";export{a as createBucket};

@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-5DQFGW6G.js";import"./chunk-5U4MOYFQ.js";import"./chunk-RNGWNJOK.js";import"./chunk-RUXPMRKS.js";import"./chunk-J7SDSFOS.js";import"./chunk-6ZYHGINI.js";import"./chunk-ZTAOTI6X.js";import"./chunk-TNAGZYGV.js";import"./chunk-MNY5TSOW.js";import"./chunk-23YMQF25.js";import"./chunk-VC546G43.js";import"./chunk-L7WBTB4O.js";export{a as HowToGrow,b as Nodes};

@@ -1,1 +1,0 @@
-import{a,b,c,d,e,f}from"./chunk-TMJOMH5Z.js";import"./chunk-RNGWNJOK.js";import"./chunk-C5AXSXNF.js";import"./chunk-YEF2RY6J.js";import"./chunk-J7SDSFOS.js";import"./chunk-6ZYHGINI.js";import"./chunk-MNY5TSOW.js";import"./chunk-VC546G43.js";import"./chunk-L7WBTB4O.js";export{b as JobState,e as Progress,d as cancelJob,a as countsText,c as isActive,f as openRestore};

@@ -1,0 +1,1 @@
+var o=e=>`"${e.replace(/(^|[;\t\r\n])(?=[\s"]*[=+\-@＝＋－＠])/g,"$1'").replaceAll('"','""')}"`;function r(e,t,s){let n=URL.createObjectURL(new Blob(s,{type:t}));Object.assign(document.createElement("a"),{href:n,download:e}).click(),setTimeout(()=>URL.revokeObjectURL(n),6e4)}var i=(e,t)=>r(e,"text/csv",["\uFEFF",...t]);export{o as a,r as b,i as c};
