@@ -4,17 +4,24 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
@@ -56,28 +63,34 @@ func TestUploadsNameWhatTheySkip(t *testing.T) {
 	s.run(7, "cp", dir+"/good", "s3://photos/more")
 }
 
+// proxy returns the URL of a proxy of the S3 API that changes its responses.
+func (s shell) proxy(modify func(*http.Response) error) string {
+	server := httptest.NewServer(&httputil.ReverseProxy{
+		FlushInterval:  -1,
+		Rewrite:        func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(s.S3, "://") },
+		ModifyResponse: modify,
+	})
+	s.t.Cleanup(server.Close)
+	return server.URL
+}
+
 func TestBrokenDownloadResumesOrKeepsTheFile(t *testing.T) {
 	s := start(t, "unchanged", "replaced")
 	// The proxy ends each download after three bytes.
-	proxy := httptest.NewServer(&httputil.ReverseProxy{
-		FlushInterval: -1,
-		Rewrite:       func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(s.S3, "://") },
-		ModifyResponse: func(r *http.Response) error {
-			if r.Request.Method != http.MethodGet || r.StatusCode >= 300 || r.Header.Get("ETag") == "" {
-				return nil
-			}
-			defer r.Body.Close()
-			b, err := io.ReadAll(io.LimitReader(r.Body, 3))
-			r.Body = io.NopCloser(bytes.NewReader(b))
-			if strings.HasSuffix(r.Request.URL.Path, "replaced") {
-				return harness.PutKey(t.Context(), s.AWS(), "photos", "replaced", []byte("REPLACED"))
-			}
-			return err
-		},
+	proxy := s.proxy(func(r *http.Response) error {
+		if r.Request.Method != http.MethodGet || r.StatusCode >= 300 || r.Header.Get("ETag") == "" {
+			return nil
+		}
+		defer r.Body.Close()
+		b, err := io.ReadAll(io.LimitReader(r.Body, 3))
+		r.Body = io.NopCloser(bytes.NewReader(b))
+		if strings.HasSuffix(r.Request.URL.Path, "replaced") {
+			return harness.PutKey(t.Context(), s.AWS(), "photos", "replaced", []byte("REPLACED"))
+		}
+		return err
 	})
-	defer proxy.Close()
 	dir := tree(t, "unchanged", "replaced")
-	require.Contains(t, s.run(8, "cp -r s3://photos", dir, "--endpoint", proxy.URL).Err, "s3://photos/replaced: ")
+	require.Contains(t, s.run(8, "cp -r s3://photos", dir, "--endpoint", proxy).Err, "s3://photos/replaced: ")
 	require.Equal(t, map[string]string{"unchanged": "unchanged", "replaced": "local"}, filesIn(t, dir))
 }
 
@@ -103,4 +116,92 @@ func TestStreamsShowProgressAndCanBeInterrupted(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, uploads.Uploads)
 	require.True(t, string(data) == s.run(0, "cat photos/big").Out)
+}
+
+// The writer of the pipe is slow, and ends just before the reader gets its signal.
+func TestInterruptedPipelineStoresNothing(t *testing.T) {
+	s := start(t)
+	for _, line := range []string{"cp - s3://minikv/a", "cp /dev/stdin s3://minikv/b", "put c"} {
+		cmd := s.command(line)
+		in, err := cmd.StdinPipe()
+		require.NoError(t, err)
+		require.NoError(t, cmd.Start())
+		// The data exceeds the pipe's buffer, so the pauses begin when the command is reading.
+		writer := exec.CommandContext(t.Context(), "sh", "-c", `head -c 100000 /dev/zero; sleep 0.3; exec >&-; sleep 0.05; kill $0`, fmt.Sprint(cmd.Process.Pid))
+		writer.Stdout = in
+		require.NoError(t, errors.Join(writer.Start(), in.Close(), writer.Wait()))
+		if cmd.Wait() == nil {
+			t.Errorf("minikv %s succeeded", line)
+		}
+	}
+	require.Empty(t, s.keys("minikv"))
+}
+
+func TestPartialDownloadIsPrivateAndRemovedOnHangup(t *testing.T) {
+	s := start(t, "secret")
+	proxy := s.proxy(func(r *http.Response) error {
+		if r.Request.Method != http.MethodGet || r.Header.Get("ETag") == "" {
+			return nil
+		}
+		defer r.Body.Close()
+		stalled, w := io.Pipe()
+		context.AfterFunc(r.Request.Context(), func() { _ = w.Close() })
+		r.Body = stalled
+		return nil
+	})
+	dir := tree(t, "secret")
+	// A command would inherit an ignored SIGHUP (nohup), but does not inherit a handler.
+	_, stop := signal.NotifyContext(t.Context(), syscall.SIGHUP)
+	cmd := s.command("cp s3://photos/secret " + dir + " --endpoint " + proxy)
+	defer stop()
+	require.NoError(t, cmd.Start())
+	var parts []string
+	require.Eventually(t, func() bool {
+		parts, _ = filepath.Glob(dir + "/*.part.*")
+		return len(parts) > 0
+	}, time.Minute, 10*time.Millisecond)
+	part, err := os.Stat(parts[0])
+	require.NoError(t, err)
+	if part.Mode() != 0o600 {
+		t.Errorf("the partial file has the mode %s", part.Mode())
+	}
+	require.NoError(t, cmd.Process.Signal(syscall.SIGHUP))
+	require.Error(t, cmd.Wait())
+	require.Equal(t, map[string]string{"secret": "local"}, filesIn(t, dir))
+}
+
+func TestConcurrentDownloadsShareNewDirectories(t *testing.T) {
+	s := start(t)
+	for i := range 120 {
+		s.put("photos", fmt.Sprintf("%d/%s%d/", i/4, strings.Repeat("d/", 20), i))
+	}
+	for range 10 {
+		s.run(0, "cp -rq s3://photos", t.TempDir())
+	}
+}
+
+func TestLargeCopyStaysEncrypted(t *testing.T) {
+	s := start(t, "plain")
+	_, err := s.AWS().PutObject(t.Context(), &s3.PutObjectInput{Bucket: new("photos"), Key: new("secret"), Body: strings.NewReader("x"), ServerSideEncryption: "AES256"})
+	require.NoError(t, err)
+	// The proxy makes each object seem too large for CopyObject.
+	large := s.with("MINIKV_S3_ENDPOINT", s.proxy(func(r *http.Response) error {
+		if r.Request.Method == http.MethodHead {
+			r.Header.Set("Content-Length", "6000000000")
+		}
+		return nil
+	}))
+	large.run(0, "cp s3://photos/plain s3://photos/secret s3://photos/copy/")
+	require.Contains(t, s.run(0, "stat photos/copy/secret").Out, "AES256")
+	require.NotContains(t, s.run(0, "stat photos/copy/plain").Out, "AES256")
+
+	_, err = s.AWS().PutBucketEncryption(t.Context(), &s3.PutBucketEncryptionInput{
+		Bucket: new("photos"),
+		ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{Rules: []types.ServerSideEncryptionRule{
+			{ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: "aws:kms"}},
+		}},
+	})
+	require.NoError(t, err)
+	large.run(0, "cp s3://photos/secret s3://photos/copy/")
+	require.Contains(t, s.run(0, "stat photos/copy/secret").Out, "aws:kms")
 }

@@ -72,6 +72,7 @@ func TestMistakesChangeNothing(t *testing.T) {
 			"rb --force photos/dir", "mb Photos", "cp DIR/a photos/a", "cp DIR s3://photos", "cp s3://photos/dir DIR", "cp - s3://photos/",
 			"cp DIR/a DIR/b/a s3://photos/", "cp DIR/a DIR/b s3://photos/one", "cp -r s3://photos s3://photos/dir",
 			"cp s3://photos/a DIR --content-type a/b", "cat photos", "cat photos/a --json",
+			"undo restore --group 1", "undo restore photos --group 1 --to 1s", "undo restore photos --group 1 --user root",
 		},
 		3: {
 			"ls nosuch", "ls photos/x", "cat photos/x", "stat photos/x", "stat nosuch", "rm photos/x", "rm -r photos/di", "rb --force nosuch",
@@ -139,4 +140,19 @@ func TestVersionsAndHeaders(t *testing.T) {
 	s.run(0, "rm docs/a --version-id", first)
 	s.run(3, "cat docs/a --version-id", first)
 	require.Equal(t, "local", s.run(0, "cp s3://docs/a -").Out)
+}
+
+func TestMakeBucketLeavesAnUnlistableBucketAlone(t *testing.T) {
+	s := start(t)
+	bob := s.asUser("bob", `{"Effect":"Allow","Action":"s3:*","Resource":"*"},{"Effect":"Deny","Action":"s3:ListBucket","Resource":"*"}`)
+	bob.run(6, "mb photos --versioning")
+	require.Regexp(t, "versioning +off", s.run(0, "stat photos").Out)
+	bob.run(0, "mb fresh --versioning")
+}
+
+func TestListPointsAUserToTheirFolder(t *testing.T) {
+	bob := start(t, "bob/a").asUser("bob", `{"Effect":"Allow","Action":"s3:ListBucket","Resource":"*","Condition":{"StringLike":{"s3:prefix":"bob/*"}}}`)
+	require.Contains(t, bob.run(6, "ls photos").Err, "minikv buckets")
+	require.Contains(t, bob.run(6, "ls photos/bob").Err, "final slash")
+	bob.run(0, "ls photos/bob/")
 }

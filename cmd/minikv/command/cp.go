@@ -58,8 +58,10 @@ func newCp(e *env) *cobra.Command {
 		if job.Target == objects.Stream && !printer.dryRun {
 			return catObject(ctx, e, store, job.Sources[0])
 		}
+		ctx, stop := cancelOnHangup(ctx)
+		defer stop()
 		if job.Sources[0] == objects.Stream {
-			job.In = cancelableReader(ctx, e.in)
+			job.In = objects.ReadStream(ctx, e.in)
 		}
 		return printer.run(e, store, func(r *objects.Run) error { return r.Copy(ctx, &job) })
 	})

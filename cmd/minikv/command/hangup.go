@@ -44,6 +44,17 @@ func handleSIGHUP(ctx context.Context) (context.Context, <-chan struct{}) {
 	return ctx, reloads
 }
 
+// cancelOnHangup returns a context that SIGHUP cancels, unless the signal is ignored (nohup). It
+// lets a command remove its partial files and uploads when its terminal is closed.
+func cancelOnHangup(ctx context.Context) (context.Context, context.CancelFunc) {
+	if signal.Ignored(syscall.SIGHUP) {
+		return context.WithCancel(ctx)
+	}
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
+	context.AfterFunc(ctx, stop) // a second signal ends the process
+	return ctx, stop
+}
+
 // hasTerminal reports whether this process has a controlling terminal.
 func hasTerminal() bool {
 	f, err := os.Open("/dev/tty")

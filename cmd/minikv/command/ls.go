@@ -31,7 +31,11 @@ func newLs(e *env) *cobra.Command {
 	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
 		if len(*paths) > 0 {
 			p := (*paths)[0]
-			return about(p, store.List(ctx, p, in, func(entry s3client.Entry) error { return printEntry(e, p, in, entry) }))
+			err := store.List(ctx, p, in, func(entry s3client.Entry) error { return printEntry(e, p, in, entry) })
+			if s3client.Code(err) == "AccessDenied" && !strings.HasSuffix(p.Key, "/") {
+				err = fmt.Errorf("%w; if you may list only a folder, name it with its final slash: see minikv buckets", err)
+			}
+			return about(p, err)
 		}
 		if in != (objects.Scope{}) {
 			return usagef("--recursive and --versions need a bucket")

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
+	"minikv/cmd/minikv/internal/objects"
 )
 
 func newPut(e *env) *cobra.Command {
@@ -88,7 +89,7 @@ func conditions(ifMatch, ifNoneMatch string) http.Header {
 // unknown.
 func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, error) {
 	if name == "-" {
-		return cancelableReader(ctx, e.in), -1, nil
+		return objects.ReadStream(ctx, e.in), -1, nil
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -107,18 +108,6 @@ func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, 
 		return nil, 0, err
 	}
 	return f, st.Size(), nil
-}
-
-// cancelableReader returns a reader of r whose reads fail once ctx is done, even if a read of r
-// blocks forever, as it can on a terminal.
-func cancelableReader(ctx context.Context, r io.Reader) io.ReadCloser {
-	out, in := io.Pipe()
-	go func() {
-		_, err := io.Copy(in, r)
-		in.CloseWithError(err)
-	}()
-	context.AfterFunc(ctx, func() { in.CloseWithError(ctx.Err()) })
-	return out
 }
 
 func newGet(e *env) *cobra.Command {

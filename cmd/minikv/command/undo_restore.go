@@ -89,6 +89,9 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 		if q.To == "" && q.Group == "" && !q.Undelete || detach && !yes {
 			return usagef("a restore needs --to MOMENT or --group ID, and --no-wait needs --yes")
 		}
+		if q.Group != "" && (q.Bucket == "" || q.To != "" || q.Until != "" || q.Filtered() || q.Exact) {
+			return usagef("--group needs the BUCKET[/PREFIX] of minikv undo changes, and does not go with --to, --until, --key, --user, --lifecycle or --exact")
+		}
 		cl, err := conn.open()
 		if err != nil {
 			return err

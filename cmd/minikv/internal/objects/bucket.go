@@ -22,8 +22,13 @@ var ErrBucketExists = errors.New("the bucket exists already; choose another name
 // MakeBucket creates a bucket.
 func (s *Store) MakeBucket(ctx context.Context, name string, o BucketOptions) error {
 	// Creating one's own bucket again succeeds in us-east-1, and resets its ACL.
-	if _, err := s.client.SDK.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &name}); err == nil {
+	switch _, err := s.bucket(name).List(s3client.ListOptions{PageSize: 1}).Page(ctx); {
+	case err == nil:
 		return ErrBucketExists
+	case s3client.Code(err) == "AccessDenied":
+		return fmt.Errorf("the name belongs to a bucket that you may not list: %w", err)
+	case s3client.Code(err) != "NoSuchBucket":
+		return err
 	}
 	_, err := s.client.SDK.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &name, ObjectLockEnabledForBucket: &o.ObjectLock})
 	if s3client.Code(err) == "BucketAlreadyOwnedByYou" {

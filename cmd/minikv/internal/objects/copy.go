@@ -2,14 +2,18 @@ package objects
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"minikv/internal/s3client"
 )
 
 // Copy uploads, downloads or copies objects. c must have passed its Check. Unless r is a dry run,
@@ -39,6 +43,9 @@ func (r *Run) upload(ctx context.Context, c *Copy, item *Result) error {
 		}
 		defer f.Close()
 		body, name = f, item.Source.Key
+		if st, err := f.Stat(); err == nil && !st.Mode().IsRegular() {
+			body = ReadStream(ctx, f)
+		}
 	}
 	return r.put(ctx, c, item, body, http.Header{"Content-Type": {ContentType(name)}})
 }
@@ -65,17 +72,38 @@ func (r *Run) relay(ctx context.Context, c *Copy, item *Result) error {
 		}
 		h.Set(TaggingHeader, EncodeTags(tags.TagSet))
 	}
+	if out.ServerSideEncryption != "" {
+		if err := r.keepEncrypted(ctx, item.Target.Bucket, h); err != nil {
+			return err
+		}
+	}
 	return r.put(ctx, c, item, out.Body, h)
+}
+
+// keepEncrypted makes h request the store's key, unless the bucket's default is a KMS key. The
+// server does the same in CopyObject, but cannot know that an upload has an encrypted source.
+func (r *Run) keepEncrypted(ctx context.Context, bucket string, h http.Header) error {
+	var config struct {
+		Algorithm string `xml:"Rule>ApplyServerSideEncryptionByDefault>SSEAlgorithm"`
+	}
+	err := r.bucket(bucket).Properties(s3client.Entry{}, nil).Decode(ctx, "encryption", "ServerSideEncryptionConfiguration", &config)
+	if err != nil {
+		return fmt.Errorf("reading the default encryption of %s, which the copy of a large encrypted object needs: %w", bucket, err)
+	}
+	if !strings.HasPrefix(config.Algorithm, "aws:kms") {
+		h.Set("X-Amz-Server-Side-Encryption", "AES256")
+	}
+	return nil
 }
 
 func (r *Run) download(ctx context.Context, c *Copy, item *Result) error {
 	name := item.Target.Key
-	write := func(body io.Reader, finish Finisher) error {
+	write := func(body io.Reader, perm os.FileMode, finish Finisher) error {
 		// As with cp, a symbolic link that the user named is followed.
 		if destination, err := Resolve(name); err == nil {
 			name = destination
 		}
-		return WriteFile(name, body, finish)
+		return WriteFile(name, body, perm, finish)
 	}
 	if c.intoFolder() {
 		inside, err := Confine(c.Target.Key, name, item.Source.isFolder())
@@ -92,10 +120,15 @@ func (r *Run) download(ctx context.Context, c *Copy, item *Result) error {
 		return err
 	}
 	defer out.Body.Close()
-	return write(r.metered(out.Body, item), func(root *os.Root, part string) error {
-		// A file that is replaced keeps its permissions, so that a private one stays private.
-		if old, err := os.Stat(name); err == nil && old.Mode().IsRegular() {
-			if err := root.Chmod(part, old.Mode().Perm()); err != nil {
+	// A file that is replaced keeps its permissions, so that a private one is never readable by
+	// others, not even while it is downloaded.
+	perm, replaces := DefaultPerm, false
+	if old, err := os.Stat(name); err == nil && old.Mode().IsRegular() {
+		perm, replaces = old.Mode().Perm(), true
+	}
+	return write(r.metered(out.Body, item), perm, func(root *os.Root, part string) error {
+		if replaces { // the umask may have removed some
+			if err := root.Chmod(part, perm); err != nil {
 				return err
 			}
 		}

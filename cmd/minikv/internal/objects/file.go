@@ -13,6 +13,9 @@ import (
 // PartSuffix is the suffix of a file that is still being downloaded.
 const PartSuffix = ".part.minio"
 
+// DefaultPerm has the permissions of a new file, before the umask.
+const DefaultPerm fs.FileMode = 0o666
+
 // Resolve returns the absolute path of a name without symbolic links. The end of the path does not
 // have to exist.
 func Resolve(name string) (string, error) {
@@ -24,7 +27,8 @@ func Resolve(name string) (string, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return resolved, err
 	}
-	if _, err := os.Lstat(name); err == nil {
+	// A concurrent download may have created a directory of this name by now.
+	if st, err := os.Lstat(name); err == nil && st.Mode()&fs.ModeSymlink != 0 {
 		return "", fmt.Errorf("`%s` is a broken symbolic link", name)
 	}
 	return ResolveParent(name)
@@ -89,8 +93,9 @@ func (c ConfinedPath) Mkdir() error {
 // Finisher sets the attributes of a complete file in root, before the file gets its final name.
 type Finisher func(root *os.Root, name string) error
 
-// Write replaces the file once the new content is complete. finish may be nil.
-func (c ConfinedPath) Write(body io.Reader, finish Finisher) error {
+// Write replaces the file once the new content is complete. The partial file is created with perm.
+// finish may be nil.
+func (c ConfinedPath) Write(body io.Reader, perm fs.FileMode, finish Finisher) error {
 	root, err := c.open()
 	if err != nil {
 		return err
@@ -100,7 +105,7 @@ func (c ConfinedPath) Write(body io.Reader, finish Finisher) error {
 		return err
 	}
 	part := filepath.Join(filepath.Dir(c.rel), rand.Text()+PartSuffix)
-	f, err := root.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	f, err := root.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
 	if err != nil {
 		return err
 	}
@@ -118,7 +123,7 @@ func (c ConfinedPath) Write(body io.Reader, finish Finisher) error {
 }
 
 // WriteFile writes a file that the user named. It may be a device or a pipe, such as /dev/stdout.
-func WriteFile(name string, body io.Reader, finish Finisher) error {
+func WriteFile(name string, body io.Reader, perm fs.FileMode, finish Finisher) error {
 	if st, err := os.Stat(name); err == nil && !st.Mode().IsRegular() {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
 		if err != nil {
@@ -127,5 +132,5 @@ func WriteFile(name string, body io.Reader, finish Finisher) error {
 		_, err = io.Copy(f, body)
 		return errors.Join(err, f.Close())
 	}
-	return ConfinedPath{filepath.Dir(name), filepath.Base(name)}.Write(body, finish)
+	return ConfinedPath{filepath.Dir(name), filepath.Base(name)}.Write(body, perm, finish)
 }

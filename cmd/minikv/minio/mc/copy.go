@@ -60,7 +60,7 @@ func (u *uploadFlags) copy(ctx context.Context, j job) error {
 		maps.Copy(attrs, parseAttrs(h))
 	}
 	if j.folder == "" {
-		return objects.WriteFile(j.to.key, body, attrs.apply)
+		return objects.WriteFile(j.to.key, body, objects.DefaultPerm, attrs.apply)
 	}
 	c, err := objects.Confine(j.folder, j.to.key, j.from.isMarker())
 	if err != nil {
@@ -69,7 +69,7 @@ func (u *uploadFlags) copy(ctx context.Context, j job) error {
 	if j.from.isMarker() {
 		return c.Mkdir()
 	}
-	return c.Write(body, attrs.apply)
+	return c.Write(body, objects.DefaultPerm, attrs.apply)
 }
 
 // read opens the source of a job, and returns the headers that the copy inherits.

@@ -129,14 +129,13 @@ func (s *session) pipe() *cobra.Command {
 		case err != nil:
 			return err
 		case p.store == nil:
-			err = objects.WriteFile(p.key, s.in, nil)
+			err = objects.WriteFile(p.key, s.in, objects.DefaultPerm, nil)
 		case p.key == "":
 			err = errNoKey
 		default:
 			h := http.Header{"Content-Type": {objects.ContentType(p.key)}}
 			maps.Copy(h, u.headers)
-			// The wrapper hides the Seek method, which fails on a pipe.
-			err = u.put(ctx, p, struct{ io.Reader }{s.in}, 0, h)
+			err = u.put(ctx, p, objects.ReadStream(ctx, s.in), 0, h)
 		}
 		return unable(err, "write to `%s`", args[0])
 	})
