@@ -42,7 +42,7 @@ test("a person gets a temporary password, replaces it, and creates an access key
   await expect(page.getByText("A password has 8 to 128 characters")).toBeVisible();
   await typeTwice(page, "Password", "temporary password");
   await click(page, "Create user");
-  await expect(page.getByText("signs in as ann")).toBeVisible();
+  await expect(page.getByText("signs in as ann").last()).toBeVisible();
   expect(await store.run("minikv key list ann")).not.toContain("AKIA");
   await accountMenu(page, "Sign out");
 
@@ -55,7 +55,7 @@ test("a person gets a temporary password, replaces it, and creates an access key
   await page.getByLabel("Old password").fill("second password");
   await typeTwice(page, "New password", "third password");
   await click(page, "Change password");
-  await expect(page.getByText("Your password was changed")).toBeVisible();
+  await expect(page.getByText("Your password was changed").last()).toBeVisible();
   const key = await downloadOwnKey(page);
   expect(await store.run(`aws --endpoint-url ${store.first.s3URL} s3 ls`, key)).toContain("photos");
 
@@ -96,7 +96,8 @@ test("a member of an LDAP group signs in and creates an access key", async ({ pa
       await click(page, "Sign in");
       if (login === "ann") await expect(page.getByText("No policy is attached")).toBeVisible();
     }
-    expect((await store.s3("PUT", "photos", "", { as: await downloadOwnKey(page) })).status).toBe(200);
+    await store.s3("PUT", "photos", "", { as: await downloadOwnKey(page) });
+    expect(await store.run("minikv ls")).toContain("photos");
   } finally {
     directory.stop();
   }

@@ -161,7 +161,6 @@ func startVictim(t *testing.T) *victim {
 	identities.mustCall("CreateUser", "UserName=secret-user")
 	identities.mustCall("AttachUserPolicy", "UserName=ldap:u&PolicyArn=p")
 	identities.mustCall("AttachUserPolicy", "UserName=ldap:secret-login&PolicyArn=p")
-	identities.mustCall("CreateLoginProfile", "UserName=u&Password=long-password")
 	trust := fmt.Sprintf(`{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":%q}}`, v.account)
 	require.Empty(t, v.IAM(v.root.Caller, nil, "CreateRole", "RoleName", "hers", "AssumeRolePolicyDocument", policyOf(trust)))
 	v.admin("kms/CreateKey", `{"Name":"hers"}`)

@@ -12,6 +12,7 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/identity"
+	"minikv/internal/object"
 )
 
 // iamActionRow is a request for an IAM action, and the result that each kind of caller should get.
@@ -178,7 +179,6 @@ func TestIAMActionPermissions(t *testing.T) {
 	require.Empty(t, code)
 
 	x.createEntities()
-	x.mustCall("CreateLoginProfile", "UserName=u&Password=long-password")
 	for _, name := range identity.Names(identity.IAM) {
 		row, known := iamRows[name]
 		if !assert.True(t, known, "%s has no row", name) {
@@ -276,4 +276,7 @@ func (x *iamFixture) createEntities() {
 		x.mustCall("Put"+noun+"Policy", who+"&PolicyName=own&PolicyDocument="+anyPolicy)
 	}
 	x.mustCall("CreateAccessKey", "UserName=u")
+	if x.Gateway == nil || x.Gateway.Identities.HasLevel(object.LevelSignIn) { // one test uses an older store
+		x.mustCall("CreateLoginProfile", "UserName=u&Password=long-password")
+	}
 }

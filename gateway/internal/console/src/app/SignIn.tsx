@@ -133,7 +133,8 @@ export function SignInPage({ failure }: { failure: string }) {
         </div>
         <SignInForm failure={failure} />
       </div>
-      {session().key_sign_in && (
+      {/* Beside the LDAP form, this hint would invite sending root's secret to the directory. */}
+      {session().key_sign_in && !session().ldap && (
         <p class="muted small">
           First time here? The root user's keys are MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD, or in credentials.json in
           the data directory.
