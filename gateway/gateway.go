@@ -65,7 +65,8 @@ type Gateway struct {
 	closers   []func() // in the order of opening; Close runs them in reverse
 	closeOnce sync.Once
 
-	restBucketLacksSpace atomic.Bool // a full disk has prevented creating the REST bucket
+	storeID              atomic.Value // a string, once the store is open
+	restBucketLacksSpace atomic.Bool  // a full disk has prevented creating the REST bucket
 }
 
 // Open starts a gateway and returns once it serves requests. The REST port serves health checks

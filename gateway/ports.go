@@ -35,6 +35,10 @@ func (g *Gateway) serveREST() {
 	if opt.S3 != nil {
 		// If the address has no port number, S3Port stays empty and error messages omit it.
 		_, cfg.S3Port, _ = net.SplitHostPort(opt.S3.Addr().String())
+		cfg.StoreID = func() string {
+			id, _ := g.storeID.Load().(string)
+			return id
+		}
 	}
 	guard := door.Guard
 	if opt.Console != nil {

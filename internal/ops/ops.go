@@ -230,3 +230,7 @@ func (c chunkWriter) Write(p []byte) (n int, err error) {
 // S3PortHeader is the response header in which the REST API names the S3 port of its node: at
 // /health/live, and when it refuses a request that was meant for S3.
 const S3PortHeader = "X-Minikv-S3-Port"
+
+// StoreHeader has the ID of the store, beside S3PortHeader and in the health checks of the S3 port.
+// The command line compares the two, because a container's ports may be mapped to other numbers.
+const StoreHeader = "X-Minikv-Store"

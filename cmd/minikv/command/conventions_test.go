@@ -43,6 +43,9 @@ var commandExceptions = map[string]struct {
 	"worker ack":    {add: []string{"x"}},
 	"doctor cas":    {ends: map[int]int{ExitDenied: ExitUnavailable, ExitNotFound: ExitUnavailable}, why: "5 says that it could not look"},
 
+	"user password change": {ends: map[int]int{ExitUnavailable: ExitUsage, ExitDenied: ExitUsage, ExitNotFound: ExitUsage},
+		why: "it first reads the passwords, and standard input is empty here"},
+
 	"remote set":     {add: []string{"--bandwidth", "1MiB"}},
 	"replicate rm":   {add: []string{"--all"}},
 	"replicate skip": {add: []string{"--all"}},

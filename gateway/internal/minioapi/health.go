@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/ops"
 	"minikv/sigv4"
 )
 
@@ -64,6 +65,7 @@ func (c *healthCall) Handle() (err error) {
 			return errs.WrapKind("gateway.health", errs.Unavailable, err)
 		}
 	}
+	c.Header().Set(ops.StoreHeader, c.Port.Notify.DeploymentID())
 	c.SendEmpty(http.StatusOK)
 	return nil
 }

@@ -4,29 +4,29 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"net/url"
 	"sync/atomic"
 
+	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/internal/s3client"
 )
 
 // Connect connects to a store. cfg.URL is the address of its S3 API or of its REST API.
 func Connect(ctx context.Context, cfg s3client.Config) (*Store, error) {
-	var s3Port atomic.Value
+	var isREST atomic.Bool
 	watched := cfg
 	watched.HTTP = func(r *http.Request) (*http.Response, error) {
 		resp, err := cfg.HTTP(r)
 		if err == nil && resp.Header.Get(ops.S3PortHeader) != "" {
-			s3Port.Store(resp.Header.Get(ops.S3PortHeader))
+			isREST.Store(true)
 		}
 		return resp, err
 	}
 	client, err := s3client.Open(ctx, watched)
-	if port, isREST := s3Port.Load().(string); isREST {
-		u, _ := s3client.ParseURL(cfg.URL) // Open has checked it
-		cfg.URL = withPort(u, port)
-		client, err = s3client.Open(ctx, cfg)
+	if isREST.Load() {
+		if cfg.URL, err = FindS3(ctx, cfg.HTTP, cfg.URL); err == nil {
+			client, err = s3client.Open(ctx, cfg)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -34,28 +34,45 @@ func Connect(ctx context.Context, cfg s3client.Config) (*Store, error) {
 	return &Store{client}, nil
 }
 
-// FindS3 returns the URL of the S3 API of the node whose REST API is at endpoint. It asks the node,
-// because the default port may belong to another store on the same machine.
+// FindS3 returns the URL of the S3 API of the node whose REST API is at endpoint. It asks the node for
+// the port, and checks it, because that port may belong to another store on the same machine.
 func FindS3(ctx context.Context, send s3client.HTTP, endpoint string) (string, error) {
 	u, err := s3client.ParseURL(endpoint)
 	if err != nil {
 		return "", err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String()+"/health/live", nil)
+	const remedy = "set MINIKV_S3_ENDPOINT or --endpoint to the URL of the S3 API"
+	rest, err := checkHealth(ctx, send, u.String()+"/health/live")
 	if err != nil {
 		return "", err
+	}
+	port, store := rest.Header.Get(ops.S3PortHeader), rest.Header.Get(ops.StoreHeader)
+	switch {
+	case port == "":
+		return "", usagef("%s answers %s and names no S3 port; %s", u, rest.Status, remedy)
+	case store == "":
+		return "", errs.E("", errs.Unavailable, "%s is starting and has not reached the store yet; see minikv status", u)
+	}
+	found := u.Scheme + "://" + net.JoinHostPort(u.Hostname(), port)
+	s3, err := checkHealth(ctx, send, found+"/minio/health/live")
+	if err != nil {
+		return "", err
+	}
+	if s3.Header.Get(ops.StoreHeader) != store {
+		return "", usagef("%s names the S3 port %s, but the server at %s is not the same store; %s", u, port, found, remedy)
+	}
+	return found, nil
+}
+
+// checkHealth sends a GET without credentials, and returns the response with its body closed.
+func checkHealth(ctx context.Context, send s3client.HTTP, url string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
 	}
 	resp, err := send(req)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	defer resp.Body.Close()
-	if port := resp.Header.Get(ops.S3PortHeader); port != "" {
-		return withPort(u, port), nil
-	}
-	return "", usagef("%s answers %s and names no S3 port; set MINIKV_S3_ENDPOINT or --endpoint to the URL of the S3 API", u, resp.Status)
-}
-
-func withPort(u *url.URL, port string) string {
-	return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), port)
+	return resp, resp.Body.Close()
 }
