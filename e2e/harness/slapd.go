@@ -114,6 +114,11 @@ func (s *Slapd) Delete(dn string) {
 	s.change(func(conn *ldap.Conn) error { return conn.Del(ldap.NewDelRequest(dn, nil)) })
 }
 
+// Rename gives an entry a new first component. The entry keeps its UUID.
+func (s *Slapd) Rename(dn, rdn string) {
+	s.change(func(conn *ldap.Conn) error { return conn.ModifyDN(ldap.NewModifyDNRequest(dn, rdn, true, "")) })
+}
+
 // Set replaces the values of an entry's attribute.
 func (s *Slapd) Set(dn, attribute string, values ...string) {
 	modify := ldap.NewModifyRequest(dn, nil)

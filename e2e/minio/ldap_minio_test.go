@@ -143,6 +143,7 @@ func TestLDAPImportGrantsNothingMore(t *testing.T) {
 
 	target := ldapStore{harness.Start(t, harness.Options{Env: directory.Env()}), t}
 	target.must("policy", "add", "no-writes", writePolicy(t, `{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}`))
+	target.must("policy", "attach", "readonly", "--user", "ldap:bob") // the Deny must still arrive
 	r = storePair{source.Node, target.Node}.run(t, "import", "--from", source.S3, "--users")
 	require.Equal(t, 8, r.Code, r.Out+r.Err)
 	require.Contains(t, r.Out, "blocked-by-import")

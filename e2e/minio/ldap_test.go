@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -304,6 +305,62 @@ func TestLDAPUsersLeaveAndReturn(t *testing.T) {
 	require.Equal(t, "r", s.access(s.signIn("ann"), "k"))
 	require.Empty(t, s.access(ann, "k"))
 	require.Equal(t, 2, strings.Count(s.must("user", "list"), "ldap~ann-"))
+}
+
+// TestLDAPRestrictionsFollowThePerson changes entries between two rounds of the worker.
+func TestLDAPRestrictionsFollowThePerson(t *testing.T) {
+	t.Parallel()
+	arnOf := func(s ldapStore, login string) string {
+		var shown struct{ User struct{ Arn string } }
+		require.NoError(s.t, json.Unmarshal([]byte(s.must("user", "show", "ldap:"+login, "--json")), &shown))
+		return shown.User.Arn
+	}
+	deny := func(s ldapStore, arn string) error {
+		_, err := s.AWS().PutBucketPolicy(s.t.Context(), &s3.PutBucketPolicyInput{Bucket: new("shared"), Policy: new(
+			`{"Statement":{"Effect":"Deny","Principal":{"AWS":"` + arn + `"},"Action":"s3:PutObject","Resource":"arn:aws:s3:::shared/*"}}`)})
+		return err
+	}
+	for name, test := range map[string]func(s ldapStore, directory *harness.Slapd, arn string){
+		"a new entry has a new ARN, and commands reach it": func(s ldapStore, directory *harness.Slapd, arn string) {
+			directory.Delete(harness.UserDN("bob"))
+			directory.AddUser("bob")
+			s.must("user", "disable", "ldap:bob")
+			_, err := s.assume("bob", "bob-password")
+			require.ErrorContains(s.t, err, "disabled")
+			require.NotEqual(s.t, arn, arnOf(s, "bob"))
+		},
+		"a disabled user stays disabled under another DN": func(s ldapStore, directory *harness.Slapd, _ string) {
+			s.must("user", "disable", "ldap:bob")
+			directory.Rename(harness.UserDN("bob"), "uid=robert")
+			directory.Set(devGroup, "member", harness.UserDN("robert"))
+			_, err := s.assume("robert", "bob-password")
+			require.ErrorContains(s.t, err, "disabled")
+			s.must("user", "enable", "ldap:robert")
+			_, err = s.assume("robert", "bob-password")
+			require.NoError(s.t, err)
+		},
+		"the Deny of a bucket survives user remove": func(s ldapStore, _ *harness.Slapd, arn string) {
+			require.NoError(s.t, deny(s, arn))
+			old := s.signIn("bob")
+			s.must("user", "remove", "ldap:bob")
+			require.Equal(s.t, "r", s.access(s.signIn("bob"), "k"))
+			require.Empty(s.t, s.access(old, "k"))
+		},
+		"a principal that cannot exist is refused": func(s ldapStore, _ *harness.Slapd, arn string) {
+			for _, name := range []string{"/ldap:bob", "/ldap~bob"} {
+				require.ErrorContains(s.t, deny(s, path.Dir(arn)+name), "ldap:username")
+			}
+		},
+		"an organizational unit is not a group": func(s ldapStore, _ *harness.Slapd, _ string) {
+			s.refuses("cannot be found", "policy", "attach", "readonly", "--group", "ldap:"+harness.LDAPGroups)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, directory := startWithLDAP(t, "--ldap.sync-interval=1h")
+			s.signIn("bob")
+			test(s, directory, arnOf(s, "bob"))
+		})
+	}
 }
 
 func TestLDAPOutageChangesNothing(t *testing.T) {

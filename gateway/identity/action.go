@@ -343,7 +343,7 @@ func (d *Draft) Page(kind uint32, after string, limit uint32) (rows []*metapb.Id
 // Put adds a new or changed identity to the changes to commit.
 func (d *Draft) Put(row *metapb.IdentityRow) {
 	if row == d.unstored.row {
-		if d.unstored.replaces != nil { // it must give up its name first
+		if d.unstored.replaces != nil {
 			d.Put(d.unstored.replaces)
 		}
 		d.unstored = unstoredRow{}

@@ -2,18 +2,21 @@ package identity
 
 import (
 	"context"
+	"path"
 	"regexp"
 	"strings"
 
 	"minikv/gateway/iam/policy"
+	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
 var (
-	ownerARN   = regexp.MustCompile(`^arn:aws:iam::([0-9]{12}):(user|role)(/.*/|/)([^/]+)$`)
-	sessionARN = regexp.MustCompile(`^arn:aws:sts::([0-9]{12}):assumed-role/([^/]+)/([^/]+)$`)
+	ownerARN     = regexp.MustCompile(`^arn:aws:iam::([0-9]{12}):(user|role)(/.*/|/)([^/]+)$`)
+	ldapUserName = regexp.MustCompile(`^ldap~.*-[0-9a-f]{16}-[0-9a-f]{6}$`)
+	sessionARN   = regexp.MustCompile(`^arn:aws:sts::([0-9]{12}):assumed-role/([^/]+)/([^/]+)$`)
 )
 
 // Bind maps the ARNs of the users, roles and sessions that a policy names to their unique IDs, for
@@ -24,6 +27,10 @@ func (x *Directory) Bind(ctx context.Context, p *policy.Policy) (map[string]stri
 		return ids, nil
 	}
 	for _, arn := range p.Names() {
+		if name := path.Base(arn); IsLDAPName(name) && !ldapUserName.MatchString(name) {
+			return nil, s3.Errorf(s3.CodeMalformedPolicy, "Invalid principal in policy: %s. "+
+				"Name an LDAP user by the ARN that minikv user show prints, or with a condition on ldap:username.", arn)
+		}
 		id, err := x.idOf(ctx, arn)
 		if err != nil {
 			return nil, err

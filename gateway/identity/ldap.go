@@ -9,7 +9,9 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/base32"
 	"encoding/hex"
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,7 +36,8 @@ const ldapConnsMax = 16
 
 var notInLDAPName = regexp.MustCompile(`[^a-z0-9._]+`)
 
-// ldapName returns the name of the row for a DN, such as ldap~ann-0123456789abcdef.
+// ldapName returns the name of the group with a DN, such as ldap~dev-0123456789abcdef. The name of
+// a user has a further suffix, because several people can have a DN one after the other.
 func ldapName(dn string) string {
 	normalized := cmp.Or(ldap.NormalizeDN(dn), dn)
 	sum := sha256.Sum256([]byte(normalized))
@@ -78,8 +81,8 @@ func (x *Directory) askLDAP(ctx context.Context, f func(*ldap.Conn) error) error
 }
 
 // lookUp returns the user, group or role with a name, or nil. Unlike Named, it validates the name
-// and understands LDAPPrefix. The row of a directory entry may not be stored yet. If lookUp has to
-// ask the directory, it first authorizes the action on the resource arn.
+// and understands LDAPPrefix. The row of a directory entry may not be stored yet. lookUp asks the
+// directory only if the caller may perform the action on the resource arn.
 func (d *Draft) lookUp(k kind, name, arn string) (*metapb.IdentityRow, error) {
 	entry, ofLDAP := strings.CutPrefix(name, LDAPPrefix)
 	if !ofLDAP || k == roles {
@@ -89,48 +92,59 @@ func (d *Draft) lookUp(k kind, name, arn string) (*metapb.IdentityRow, error) {
 		return d.Named(k.number, name)
 	}
 	stored, err := d.storedLDAPRow(k, entry)
-	if err != nil || stored != nil && !stored.Ldap.Missing || d.dir.root == nil || d.dir.root().CanonicalID != d.change.Account {
+	if err != nil || stored != nil && k == groups || d.dir.root == nil || d.dir.root().CanonicalID != d.change.Account {
 		return stored, err
 	}
-	if err := d.May(arn); err != nil {
-		return nil, err
+	// The login or DN may have passed to another person since the last round of the worker.
+	var row *metapb.IdentityRow
+	if err = d.May(arn); err == nil {
+		row, err = d.fetchLDAPRow(k, entry)
 	}
-	row, err := d.fetchLDAPRow(k, entry)
-	if row == nil && stored != nil { // an administrator can still inspect and remove a former user
+	// A stored user can still be managed during an outage, and after it has left the directory.
+	if _, refused := errors.AsType[*Error](err); row == nil && stored != nil && (err == nil || refused) {
 		return stored, nil
 	}
 	return row, err
 }
 
-// storedLDAPRow returns the stored row for a DN or login, or nil unless there is exactly one.
-func (d *Draft) storedLDAPRow(k kind, entry string) (*metapb.IdentityRow, error) {
-	if k == groups || ldap.NormalizeDN(entry) != "" {
+// storedLDAPRow returns the stored row for a DN or login, or nil if there is none or it is
+// ambiguous. It prefers a user who is in the directory.
+func (d *Draft) storedLDAPRow(k kind, entry string) (row *metapb.IdentityRow, err error) {
+	var rows []*metapb.IdentityRow
+	switch {
+	case k == groups:
 		return d.Named(k.number, ldapName(entry))
+	case ldap.NormalizeDN(entry) != "":
+		rows, err = d.usersNamed(ldapName(entry))
+	default:
+		rows, err = d.ldapUsers()
+		rows = slices.DeleteFunc(rows, func(row *metapb.IdentityRow) bool { return ldap.Fold(row.Ldap.Login) != ldap.Fold(entry) })
 	}
-	rows, err := d.ldapUsers()
-	rows = slices.DeleteFunc(rows, func(row *metapb.IdentityRow) bool { return ldap.Fold(row.Ldap.Login) != ldap.Fold(entry) })
+	if len(rows) > 1 {
+		rows = slices.DeleteFunc(rows, func(row *metapb.IdentityRow) bool { return row.Ldap.Missing })
+	}
 	if err != nil || len(rows) != 1 {
 		return nil, err
 	}
 	return rows[0], nil
 }
 
-// ldapUsers returns the stored directory users, without those whose DN has passed to a new entry.
-func (d *Draft) ldapUsers() (all []*metapb.IdentityRow, err error) {
-	// The first page is short, because most stores have no such users.
-	for after, limit, more := ldapNamePrefix, uint32(1), true; more; limit = pageMax {
+// ldapUsers returns all stored directory users.
+func (d *Draft) ldapUsers() ([]*metapb.IdentityRow, error) { return d.usersNamed(ldapNamePrefix) }
+
+// usersNamed returns the users whose names begin with prefix and are longer.
+func (d *Draft) usersNamed(prefix string) (all []*metapb.IdentityRow, err error) {
+	// The first page is short, because there is usually one such user or none.
+	for after, limit, more := prefix, uint32(2), true; more; limit = pageMax {
 		var rows []*metapb.IdentityRow
 		if rows, more, err = d.Page(object.KindUser, after, limit); err != nil {
 			return nil, err
 		}
 		for _, row := range rows {
-			if row.Ldap == nil {
+			if !strings.HasPrefix(row.Name, prefix) {
 				return all, nil
 			}
-			after = row.Name
-			if isCurrentLDAPRow(row) {
-				all = append(all, row)
-			}
+			all, after = append(all, row), row.Name
 		}
 	}
 	return all, nil
@@ -149,10 +163,6 @@ func (d *Draft) takeNameFromLDAP(k kind, name string) error {
 		}
 	}
 	return err
-}
-
-func isCurrentLDAPRow(row *metapb.IdentityRow) bool {
-	return row.Ldap != nil && row.Name == ldapName(row.Ldap.Dn)
 }
 
 // fetchLDAPRow returns the row for the directory's entry with a DN or login, or nil if the
@@ -192,8 +202,7 @@ func (d *Draft) fetchLDAPRow(k kind, entry string) (*metapb.IdentityRow, error) 
 // unstoredRow is the row of a directory entry that is stored only if the action calls Put with it.
 type unstoredRow struct {
 	row *metapb.IdentityRow
-	// replaces is the row of an earlier entry with the same DN, or nil. It is kept under another
-	// name, so that an administrator can still see its policies and keys.
+	// replaces is the row of an earlier entry with the same DN, which is locked out, or nil.
 	replaces *metapb.IdentityRow
 }
 
@@ -207,28 +216,38 @@ func (d *Draft) newLDAPRow(k kind, entry *metapb.LdapEntry) *metapb.IdentityRow 
 // ldapUserRow returns the row for a user of the directory, with the directory's current data, and
 // reports whether that differs from what is stored.
 func (d *Draft) ldapUserRow(user *ldap.User) (row *metapb.IdentityRow, changed bool, err error) {
-	old, err := d.Named(object.KindUser, ldapName(user.DN))
+	sameDN, err := d.usersNamed(ldapName(user.DN))
 	if err != nil {
 		return nil, false, err
 	}
-	if old != nil && isSameUser(old.Ldap, user) {
+	var replaces *metapb.IdentityRow
+	for _, old := range sameDN {
 		stored := old.Ldap
 		old.Ldap = updatedEntry(stored, user)
-		return old, !proto.Equal(stored, old.Ldap), nil
+		if !old.Ldap.Missing {
+			return old, !proto.Equal(stored, old.Ldap), nil
+		}
+		if !stored.Missing {
+			replaces = old
+		}
 	}
 	row = d.newLDAPRow(users, updatedEntry(new(metapb.LdapEntry), user))
-	row.Attached = []string{iam.SelfService}
-	if old != nil {
-		old.Name, old.Ldap = old.Name+"-"+strings.ToLower(old.Id[len(old.Id)-8:]), updatedEntry(old.Ldap, nil)
-		d.unstored.replaces = old
-	}
-	return row, true, nil
+	row.Attached, d.unstored.replaces = []string{iam.SelfService}, replaces
+	// Policies of buckets and the history refer to the name and the ID. Both are therefore new for a
+	// new entry, and the same for a user who signs in again after an administrator removed the row.
+	sum := sha256.Sum256([]byte(row.Account + " " + row.Name + " " + cmp.Or(user.UUID, rand.Text())))
+	row.Name, row.Id = row.Name+"-"+hex.EncodeToString(sum[:3]), users.prefix+base32.StdEncoding.EncodeToString(sum[:10])
+
+	// Moving an entry must not enable a user whom an administrator has disabled.
+	all, err := d.ldapUsers()
+	row.Disabled = user.UUID != "" && slices.ContainsFunc(all, func(old *metapb.IdentityRow) bool { return old.Disabled && old.Ldap.Uuid == user.UUID })
+	return row, true, err
 }
 
 // isSameUser reports whether user, which may be nil, is the entry that was stored, and not a new
-// one with the same DN.
+// one with the same DN. If the UUID cannot be read, a user keeps its access but cannot regain it.
 func isSameUser(stored *metapb.LdapEntry, user *ldap.User) bool {
-	return user != nil && (stored.Uuid == user.UUID || stored.Uuid == "" || user.UUID == "")
+	return user != nil && (stored.Uuid == user.UUID || stored.Uuid == "" || user.UUID == "" && !stored.Missing)
 }
 
 // updatedEntry returns what to store for a user, given the directory's entry at its DN or nil.

@@ -138,7 +138,7 @@ func (x *Directory) storeLDAPChanges(ctx context.Context, ids []string, changes 
 		rows, err := d.ByID(ids...)
 		for _, row := range rows {
 			// A sign-in during the round may have stored newer data.
-			if change := changes[row.Id]; isCurrentLDAPRow(row) && proto.Equal(row.Ldap, change.from) {
+			if change := changes[row.Id]; proto.Equal(row.Ldap, change.from) {
 				row.Ldap = change.to
 				d.Put(row)
 			}

@@ -123,7 +123,7 @@ func (d *Draft) mayGivePassword(user *metapb.IdentityRow) error {
 func checkLocalUser(user *metapb.IdentityRow) error {
 	switch {
 	case user.Kind != object.KindUser:
-		return fail(invalidUserType, "The root of an account has no password: it signs in with an access key. Name a user.")
+		return fail(invalidUserType, "The root of an account has no password: it signs in with an access key.")
 	case user.Ldap != nil:
 		return fail(invalidUserType, "The password of %s is kept in the LDAP directory.", user.Ldap.Dn)
 	}

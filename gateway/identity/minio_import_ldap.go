@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/minioadmin"
 	"minikv/internal/ldap"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -21,7 +23,7 @@ func denyPolicy(action iam.Action) string {
 	return `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["` + string(action) + `"],"Resource":["*"]}]}`
 }
 
-// ldapHolders collects the directory users or groups of the source, by the name of their row.
+// ldapHolders collects the directory users or groups of the source, by ldapName.
 type ldapHolders map[string]*sourceHolder
 
 func (all ldapHolders) add(dn string, policies []string) {
@@ -78,50 +80,81 @@ func (i *importer) importLDAPHolder(d *Draft, k kind, want *sourceHolder) (t Tak
 	if err != nil {
 		return t, err
 	}
+	i.atSource[k.arnKind()+" "+row.Name] = true
 	if t.Made = row == d.unstored.row; t.Made {
-		if err := i.mayCreate(k.arnKind(), row.Name); err != nil {
+		if err := i.mayCreate(k.arnKind(), ldapName(want.name)); err != nil {
 			return t, err
 		}
 	}
-	// A row that only a sign-in has created has nothing that the import could overwrite.
-	owned := i.owns(row) || row.Imported == "" && !hasOwnPolicies(row)
-	attached, inline := sorted(row.Attached), row.Inline
-	var arns []string
-	if slices.Contains(attached, iam.SelfService) {
-		arns = append(arns, iam.SelfService)
-	}
-	row.Inline = nil
-	for _, name := range want.policies {
-		switch e, failed := errors.AsType[*Error](i.checkImported(KindPolicy, []string{name})); {
-		case failed && strings.Contains(string(i.all.Policies[name]), `"Deny"`):
-			row.Inline = []*metapb.Pair{{Name: blockedByImport, Value: denyPolicy("*")}}
-			t.Why = e.Message + " That policy has a Deny, so the inline policy " + blockedByImport + " denies everything."
-		case failed && t.Why == "":
-			t.Why = e.Message
-		case !failed && i.policies[name] != "":
-			arns = append(arns, i.policies[name])
-		}
-	}
-	if err := d.setPolicies(k, row, arns); err != nil {
+	source, err := i.resolvePolicies(d, want.policies)
+	if err != nil {
 		return t, err
 	}
-	sameInline := slices.EqualFunc(inline, row.Inline, func(a, b *metapb.Pair) bool { return a.Value == b.Value })
-	t.Updated = !t.Made && (!sameInline || !slices.Equal(attached, sorted(row.Attached)))
-	if t.Updated && !owned {
+	if slices.Contains(row.Attached, iam.SelfService) {
+		source.all = append(source.all, iam.SelfService)
+	}
+	t.Why = source.why
+	same := slices.Equal(sorted(row.Attached), uniqueSorted(source.all)) && maps.Equal(object.Names(row.Inline), object.Names(source.inline))
+	switch {
+	case same && !t.Made:
+		return t, nil
+	// A row that only a sign-in has created has nothing that the import could overwrite.
+	case i.owns(row) || row.Imported == "" && !hasOwnPolicies(row):
+		row.Attached, row.Inline = uniqueSorted(source.all), source.inline
+		t.Updated, row.Imported = !t.Made, i.stampOf(row)
+	// An administrator has given the row other policies. The source's Denies must still arrive with
+	// the Allows of its groups, but only once, so that the administrator can replace them.
+	case len(source.denying)+len(source.inline) > 0 && !i.fromThisSource(row.Imported):
+		// This stamp matches no content, so later imports count the row as changed here.
+		row.Attached, row.Imported = uniqueSorted(slices.Concat(row.Attached, source.denying)), i.source+" -"
+		row.Inline = object.Pairs(object.Names(slices.Concat(row.Inline, source.inline)))
+		t.Why = strings.TrimSpace("It already has other policies here, so only those with a Deny were added. " + t.Why)
+	case len(source.denying)+len(source.inline) > 0:
+		return t, errDiffers(k.arnKind(), row.Name, "other policies, which may lack a Deny of the source")
+	default:
 		return t, errDiffers(k.arnKind(), row.Name, "other policies")
 	}
-	if t.Made || t.Updated {
-		row.Imported = i.stampOf(row)
-		d.Put(row)
-	}
+	d.Put(row)
 	return t, nil
+}
+
+// sourcePolicies are the local counterparts of the policies that a DN has at the source.
+type sourcePolicies struct {
+	all, denying []string       // the IDs of the imported policies, and of those with a Deny
+	inline       []*metapb.Pair // blockedByImport, or nothing
+	why          string         // why a policy is missing
+}
+
+func uniqueSorted(all []string) []string { return slices.Compact(sorted(all)) }
+
+func (i *importer) resolvePolicies(d *Draft, names []string) (p sourcePolicies, err error) {
+	for _, name := range names {
+		denies := strings.Contains(string(i.all.Policies[name]), `"Deny"`)
+		switch e, failed := errors.AsType[*Error](i.checkImported(KindPolicy, []string{name})); {
+		case failed && denies:
+			p.inline = []*metapb.Pair{{Name: blockedByImport, Value: denyPolicy("*")}}
+			p.why = e.Message + " That policy has a Deny, so the inline policy " + blockedByImport + " denies everything."
+		case failed:
+			p.why = cmp.Or(p.why, e.Message)
+		case i.policies[name] != "":
+			_, id, err := d.findAttachable(i.policies[name])
+			if err != nil {
+				return p, err
+			}
+			p.all = append(p.all, id)
+			if denies {
+				p.denying = append(p.denying, id)
+			}
+		}
+	}
+	return p, nil
 }
 
 // ldapKeyOwner returns the row of the directory user with a DN. dependencyErr is set if the user or
 // one of its groups differs from the source, in which case no key may be added.
 func (i *importer) ldapKeyOwner(d *Draft, dn string) (owner *metapb.IdentityRow, dependencyErr, err error) {
 	dependencyErr = i.checkImported(KindUser, []string{ldapName(dn)})
-	if owner, err = d.Named(users.number, ldapName(dn)); err == nil && owner == nil {
+	if owner, err = d.storedLDAPRow(users, dn); err == nil && owner == nil {
 		err = fail(NoSuchEntity, "It belongs to the LDAP user %s, who was not imported.", dn)
 	}
 	if dependencyErr == nil {

@@ -64,7 +64,7 @@ var minioLDAPActions = []Verb{
 			return nil, err
 		}
 		d.unstored = unstoredRow{}
-		owners = slices.DeleteFunc(owners, func(row *metapb.IdentityRow) bool { return !isCurrentLDAPRow(row) })
+		owners = slices.DeleteFunc(owners, func(row *metapb.IdentityRow) bool { return row.Ldap == nil })
 		switch q.ListType {
 		case "sts-only":
 			return nil, fail(NotImplemented, "Temporary credentials are not stored, so they cannot be listed.")
@@ -100,7 +100,7 @@ func (d *Draft) ldapOwner(name string) (*metapb.IdentityRow, error) {
 
 // minioHolderName returns the name under which MinIO's clients know a user or group.
 func minioHolderName(row *metapb.IdentityRow) string {
-	if isCurrentLDAPRow(row) {
+	if row.Ldap != nil && !row.Ldap.Missing { // the DN of a former user may be another's
 		return row.Ldap.Dn
 	}
 	return row.Name

@@ -96,14 +96,13 @@ func (d *Draft) checkLDAPPassword(login, password string) (entry *ldap.User, ok 
 		if entry, err = conn.UserByLogin(login); err != nil || entry == nil {
 			return err
 		}
-		name := ldapName(entry.DN)
-		d.auditSignIn(&metapb.IdentityRow{Account: d.dir.root().CanonicalID, Name: name}, false)
+		d.auditSignIn(&metapb.IdentityRow{Account: d.dir.root().CanonicalID, Name: LDAPPrefix + entry.DN}, false)
 		// Many logins can find one entry, so the entry has a limit of its own. Reaching it looks like
 		// a wrong password, because the limit's error would reveal that the entry exists.
 		ok, _ = d.limitFailures(func() (ok bool, _ error) {
 			ok, err = conn.CheckPassword(entry.DN, password)
 			return ok, err
-		}, attempts.Name(name))
+		}, attempts.Name(ldapName(entry.DN)))
 		return err
 	})
 	if err != nil && d.ctx.Err() == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -83,11 +84,15 @@ func loginOf(entry *goldap.Entry, items [][]string) (login string) {
 	return login
 }
 
+// notAGroup matches the classes of entries that are mistaken for groups. A policy on such an entry
+// would apply to nobody.
+var notAGroup = regexp.MustCompile(`(?i)^(organizationalUnit|organization|container|domain|person|inetOrgPerson|account)$`)
+
 // Group returns the directory's spelling of a group's DN, or "" if the group base has no such
-// entry.
+// group.
 func (c *Conn) Group(dn string) (string, error) {
-	entry, err := c.read(dn, c.cfg.GroupBase, "(objectClass=*)", noAttributes)
-	if err != nil || entry == nil {
+	entry, err := c.read(dn, c.cfg.GroupBase, "(objectClass=*)", []string{"objectClass"})
+	if err != nil || entry == nil || slices.ContainsFunc(entry.GetEqualFoldAttributeValues("objectClass"), notAGroup.MatchString) {
 		return "", err
 	}
 	return entry.DN, nil
