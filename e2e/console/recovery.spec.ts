@@ -1,5 +1,6 @@
 // The timeline, Undo, and past and deleted objects in the list.
 import type { Page } from "@playwright/test";
+import { drop, writeSample } from "./harness/files";
 import {
   allow,
   button,
@@ -261,4 +262,141 @@ fullTest("a restore for an unknown caller offers the callers who made changes", 
   await expect(dialog(page)).not.toContainText("No changes");
   await dialog(page).getByRole("button", { name: "1 change" }).click();
   await restore(page, "Restore", "1 undeleted");
+});
+
+const impact = (page: Page) => dialog(page).getByRole("region", { name: "Effect of this change" });
+
+async function editText(page: Page): Promise<void> {
+  await button(drawer(page), "Edit text").click();
+  await dialog(page).getByRole("textbox").fill("edited");
+  await button(dialog(page), "Save").click();
+  await expect(toast(page, "Text saved")).toBeVisible();
+}
+
+async function undoEdit(page: Page, message: string): Promise<void> {
+  await undo(page, message);
+  await button(page.locator(".toast", { hasText: "Restored 1 object" }), "Dismiss").click();
+}
+
+for (const way of ["soft delete", "versions"]) {
+  fullTest(`Undo reverts an edit, unless somebody wrote later: by ${way}`, async ({ page, store }) => {
+    await createBucket(store, "shop", way === "versions");
+    if (way === "versions") await store.run("minikv undo set shop off --yes");
+    await putAll(store, "shop", ["a"]);
+    await signIn(page, shop(store, { key: "a", tab: "metadata" }));
+    await button(drawer(page), "Edit headers").click();
+    await dialog(page).getByLabel("Cache-Control").fill("no-store");
+    await button(dialog(page), "Save").click();
+    await undoEdit(page, "Metadata saved");
+    expect((await store.s3Request("HEAD", "shop", "a")).headers.get("Cache-Control")).toBeNull();
+
+    await page.goto(shop(store, { key: "a" }));
+    await editText(page);
+    await undoEdit(page, "Text saved");
+    await expect(page.getByLabel("Preview of a")).toHaveText("text of a");
+    await editText(page);
+    await store.s3("PUT", "shop", "a", { body: "later" });
+    await undo(page, "Text saved");
+    await expect(dialog(page)).toContainText("changed later");
+    expect(await store.s3("GET", "shop", "a")).toBe("later");
+  });
+}
+
+fullTest("Undo reverts an edit of tags or the ACL, and the restore of a version", async ({ page, store }) => {
+  await createBucket(store, "shop", true);
+  for (const body of ["old", "new"]) await store.s3("PUT", "shop", "a", { body });
+  await signIn(page, shop(store, { key: "a", tab: "metadata" }));
+  await button(drawer(page), "Edit tags").click();
+  await dialog(page).getByRole("textbox").first().fill("draft");
+  await button(dialog(page), "Save").click();
+  await undoEdit(page, "Tags saved");
+  expect(await store.s3("GET", "shop", "a", { query: "tagging" })).not.toContain("draft");
+
+  await page.goto(shop(store, { key: "a", tab: "access" }));
+  await button(drawer(page), "Edit access control list").click();
+  await button(page, "Add grant").click();
+  await page.getByLabel("Grantee 2", { exact: true }).selectOption("Everyone (public)");
+  await button(dialog(page), "Save").click();
+  const { headers } = await store.s3Request("HEAD", "shop", "a");
+  await undoEdit(page, "ACL saved");
+  for (const query of ["", `?versionId=${headers.get("x-amz-version-id")}`]) {
+    expect((await fetch(`${store.first.s3URL}/shop/a${query}`)).status, query).toBe(403);
+  }
+
+  await page.goto(shop(store, { key: "a", tab: "versions" }));
+  await button(drawer(page), "Restore").last().click();
+  await button(dialog(page), "Restore").click();
+  await undoEdit(page, "Version restored");
+  expect(await store.s3("GET", "shop", "a")).toBe("new");
+});
+
+fullTest("an edit without a way back says so", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  await store.run("minikv undo set shop off --yes");
+  await putAll(store, "shop", ["a"]);
+  await signIn(page, shop(store, { key: "a" }));
+  await button(drawer(page), "Edit text").click();
+  await expect(impact(page)).toContainText("There is no Undo");
+  await button(dialog(page), "Save").click();
+  await expect(toast(page, "Text saved")).toBeVisible();
+  await expect(button(page, "Undo")).toBeHidden();
+});
+
+test("Undo of an upload brings back what it replaced, and keeps new objects", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  await putAll(store, "shop", ["a", "trip/b", "trip/other"]);
+  const as = await userWith(store, "ci", allow(["s3:*"]));
+  for (const name of ["a", "trip/b", "trip/new"]) writeSample(`${store.dir}/${name}`, 10);
+  await page.route(/x-key=trip%2Fb/, async (route) => {
+    if (!route.request().headers()["if-none-match"]) {
+      await store.s3("PUT", "shop", "trip/b", { as, body: "during" });
+      await store.s3("PUT", "shop", "trip/other", { body: "during" });
+    }
+    await route.fallback();
+  });
+  await signIn(page, shop(store));
+  await expect(row(page, "a")).toBeVisible();
+  await drop(page, [`${store.dir}/a`, `${store.dir}/trip`]);
+  await button(page, "Replace existing").click();
+  await undo(page, "Replaced");
+  await expect(toast(page, "Restored 2 objects")).toBeVisible();
+  expect(await store.s3("GET", "shop", "a")).toBe("text of a");
+  for (const key of ["trip/b", "trip/other"]) expect(await store.s3("GET", "shop", key)).toBe("during");
+  expect(await keysOf(store, "shop")).toContain("trip/new");
+});
+
+for (const action of ["Undelete", "Delete version"]) {
+  fullTest(`a public version is named before it becomes current: ${action}`, async ({ page, store }) => {
+    await createBucket(store, "shop", true);
+    await store.s3("PUT", "shop", "hr/pay", { body: "old", headers: { "x-amz-acl": "public-read" } });
+    await putAll(store, "shop", ["hr/private"]);
+    if (action === "Undelete") {
+      for (const key of ["hr/pay", "hr/private"]) await store.s3("DELETE", "shop", key);
+      await signIn(page, shop(store, { deleted: "1" }));
+      await rowAction(page, "hr/", action);
+    } else {
+      await putAll(store, "shop", ["hr/pay"]);
+      await signIn(page, shop(store, { key: "hr/pay", tab: "versions" }));
+      await choose(page.getByRole("button", { name: "Actions for version" }).first(), action);
+    }
+    await expect(impact(page)).toContainText(/1 object will be public.*hr\/pay/);
+    await button(dialog(page), action).click();
+    await expect.poll(async () => (await fetch(`${store.first.s3URL}/shop/hr/pay`)).status).toBe(200);
+  });
+}
+
+fullTest("a user who may not list versions deletes and undeletes a folder", async ({ page, store }) => {
+  await createBucket(store, "shop");
+  await putAll(store, "shop", ["team/trip/a"]);
+  const listing = { ...allow(["s3:ListBucket"], "shop"), Condition: { StringLike: { "s3:prefix": "team/*" } } };
+  const as = await userWith(store, "team", allow(["s3:*", "undo:*"], "shop/team/*"), listing);
+  await signIn(page, store.first.consoleURL, as);
+  await rowAction(page, "trip/", "Delete");
+  await expect(dialog(page)).toContainText("You can undo this");
+  await expect.soft(page.getByLabel("Delete all versions")).toBeHidden();
+  await button(dialog(page), "Delete").click();
+  await expect(toast(page, "Deleted 1 object")).toBeVisible();
+  await button(page, "Show deleted").click();
+  await rowAction(page, "trip/", "Undelete");
+  await restore(page, "Undelete", "1 undeleted");
 });

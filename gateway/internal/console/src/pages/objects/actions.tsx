@@ -3,6 +3,7 @@
 import { Calculator, Copy, Download, FolderInput, Link, Pencil, RotateCcw, Sheet, Tag, Trash2, Undo2 } from "lucide";
 import type { VNode } from "preact";
 import type { Bucket } from "../../lib/buckets";
+import { isAllowed } from "../../lib/permissions";
 import { openDialog } from "../../ui/Dialog";
 import type { MenuItem } from "../../ui/Menu";
 import { openRestore } from "../history/Restore";
@@ -57,11 +58,12 @@ function recoveryOf(selection: Selection, { view, bucket, onGone }: Context): Me
   const markers =
     entries.some((entry) => entry.versionId) || (prefixes.length > 0 && bucket?.Versioning !== "Disabled");
   if (view.kept || !markers) return kept;
-  return {
-    ...kept,
-    needs: undefined,
-    run: opens(<UndeleteDialog selection={selection} kept={kept} onSuccess={onGone} />),
+  const run = async () => {
+    // A user who may not list versions sees only the deleted objects that soft delete keeps.
+    if (!(await isAllowed({ action: "s3:ListBucketVersions", resource: `${view.bucket}/${first}` }))) kept.run();
+    else openDialog(<UndeleteDialog selection={selection} kept={kept} onSuccess={onGone} />);
   };
+  return { ...kept, needs: undefined, run };
 }
 
 /** The actions that make sense for a selection, in the order of a menu. */

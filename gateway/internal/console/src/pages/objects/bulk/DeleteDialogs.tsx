@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { Bucket } from "../../../lib/buckets";
-import { isAllowed } from "../../../lib/permissions";
+import { isAllowed, useRefusal } from "../../../lib/permissions";
 import { useQuery } from "../../../lib/query";
 import { FormDialog } from "../../../ui/Dialog";
 import { Checkbox } from "../../../ui/Field";
@@ -12,7 +12,7 @@ import { deleteCommands, purgeCommands } from "../commands";
 import { useTotals } from "../find";
 import { startJob } from "./JobDialog";
 import type { JobSpec } from "./job";
-import { removeMarkers, runDelete } from "./remove";
+import { removeNewest, runDelete } from "./remove";
 import { knownTotal, onlyName, Summary } from "./Summary";
 import type { Selection } from "./selection";
 import { Changes, changedMax, scopeOf, undoPeriod, withUndo } from "./undo";
@@ -71,6 +71,8 @@ export function DeleteDialog({ selection, bucket, onSuccess, empty }: Props & { 
   const unversioned = bucket?.Versioning === "Disabled";
   const [permanent, setPermanent] = useState(onlyDeleted || (empty === true && !unversioned));
   const [bypass, setBypass] = useState(false);
+  const resource = `${selection.bucket}/${selection.entries[0]?.key ?? selection.prefixes[0]}`;
+  const seesVersions = useRefusal({ action: "s3:ListBucketVersions", resource }) === "";
   const totals = useTotals(selection);
   const way = useWayBack(selection, bucket?.Versioning === "Enabled" && !permanent);
   const submit = async () => {
@@ -92,7 +94,7 @@ export function DeleteDialog({ selection, bucket, onSuccess, empty }: Props & { 
     const unmark: JobSpec = {
       doing: "Restoring",
       did: "Restored",
-      work: (job) => removeMarkers(job, selection.bucket, markers),
+      work: (job) => removeNewest(job, selection.bucket, markers),
     };
     if (byMarkers) spec.undo = async () => (markers.length > changedMax ? undefined : unmark);
     startJob(seconds > 0 ? withUndo(spec, [changes]) : spec);
@@ -109,7 +111,7 @@ export function DeleteDialog({ selection, bucket, onSuccess, empty }: Props & { 
       <Summary selection={selection} totals={onlyDeleted ? undefined : totals} />
       {permanent && <p>All versions and delete markers are removed.</p>}
       {way.notice}
-      {!unversioned && !onlyDeleted && !empty && (
+      {!unversioned && seesVersions && !onlyDeleted && !empty && (
         <Checkbox label="Delete all versions" value={permanent} onChange={setPermanent} />
       )}
       {permanent && bucket?.ObjectLock !== false && <BypassCheckbox value={bypass} onChange={setBypass} />}

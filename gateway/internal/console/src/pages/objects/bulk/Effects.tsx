@@ -17,7 +17,17 @@ export const hasVersions = (bucket?: Bucket) => bucket?.Versioning === "Enabled"
 
 const namesMax = 3;
 
-function Affected({ keys, one, many, children }: { keys: string[]; one: string; many: string; children: string }) {
+export function Affected({
+  keys,
+  one,
+  many,
+  children,
+}: {
+  keys: string[];
+  one: string;
+  many: string;
+  children: string;
+}) {
   if (keys.length === 0) return null;
   return (
     <>

@@ -24,7 +24,7 @@ function resultOf({ did, noun = "object" }: JobSpec, { done, skipped, failed }: 
 }
 
 /** Returns the action of the button Undo for a job that has ended. */
-export async function undoOf(spec: JobSpec): Promise<(() => void) | undefined> {
+export async function undoOf(spec: Pick<JobSpec, "undo">): Promise<(() => void) | undefined> {
   const reverse = await spec.undo?.().catch((error) => toast(`Undo is not available. ${messageOf(error)}`, "bad"));
   return reverse ? () => startJob(reverse) : undefined;
 }

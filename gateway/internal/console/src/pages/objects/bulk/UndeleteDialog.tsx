@@ -15,6 +15,7 @@ import { startJob } from "./JobDialog";
 import { type Hidden, runUndelete, walkHidden } from "./remove";
 import { onlyName, Summary } from "./Summary";
 import type { Selection } from "./selection";
+import { useUncovered } from "./Uncovered";
 
 /** Bounds the listings that a preview needs. */
 const pagesMax = 20;
@@ -47,8 +48,12 @@ export function UndeleteDialog({ selection, kept, onSuccess }: Props) {
   );
   const unmarked = selection.entries.filter((entry) => entry.kind === "marker" && !entry.versionId).length;
   const mayKept = useRefusal(kept.needs) === "";
+  const returning = async (signal?: AbortSignal) =>
+    (query.data ?? (await preview(selection, signal))).objects.filter(({ deleted }) => deleted >= since);
+  const uncovered = useUncovered(selection.bucket, returning, [since]);
   const submit = async () => {
     if (oneFolder && !query.data) throw new Error("The preview is not ready. Check it, and submit again.");
+    await uncovered.confirmed();
     startJob({ doing: "Undeleting", did: "Undeleted", work: (job) => runUndelete(job, selection, since), onSuccess });
   };
   const switchToKept = () => {
@@ -60,6 +65,7 @@ export function UndeleteDialog({ selection, kept, onSuccess }: Props) {
       title="Undelete"
       submit="Undelete"
       wide={folders}
+      impact={uncovered.impact}
       onSubmit={submit}
       command={() => undeleteCommands(selection, since)}
     >

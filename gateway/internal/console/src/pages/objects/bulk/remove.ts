@@ -48,12 +48,12 @@ export async function runDelete(job: Job, selection: Selection, removal: Removal
   }
 }
 
-/** Removes the delete markers that a deletion has added. */
-export function removeMarkers(job: Job, bucket: string, markers: { key: string; versionId: string }[]): Promise<void> {
-  return job.each(markers, async ({ key, versionId }) => {
+/** Removes the delete markers or versions that an action has added, where they are still the newest. */
+export function removeNewest(job: Job, bucket: string, added: { key: string; versionId: string }[]): Promise<void> {
+  return job.each(added, async ({ key, versionId }) => {
     const [top, below] = (await listVersions({ bucket, prefix: key, limit: 2 })).entries;
     if (top?.key !== key || top.versionId !== versionId) throw new Error("It was changed later, and stays as it is.");
-    if (below?.key !== key || below.kind !== "object") throw new Error("The deleted version is no longer there.");
+    if (below?.key !== key || below.kind !== "object") throw new Error("The earlier version is no longer there.");
     await s3({ method: "DELETE", ...target({ bucket, key, versionId }) });
     return "done";
   });
@@ -63,6 +63,7 @@ export function removeMarkers(job: Job, bucket: string, markers: { key: string; 
 export interface Hidden {
   key: string;
   size?: number;
+  versionId?: string;
   /** The time of the oldest of the markers. */
   deleted: number;
   markers: Entry[];
@@ -73,15 +74,25 @@ export async function* walkHidden(selection: Selection, signal?: AbortSignal): A
   const entries = selection.entries.filter((entry) => entry.kind === "marker");
   // The markers above the newest version of the key that is being read. They can span pages.
   const markers: Entry[] = [];
-  const take = (size?: number): Hidden[] => {
+  const take = (version?: Entry): Hidden[] => {
     const oldest = markers.at(-1);
-    return oldest ? [{ key: oldest.key, size, deleted: oldest.modified, markers: markers.splice(0) }] : [];
+    return oldest
+      ? [
+          {
+            key: oldest.key,
+            size: version?.size,
+            versionId: version?.versionId,
+            deleted: oldest.modified,
+            markers: markers.splice(0),
+          },
+        ]
+      : [];
   };
   for await (const page of walkVersions({ ...selection, entries }, signal)) {
     const hidden: Hidden[] = [];
     for (const entry of page) {
       if (entry.latest) hidden.push(...take());
-      if (entry.kind !== "marker") hidden.push(...take(entry.size));
+      if (entry.kind !== "marker") hidden.push(...take(entry));
       else if (entry.latest || markers.length > 0) markers.push(entry);
     }
     yield hidden;

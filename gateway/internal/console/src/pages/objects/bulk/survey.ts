@@ -27,7 +27,7 @@ export interface Survey {
 
 // These bound the requests that a dialog makes before the user has decided.
 const keysMax = 1000;
-const aclsMax = 100;
+export const aclsMax = 100;
 const listingsMax = 20;
 
 async function existingOf({ bucket, to }: Transfer, keys: string[], signal?: AbortSignal): Promise<string[]> {

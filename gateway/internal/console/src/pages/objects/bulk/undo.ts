@@ -51,15 +51,17 @@ async function mark(scope: Scope) {
   return first;
 }
 
-/** Returns for how many seconds the user could undo a change of the keys, or 0. */
-export async function undoPeriod(scope: Scope): Promise<number> {
+/** Like mark, but returns nothing if the user could not undo a change of the keys. */
+async function tryMark(scope: Scope) {
   const sample = scope.keys[0] ?? scope.prefixes[0];
   const rights = (["Read", "Restore"] as const).map((right) => isAllowed(undoRight(right, scope.bucket, sample)));
-  if ((await Promise.all(rights)).includes(false)) return 0;
-  return mark(scope).then(
-    ({ seconds }) => seconds,
-    () => 0,
-  );
+  if ((await Promise.all(rights)).includes(false)) return undefined;
+  return mark(scope).catch(() => undefined);
+}
+
+/** Returns for how many seconds the user could undo a change of the keys, or 0. */
+export async function undoPeriod(scope: Scope): Promise<number> {
+  return (await tryMark(scope))?.seconds ?? 0;
 }
 
 /** The keys that an action has changed within one scope. */
@@ -103,6 +105,17 @@ async function revert(job: Job, all: Changes[], until: string, versions: boolean
       throw new Error("Not all objects could return, so the moved objects also stay at the destination.");
     }
   }
+}
+
+/** Returns the Undo of the changes that follow, or nothing if the user could not undo them. */
+export async function beginUndo(changes: Changes): Promise<JobSpec["undo"]> {
+  const start = await tryMark(changes.scope);
+  if (!start?.seconds) return undefined;
+  changes.from = start.moment;
+  return async () => {
+    const { moment } = await mark(changes.scope);
+    return { doing: "Restoring", did: "Restored", work: (job) => revert(job, [changes], moment, false) };
+  };
 }
 
 /** Adds Undo to a job whose work records its keys in `all`. The job does not begin if Undo is impossible. */

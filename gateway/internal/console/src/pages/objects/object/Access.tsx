@@ -25,6 +25,7 @@ import {
 } from "./acl";
 import { describePairs, onObject, PairList, Section, useChangeCheck } from "./editing";
 import { Lock } from "./Lock";
+import { reportAmendment } from "./undoable";
 
 /** Browsers would resolve "." and ".." in a path, so such a key has all slashes encoded too. */
 function publicURL({ bucket, key, versionId }: ObjectRef): string {
@@ -76,8 +77,10 @@ function ACLDialog({ object, acl }: { object: ObjectRef; acl: ACL }) {
   const save = async () => {
     const odd = grants.find(({ grantee }) => !isGroup(grantee) && !/^\s*[\w.-]+\s*$/.test(grantee));
     if (odd) throw new Error(`"${odd.grantee}" is not the ID of an account.`);
-    check(describePairs(grantPairs(await getACL(object))));
+    const before = await getACL(object);
+    check(describePairs(grantPairs(before)));
     await putGrants(object, grants);
+    await reportAmendment(object, "ACL saved", getACL, () => putGrants(object, before.grants));
   };
   const row = (grant: Grant, i: number) => {
     const change = (to: Partial<Grant>) => setGrants(grants.with(i, { ...grant, ...to }));
@@ -119,7 +122,7 @@ function ACLDialog({ object, acl }: { object: ObjectRef; acl: ACL }) {
   };
   const command = () => objectCommand("put-object-acl", object, headerFlags(grantHeaders(grants)));
   return (
-    <FormDialog title="Edit access control list" submit="Save" done="ACL saved" onSubmit={save} command={command}>
+    <FormDialog title="Edit access control list" submit="Save" onSubmit={save} command={command}>
       <p class="muted">Grants apply in addition to policies, unless the bucket has disabled ACLs.</p>
       <div class="stack tight">
         {grants.map(row)}

@@ -11,6 +11,7 @@ import { type Head, hasStatus, headObject, metadataHeaders, type ObjectRef, tagH
 import { readContent, type TextContent } from "./content";
 import { type Encoding, encode } from "./encoding";
 import { keptHeaders, useLossCheck } from "./rewrite";
+import { useFinalWarning, writeWithUndo } from "./undoable";
 
 /** A longer text is not repeated in the command. */
 const inlineMax = 4000;
@@ -31,6 +32,7 @@ export function EditTextDialog({ object, head, content }: { object: ObjectRef; h
   const shownHeaders = useQuery(() => headersOf(object, head), [], { manual: true }).data;
   const body = mark + text.replaceAll("\n", lineEnd);
   const checkLoss = useLossCheck(object, ["ACL", "tags"]);
+  const warning = useFinalWarning(object, "the stored text");
   const locked =
     head.headers.has("x-amz-object-lock-mode") || head.headers.get("x-amz-object-lock-legal-hold") === "ON";
 
@@ -39,7 +41,7 @@ export function EditTextDialog({ object, head, content }: { object: ObjectRef; h
     await checkLoss();
     const headers = { ...(await headersOf(object, await headObject(object))), "If-Match": etag };
     try {
-      await s3({ method: "PUT", ...object, headers, body: encoded });
+      await writeWithUndo(object, "Text saved", () => s3({ method: "PUT", ...object, headers, body: encoded }));
     } catch (error) {
       if (!hasStatus(error, 412)) throw error;
       const current = await headObject(object);
@@ -66,7 +68,7 @@ export function EditTextDialog({ object, head, content }: { object: ObjectRef; h
     <FormDialog
       title={`Edit ${visible(nameOf(object.key))}`}
       submit="Save"
-      done="Text saved"
+      impact={warning}
       wide
       onSubmit={save}
       command={command}

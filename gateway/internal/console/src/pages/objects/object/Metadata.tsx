@@ -14,6 +14,7 @@ import { fromHeader, fromMetadata, toHeader, toMetadata } from "../headers";
 import { getTags, type Head, headObject, type ObjectRef, putTags } from "../store";
 import { describePairs, onObject, PairList, Section, useChangeCheck } from "./editing";
 import { keptHeaders, useLossCheck } from "./rewrite";
+import { reportAmendment, useFinalWarning, writeWithUndo } from "./undoable";
 
 const metaPrefix = "x-amz-meta-";
 
@@ -89,25 +90,27 @@ function MetadataDialog({ object, head, bucket }: Props) {
   const describe = (of: Head) => describePairs([...headersOf(of), ...metadataOf(of)]);
   const check = useChangeCheck(describe(head));
   const checkLoss = useLossCheck(object, ["ACL"]);
+  const warning = useFinalWarning(object, "the stored headers and metadata");
   const kept = useQuery(() => keptHeaders(object, head), [], { manual: true }).data;
   const save = async () => {
     const replacement = requestHeaders(headers, metadata);
     await checkLoss();
     const current = await headObject(object);
     check(describe(current));
-    await copyObject({
+    const copy = {
       source: object,
       destination: object,
       head: current,
       conditions: { "If-Match": current.etag },
       headers: await keptHeaders(object, current),
       metadata: replacement,
-    });
+    };
+    await writeWithUndo(object, "Metadata saved", () => copyObject(copy));
   };
   const command = () =>
     copyCommand(object, { "metadata-directive": "REPLACE", ...requestHeaders(headers, metadata), ...kept });
   return (
-    <FormDialog title="Edit headers and metadata" submit="Save" done="Metadata saved" onSubmit={save} command={command}>
+    <FormDialog title="Edit headers and metadata" submit="Save" impact={warning} onSubmit={save} command={command}>
       <div class="columns fields">
         {storedHeaders.map((name) => (
           <Field key={name} label={name}>
@@ -134,12 +137,14 @@ function TagsDialog({ object, initial }: { object: ObjectRef; initial: Pair[] })
   const check = useChangeCheck(describePairs(initial));
   const save = async () => {
     checkTags(tags);
-    check(describePairs(await getTags(object)));
+    const before = await getTags(object);
+    check(describePairs(before));
     await putTags(object, tags);
+    await reportAmendment(object, "Tags saved", getTags, () => putTags(object, before));
   };
   const command = objectCommand("put-object-tagging", object, tagFlags(tags));
   return (
-    <FormDialog title="Edit tags" submit="Save" done="Tags saved" onSubmit={save} command={command}>
+    <FormDialog title="Edit tags" submit="Save" onSubmit={save} command={command}>
       <Pairs noun="tag" value={tags} onChange={setTags} />
       <p class="hint">Up to 10 tags. Lifecycle rules and policies can refer to them.</p>
     </FormDialog>

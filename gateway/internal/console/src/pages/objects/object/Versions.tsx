@@ -19,6 +19,7 @@ import { BypassCheckbox, confirmation, useWayBack } from "../bulk/DeleteDialogs"
 import { undoOf } from "../bulk/JobDialog";
 import { Job, type JobSpec } from "../bulk/job";
 import { selectionOf } from "../bulk/selection";
+import { useUncovered } from "../bulk/Uncovered";
 import { Changes, scopeOf, withUndo } from "../bulk/undo";
 import { copyCommand, downloadCommand, objectCommand } from "../commands";
 import { copyObject } from "../copy";
@@ -27,6 +28,7 @@ import { nameOf } from "../keys";
 import { bypassHeaders, type Entry, headObject, listVersions, type ObjectRef, storageHeaders, target } from "../store";
 import { onObject } from "./editing";
 import { ShareDialog } from "./ShareDialog";
+import { useFinalWarning, writeWithUndo } from "./undoable";
 
 async function readVersions({ bucket, key }: ObjectRef, limit: number, signal: AbortSignal) {
   const entries: Entry[] = [];
@@ -132,14 +134,22 @@ function Version(props: Props) {
 
 function RestoreDialog({ entry, object, bucket }: Props) {
   const head = useQuery((signal) => headObject(object, signal), [object], { manual: true }).data;
+  const warning = useFinalWarning(object, "any version with the ID null");
   const restore = async () => {
     const destination = { bucket: object.bucket, key: object.key };
-    await copyObject({ source: object, head: await headObject(object), destination, conditions: {} });
+    const copy = { source: object, head: await headObject(object), destination, conditions: {} };
+    await writeWithUndo(destination, "Version restored", () => copyObject(copy), true);
     setParams({ version: "" });
   };
   const command = copyCommand(object, head ? storageHeaders(head, true) : {});
   return (
-    <FormDialog title="Restore version" submit="Restore" done="Version restored" onSubmit={restore} command={command}>
+    <FormDialog
+      title="Restore version"
+      submit="Restore"
+      impact={bucket?.Versioning === "Suspended" && warning}
+      onSubmit={restore}
+      command={command}
+    >
       <p>
         The version of {exactTime(entry.modified)} ({bytes(entry.size)}) is copied and becomes the current version of{" "}
         <strong>{visible(nameOf(object.key))}</strong>.{bucket?.Versioning === "Enabled" && " All other versions stay."}
@@ -157,11 +167,17 @@ function DeleteVersionDialog({ entry, object, bucket }: Props) {
   const isMarker = entry.kind === "marker";
   const selection = selectionOf(object.bucket, "", [entry]);
   const way = useWayBack(selection, false);
+  const next = async (signal?: AbortSignal) => {
+    const [top, below] = (await listVersions({ bucket: object.bucket, prefix: object.key, limit: 2, signal })).entries;
+    return top?.versionId === object.versionId && below?.key === object.key && below.kind === "object" ? [below] : [];
+  };
+  const uncovered = useUncovered(object.bucket, next, []);
   const send = async () => {
     await s3({ method: "DELETE", ...target(object), headers: bypassHeaders(bypass) });
     if (param("version") === object.versionId) setParams({ version: "" });
   };
   const remove = async () => {
+    await uncovered.confirmed();
     if (isMarker) return send();
     const changes = new Changes(scopeOf(selection));
     changes.add(object.key);
@@ -177,6 +193,7 @@ function DeleteVersionDialog({ entry, object, bucket }: Props) {
       submit={isMarker ? "Remove" : "Delete version"}
       done={isMarker ? "Delete marker removed" : undefined}
       danger={!isMarker}
+      impact={uncovered.impact}
       confirm={isMarker || !way.final ? undefined : confirmation(nameOf(object.key), object.bucket)}
       onSubmit={remove}
       command={objectCommand("delete-object", object, { "bypass-governance-retention": bypass })}

@@ -7,6 +7,7 @@ import { hasCode, hasStatus } from "../store";
 import { beginBatch, discardMultipart, endBatch } from "./batches";
 import type { LocalFile, LocalFiles } from "./files";
 import type { BatchRecord } from "./journal";
+import type { Replacing } from "./replacing";
 import { bytesSent, connections, serverAnswers } from "./send";
 import { type Outcome, transfer, type Upload } from "./transfer";
 
@@ -31,6 +32,8 @@ interface Batch {
   open: number;
   /** What the user said about keys that exist. */
   decision?: "replace" | "skip";
+  /** Set with the decision to replace. */
+  replacing?: Promise<Replacing | undefined>;
 }
 
 export interface Item extends Upload {
@@ -42,6 +45,8 @@ export interface Item extends Upload {
   error?: unknown;
   /** False if another attempt cannot help. */
   retryable: boolean;
+  /** Set if an attempt has found an object under the key. */
+  existed?: boolean;
   /** Set while an attempt runs. */
   controller?: AbortController;
 }
@@ -174,7 +179,9 @@ function release(item: Item): void {
 
 function finishIfDone(group: Batch): void {
   if (group.reading || group.open > 0) return;
-  if (![...active].some((item) => item.group === group) && batches.delete(group)) void endBatch(group.record);
+  if ([...active].some((item) => item.group === group) || !batches.delete(group)) return;
+  void endBatch(group.record);
+  void group.replacing?.then((replacing) => replacing?.offerUndo());
 }
 
 function pump(): void {
@@ -204,7 +211,11 @@ async function run(item: Item): Promise<void> {
   while (item.state === "sending" && !signal.aborted) {
     try {
       item.replace = item.group.decision === "replace";
+      const replacing = await item.group.replacing;
+      signal.throwIfAborted();
       const outcome = await transfer(item, { signal, progress });
+      if (outcome === "exists") item.existed = true;
+      else replacing?.add(item.key, item.existed === true);
       totals.offline = false;
       settle(item, outcome, signal);
     } catch (error) {
@@ -317,6 +328,12 @@ export function cancelAll(): void {
 /** Answers for all files that were dropped together with this one. */
 export function decideConflicts({ group }: Item, decision: "replace" | "skip"): void {
   group.decision = decision;
+  if (decision === "replace") {
+    // The tray is part of every page, so the code of Undo is loaded only when it is needed.
+    group.replacing ??= import("./replacing")
+      .then(({ beginReplacing }) => beginReplacing(group.record))
+      .catch(() => undefined);
+  }
   for (const item of items) {
     if (item.state !== "conflict" || item.group !== group) continue;
     setState(item, decision === "replace" ? "waiting" : "skipped");

@@ -1,0 +1,34 @@
+// Undo for the objects that an upload replaces. New objects stay.
+
+import { visible } from "../../../lib/format";
+import { toast } from "../../../ui/Toast";
+import { undoOf } from "../bulk/JobDialog";
+import { beginUndo, Changes, changedMax } from "../bulk/undo";
+import type { BatchRecord } from "./journal";
+
+export interface Replacing {
+  /** Records a key that was written. `existed` is set if it is known to have replaced an object. */
+  add(key: string, existed: boolean): void;
+  offerUndo(): Promise<void>;
+}
+
+/** Call this before the first object is replaced. It returns nothing if the user could not undo that. */
+export async function beginReplacing({ bucket, folder, names }: BatchRecord): Promise<Replacing | undefined> {
+  const paths = names.map((name) => folder + name);
+  const [keys, prefixes] = [paths.filter((path) => !path.endsWith("/")), paths.filter((path) => path.endsWith("/"))];
+  const changes = new Changes({ bucket, keys, prefixes, keep_new: true });
+  const undo = await beginUndo(changes);
+  if (!undo) return undefined;
+  let first = "";
+  return {
+    add(key, existed) {
+      changes.add(key);
+      if (existed) first ||= key;
+    },
+    async offerUndo() {
+      const { size } = changes.keys;
+      const action = first && size <= changedMax && (await undoOf({ undo }));
+      if (action) toast(`Replaced ${visible(first)}${size > 1 ? " and any others that existed" : ""}`, "good", action);
+    },
+  };
+}
