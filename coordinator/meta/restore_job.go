@@ -277,7 +277,28 @@ func (t *txn) putBackKey(b *metapb.BucketRow, job *metapb.RestoreRow, item *meta
 	if want == nil {
 		return t.unpublish(b, item.Key, cur)
 	}
-	return t.republish(b, item.Key, want, cur)
+	if err := t.republish(b, item.Key, want, cur); err != nil {
+		return err
+	}
+	return t.revertPublicACL(b, item)
+}
+
+// revertPublicACL gives the version that a restore has copied its earlier ACL again, if it has been
+// made public since. Anyone could otherwise still read the restored data by that version's ID.
+func (t *txn) revertPublicACL(b *metapb.BucketRow, item *metapb.PutBackItem) error {
+	if b.Versioning == metapb.Versioning_UNVERSIONED || t.m.cluster.Level < object.LevelRestoreFilters {
+		return nil
+	}
+	past, row := new(metapb.PastRow), new(metapb.ObjectRow)
+	if found, err := t.load(pastKey(b.Id, item.Key, pastCurrent, item.Object), past); err != nil || !found || isPublic(past.Was) {
+		return err
+	}
+	at := versionKey(b.Id, item.Key, past.Was.Version)
+	if found, err := t.load(at, row); err != nil || !found || !isPublic(row) {
+		return err
+	}
+	row.Acl = past.Was.Acl
+	return cmp.Or(t.store(at, row), t.recordChange(b, metapb.ChangeKind_CHANGE_ACL, item.Key, row, false))
 }
 
 // bucketPreservingNull returns the bucket row to use when a restore changes a key. While versioning

@@ -69,6 +69,10 @@ fullTest("the timeline shows one folder, or says that a Deny hides keys", async 
   await page.goto("about:blank");
   const listing = { ...allow(["s3:ListBucket"], "shop"), Condition: { StringLike: { "s3:prefix": "team/*" } } };
   await signIn(page, store.first.consoleURL, await userWith(store, "team", allow(all, "shop/team/*"), listing));
+  await button(page, "As of").click();
+  await dialog(page).getByRole("link", { name: "1 object deleted" }).click();
+  await expect(grid(page).getByRole("link")).toHaveText(["a"]);
+  await page.goBack();
   await choose(button(page, "Actions for this folder"), "Recent changes");
   await button(groups(page), "Revert").click();
   await restore(page, "Revert", "1 undeleted");

@@ -135,3 +135,35 @@ func TestFindAndZipOfAnAliasNeedUndoRead(t *testing.T) {
 		v.expectAdmin(app, inproc.Denied, name, request)
 	}
 }
+
+func TestRevertedPublicACLLeavesNoPublicVersion(t *testing.T) {
+	t.Parallel()
+	v := startVictim(t)
+	v.s3("PUT", "/shop", "")
+	v.s3("PUT", "/shop?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	versions := map[string]string{}
+	for key, acl := range map[string]string{"exposed": "private", "exposed-and-deleted": "private", "always-public": "public-read"} {
+		versions[key] = v.s3("PUT", "/shop/"+key, "old", "x-amz-acl", acl).header.Get("x-amz-version-id")
+	}
+	for key := range versions {
+		v.s3("PUT", "/shop/"+key+"?acl", "", "x-amz-acl", "public-read")
+	}
+	v.s3("DELETE", "/shop/exposed-and-deleted", "")
+	v.s3("DELETE", "/shop/always-public", "")
+	v.revertGroup(v.root, "", v.changeGroups(v.root, "").Groups[0])
+	for key, version := range versions {
+		read := probe{target: "/shop/" + key + "?versionId=" + version}
+		require.Equal(t, "old", v.send(read, v.root).body)
+		require.Equal(t, key == "always-public", v.send(read, testCaller{}).summary() == "200", key)
+	}
+}
+
+func TestAliasListsTheFolderThatMayBeRead(t *testing.T) {
+	t.Parallel()
+	v := startVictim(t)
+	who := v.user("team", statement("Allow", `"s3:*"`, "*"), `{"Effect":"Allow","Action":"undo:Read","Resource":"arn:aws:s3:::bkt/team/*"}`,
+		`{"Effect":"Deny","Action":"undo:Read","Resource":"arn:aws:s3:::bkt/team/b/hr/*"}`)
+	for prefix, want := range map[string]string{"team/a/": "200", "team/b/": inproc.Denied, "team": inproc.Denied, "": inproc.Denied} {
+		require.Equal(t, want, v.send(probe{target: "/bkt--before-s3alias?prefix=" + prefix}, who).summary(), prefix)
+	}
+}

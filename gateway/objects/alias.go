@@ -67,7 +67,15 @@ func (a *Ask) mayReadPast(row *metapb.BucketRow, r iam.Request) error {
 		return &Denied{Bucket: row, final: true, cause: accessDenied("the alias " + row.Alias + " is read-only")}
 	}
 	r.Action = iam.ReadPast
-	if d := iam.DecideIdentity(&r); !d.Allowed || a.Who.CanonicalID != row.Owner {
+	d := iam.DecideIdentity(&r)
+	// A listing needs the right only on the keys that it can return.
+	if !d.Allowed && !d.Denied && a.Action == iam.ListBucket && r.Facts != nil {
+		if prefix := r.Facts("s3:prefix"); len(prefix) == 1 {
+			r.Key, r.KeyIsPrefix = prefix[0], true
+			d = iam.DecideIdentity(&r)
+		}
+	}
+	if !d.Allowed || a.Who.CanonicalID != row.Owner {
 		past := *a
 		if a.Heard != nil {
 			past.Action, d.Allowed = r.Action, false

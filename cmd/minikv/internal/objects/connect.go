@@ -34,8 +34,8 @@ func Connect(ctx context.Context, cfg s3client.Config) (*Store, error) {
 	return &Store{client}, nil
 }
 
-// FindS3 returns the URL of the S3 API of the node whose REST API is at endpoint. It asks the node for
-// the port, and checks it, because that port may belong to another store on the same machine.
+// FindS3 returns the URL of the S3 API of the node whose REST API is at endpoint. It asks the node
+// for the port, and checks it, because that port may belong to another store on the same machine.
 func FindS3(ctx context.Context, send s3client.HTTP, endpoint string) (string, error) {
 	u, err := s3client.ParseURL(endpoint)
 	if err != nil {

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { aws } from "../../lib/command";
 import { exactTime, inputTime, visible, zoneName } from "../../lib/format";
+import { isDenied } from "../../lib/http";
 import { useQuery } from "../../lib/query";
 import { href, navigate } from "../../lib/router";
 import { Button } from "../../ui/Button";
@@ -46,6 +47,8 @@ export function ChooseMoment({ bucket, folder = "" }: { bucket: string; folder?:
   const state = useSoftDelete(bucket).data;
   const list = useQuery((signal) => op("snapshot/list", { bucket }, signal), [bucket]);
   const snapshots = list.data?.snapshots.toReversed() ?? [];
+  // A user with rights on one folder can read neither the snapshots nor the state of the bucket.
+  const oneFolder = isDenied(list.error);
   const [opened] = useState(Date.now);
   const [typed, setTyped] = useState<string>();
   const [snapshot, setSnapshot] = useState("");
@@ -67,7 +70,7 @@ export function ChooseMoment({ bucket, folder = "" }: { bucket: string; folder?:
       {state && !isOn(state) && (
         <Notice tone="warn">Soft delete is off for this bucket, so only its snapshots can be read.</Notice>
       )}
-      {!state?.deleted_ms && <ErrorNotice error={list.error} retry={list.reload} />}
+      {!state?.deleted_ms && !oneFolder && <ErrorNotice error={list.error} retry={list.reload} />}
       {snapshots.length > 0 && (
         <Field label="Snapshot">
           <Select
@@ -91,7 +94,7 @@ export function ChooseMoment({ bucket, folder = "" }: { bucket: string; folder?:
           ))}
         </div>
       )}
-      {state && isOn(state) && <RecentChanges bucket={bucket} folder={folder} />}
+      {(state ? isOn(state) : oneFolder) && <RecentChanges bucket={bucket} folder={folder} />}
     </FormDialog>
   );
 }

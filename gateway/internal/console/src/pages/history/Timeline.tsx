@@ -32,7 +32,7 @@ function Group({ bucket, prefix, group }: Props & { group: ChangeGroup }) {
   const { deleted, overwritten, versions, amended, keys, first_ms: first, last_ms: last } = group;
   const folder = folderOf(group.prefix ?? "");
   const removes = deleted + versions > 0;
-  const mayBrowse = useRefusal(undoRight("Read", bucket)) === "";
+  const mayBrowse = useRefusal(undoRight("Read", bucket, folder)) === "";
   const facts = [
     exactTime(first),
     last - first >= 2000 && `for ${duration((last - first) / 1000)}`,

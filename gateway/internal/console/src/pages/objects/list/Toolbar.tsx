@@ -48,8 +48,7 @@ interface Props {
 export function Toolbar({ view, versions, images, loading }: Props) {
   const { bucket, folder, gallery } = view;
   const deleted = view.withDeleted || view.kept;
-  const mayBrowse = useRefusal(undoRight("Read", bucket)) === "";
-  const mayListKept = useRefusal(undoRight("Read", bucket, folder)) === "";
+  const mayBrowse = useRefusal(undoRight("Read", bucket, folder)) === "";
   return (
     <>
       <div class="object-toolbar">
@@ -72,7 +71,7 @@ export function Toolbar({ view, versions, images, loading }: Props) {
                 <span class="word">Find</span>
               </Button>
             )}
-            {!view.at && (versions || deleted || mayListKept) && (
+            {!view.at && (versions || deleted || mayBrowse) && (
               <Button
                 icon={deleted ? Check : History}
                 aria-pressed={deleted}
