@@ -65,7 +65,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.Identities = identity.NewWithOptions(meta, g.Ring, directory, identity.Options{
 		Region: opt.Region, Issuers: g.issuers, DataKeys: g.Keys, Objects: g.Objects,
 		Decider: &identity.Decider{Principal: g.Callers.Principal, Bucket: g.Objects.Ruled},
-		Root:    opt.Accounts.Root, LDAP: opt.LDAP, Log: g.log.Named("identity"),
+		SignIn:  &identity.SignInOptions{Root: opt.Accounts.Root, LDAP: opt.LDAP, Log: g.log.Named("identity")},
 	})
 
 	if opt.Metrics == nil {

@@ -64,8 +64,12 @@ type Options struct {
 	Decider  *Decider         // enables policy simulation; may be nil
 	DataKeys *kms.Keys        // lets RotateKeyring re-encrypt Vault's data keys; may be nil
 	Objects  *objects.Objects // enables ListAccessibleBuckets, CheckPermissions and Presign; may be nil
+	SignIn   *SignInOptions   // enables sign-in with a password or LDAP; may be nil
+}
 
-	Root func() *iam.Account // returns the store's root; enables SignIn and is required for LDAP
+// SignInOptions configure sign-in with a password or an LDAP directory.
+type SignInOptions struct {
+	Root func() *iam.Account // returns the store's root
 	LDAP ldap.Config
 	Log  *zap.Logger // may be nil
 }
@@ -78,10 +82,11 @@ func New(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory) *Dire
 // NewWithOptions returns a Directory for the identities in meta, with the features that opt
 // enables.
 func NewWithOptions(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory, opt Options) *Directory {
+	signIn := cmp.Or(opt.SignIn, new(SignInOptions))
 	return &Directory{
 		meta: meta, ring: ring, settings: settings, retrySlot: make(chan struct{}, 1),
 		region: opt.Region, issuers: opt.Issuers, decider: opt.Decider, keys: opt.DataKeys, objects: opt.Objects,
-		root: opt.Root, hasher: password.NewHasher(), ldap: opt.LDAP, ldapConns: make(chan struct{}, ldapConnsMax), log: cmp.Or(opt.Log, zap.NewNop()),
+		root: signIn.Root, hasher: password.NewHasher(), ldap: signIn.LDAP, ldapConns: make(chan struct{}, ldapConnsMax), log: cmp.Or(signIn.Log, zap.NewNop()),
 	}
 }
 
