@@ -101,7 +101,10 @@ func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, 
 	case st.IsDir():
 		err = usagef("%s is a directory", name)
 	case !st.Mode().IsRegular():
-		return f, -1, nil
+		return struct {
+			io.Reader
+			io.Closer
+		}{objects.ReadStream(ctx, f), f}, -1, nil
 	}
 	if err != nil {
 		f.Close()
