@@ -24,6 +24,7 @@ import (
 // if the server is unreachable, with 6 if access is denied, and with 3 if something is not found.
 var commandExceptions = map[string]struct {
 	add  []string // required arguments and flags that the usage line lacks
+	in   string   // required standard input
 	json string   // the reason why the command has no --json
 
 	// ends maps a conventional exit code to the code that the command uses instead, and why gives the
@@ -43,8 +44,7 @@ var commandExceptions = map[string]struct {
 	"worker ack":    {add: []string{"x"}},
 	"doctor cas":    {ends: map[int]int{ExitDenied: ExitUnavailable, ExitNotFound: ExitUnavailable}, why: "5 says that it could not look"},
 
-	"user password change": {ends: map[int]int{ExitUnavailable: ExitUsage, ExitDenied: ExitUsage, ExitNotFound: ExitUsage},
-		why: "it first reads the passwords, and standard input is empty here"},
+	"user password change": {in: "old-password\nnew-password\n"},
 
 	"remote set":     {add: []string{"--bandwidth", "1MiB"}},
 	"replicate rm":   {add: []string{"--all"}},
@@ -85,7 +85,9 @@ func TestCommandsShareFlagsAndExitCodes(t *testing.T) {
 	for path, c := range leafCommands(newRoot(&env{})) {
 		t.Run(path, func(t *testing.T) {
 			u := commandExceptions[path]
-			run := func(more ...string) (int, string) { return runCommand(append(strings.Fields(path), more...)...) }
+			run := func(more ...string) (int, string) {
+				return runWithInput(u.in, append(strings.Fields(path), more...)...)
+			}
 			args := []string{}
 			for _, a := range strings.Fields(c.Use)[1:] {
 				if a[0] == '-' {
@@ -154,9 +156,12 @@ func leafCommands(c *cobra.Command) map[string]*cobra.Command {
 
 // runCommand runs a command line, and returns the exit code and the combined output, including the
 // error message.
-func runCommand(args ...string) (int, string) {
+func runCommand(args ...string) (int, string) { return runWithInput("", args...) }
+
+// runWithInput is runCommand with a text on standard input.
+func runWithInput(in string, args ...string) (int, string) {
 	var out bytes.Buffer
-	e := &env{in: strings.NewReader(""), out: &out, err: &out}
+	e := &env{in: strings.NewReader(in), out: &out, err: &out}
 	root := newRoot(e)
 	root.SetArgs(args)
 	root.SetOut(&out)
