@@ -75,9 +75,8 @@ type adminRow struct {
 }
 
 const (
-	tooManyFailures = "429 TooManyFailures"
-	victimBucket    = `{"bucket":"bkt"}`
-	outsideKeys     = `"endpoint":"OUTSIDE","access_key":"a","secret_key":"long-secret"`
+	victimBucket = `{"bucket":"bkt"}`
+	outsideKeys  = `"endpoint":"OUTSIDE","access_key":"a","secret_key":"long-secret"`
 )
 
 // adminRows has the requests for each operation of internal/ops.
@@ -167,7 +166,7 @@ var extensionRows = map[string][]probe{
 	"console GET /assets/": {{audience: everyone}}, "console HEAD /assets/": {{audience: everyone}},
 	"console GET /session":       {{audience: everyone}},
 	"console DELETE /session":    {{audience: everyone}},
-	"console POST /session":      {{body: `{"access_key":"rootkey","secret_key":"wrong"}`, refusal: tooManyFailures}, {body: `{"user":"u","password":"wrong"}`, refusal: tooManyFailures}},
+	"console POST /session":      {{body: `{"access_key":"rootkey","secret_key":"wrong"}`}, {body: `{"user":"u","password":"wrong"}`}, {body: `{"user":"secret-login","password":"wrong","ldap":true}`}},
 	"console POST /oidc/start":   {{audience: everyone}},
 	"console GET /oidc/callback": {{audience: everyone}},
 	"console POST /ticket":       {{body: `{"bucket":"bkt","key":"k","mode":"save"}`, checkAllowed: true}},

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -112,6 +113,7 @@ type victim struct {
 	// outside is the URL of a test server that counts its requests in outsideCalls.
 	outside      string
 	outsideCalls atomic.Int64
+	signIns      atomic.Uint32
 }
 
 // testCaller is an identity that sends probes, with its credentials for all APIs.
@@ -346,9 +348,11 @@ func (r response) summary() string {
 // signature error does not count, because it says nothing about the caller's rights.
 func (r response) isRefusal(p probe, who testCaller) bool {
 	switch summary := r.summary(); {
+	case p.via == viaConsole && p.target == "/session":
+		return summary == "401 InvalidCredentials"
 	case summary == p.refusal, summary == inproc.Denied, summary == "403" && p.method == http.MethodHead:
 		return true
-	case who.Key == "" || p.via == viaConsole && (who.token != "" || p.target == "/session"):
+	case who.Key == "" || p.via == viaConsole && who.token != "":
 		return r.status == http.StatusUnauthorized || r.status == http.StatusForbidden || p.via == viaMinIO && r.status >= 400
 	}
 	return false
@@ -367,7 +371,7 @@ func (v *victim) send(p probe, who testCaller) response {
 	// If a streaming request is wrongly allowed, the deadline ends it and its status fails the test.
 	ctx, cancel := context.WithTimeout(v.T.Context(), 30*time.Second)
 	defer cancel()
-	resp, err := http.DefaultTransport.RoundTrip(v.request(ctx, p, who))
+	resp, err := v.transport(p).RoundTrip(v.request(ctx, p, who))
 	require.NoError(v.T, err, p.name)
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(resp.Body)
@@ -379,6 +383,16 @@ func (v *victim) send(p probe, who testCaller) response {
 	}
 	got.text = fmt.Sprint(resp.Header, string(body))
 	return got
+}
+
+// transport sends each console sign-in from a loopback address of its own. The limit on an
+// address's failures would otherwise refuse it before its credentials are checked.
+func (v *victim) transport(p probe) http.RoundTripper {
+	if p.via != viaConsole || p.method != http.MethodPost || p.target != "/session" {
+		return http.DefaultTransport
+	}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(v.signIns.Add(1)))}}
+	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}
 }
 
 func (v *victim) request(ctx context.Context, p probe, who testCaller) *http.Request {
