@@ -100,6 +100,33 @@ func TestRemoveNamesWhatStays(t *testing.T) {
 	require.Equal(t, []string{"dir/keep", "dir2/a"}, s.keys("photos"))
 }
 
+func TestForcedRemovalLeavesABucketWithSnapshotsAlone(t *testing.T) {
+	s := start(t, "a")
+	bob := s.asUser("bob", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`) // may not list snapshots
+	s.run(0, "mb --versioning vault")
+	s.put("vault", "a")
+	for _, bucket := range []string{"photos", "vault"} {
+		s.run(0, "snapshot add "+bucket+" kept")
+		require.Contains(t, bob.run(1, "rb --force "+bucket).Err, "minikv snapshot rm")
+		require.Equal(t, []string{"a"}, s.keys(bucket))
+		s.run(0, "snapshot rm "+bucket+" kept")
+		bob.run(0, "rb --force "+bucket)
+	}
+}
+
+func TestEmptyTimesAreReported(t *testing.T) {
+	s := start(t, "a")
+	for _, line := range []string{"find photos --before=", "find photos --after=", "snapshot add photos kept --at="} {
+		r := s.run(0, line) // as in release 599c349
+		require.NotEmpty(t, r.Out, line)
+		require.Contains(t, r.Err, "is empty", line)
+	}
+	require.Empty(t, s.run(0, "find photos").Err)
+	for _, line := range []string{"log --no-follow --since=", "undelete photos --since=", "presign photos/a --expires="} {
+		s.run(2, line)
+	}
+}
+
 func TestForcedRemovalOfABucket(t *testing.T) {
 	s := start(t)
 	s.put("minikv", "value")

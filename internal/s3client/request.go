@@ -50,6 +50,7 @@ type Request struct {
 type Error struct {
 	Code            string // empty if the response is not an S3 error document
 	Message, Region string
+	HasSnapshots    bool // minikv adds this to BucketNotEmpty
 
 	Status      int    `xml:"-"`
 	ContentType string `xml:"-"`

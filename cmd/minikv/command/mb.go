@@ -38,8 +38,8 @@ func newRb(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rb BUCKET", Short: "Delete a bucket",
 		Long: "Delete an empty bucket. With --force, first delete its objects, with all versions and delete markers. " +
-			"Nothing is deleted if you may not delete the bucket, or if you can see that object lock protects a " +
-			"version. A bucket with snapshots is emptied, but stays until they are removed.\n\n" + partialHelp + "\n\n" + undeleteHelp,
+			"Nothing is deleted if you may not delete the bucket, if it has snapshots, or if you can see that " +
+			"object lock protects a version.\n\n" + partialHelp + "\n\n" + undeleteHelp,
 		Example: "  minikv rb scratch\n  minikv rb s3://scratch --force",
 	}
 	force := c.Flags().Bool("force", false, "also delete all objects and versions in the bucket")

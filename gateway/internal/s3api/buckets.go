@@ -164,16 +164,30 @@ func (c *call) deleteBucket() error {
 		return s3.Errorf(s3.CodeInvalidRequest, "The bucket %s is used by the REST API (rest-bucket) and cannot be deleted.", c.s.restBucket)
 	}
 	if err := c.s.objects.DeleteBucket(c.HTTP.Context(), permit); err != nil {
-		// A versioned bucket can look empty in ListObjects, so the message mentions versions.
 		if errs.Is(err, errs.BucketNotEmpty) {
-			if row, rowErr := c.bucketRow(); rowErr == nil && row.Versioning != metapb.Versioning_UNVERSIONED {
-				return s3.NewError(s3.CodeBucketNotEmpty, "The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
-			}
+			return c.explainNotEmpty(err)
 		}
 		return err
 	}
 	c.SendEmpty(http.StatusNoContent)
 	return nil
+}
+
+// explainNotEmpty adds what ListObjects does not show to a BucketNotEmpty error: that versions
+// count, and that snapshots would keep the bucket even if the client emptied it.
+func (c *call) explainNotEmpty(notEmpty error) error {
+	row, err := c.bucketRow()
+	if err != nil {
+		return err
+	}
+	e := c.s3Error(notEmpty)
+	if row.Versioning != metapb.Versioning_UNVERSIONED {
+		e = s3.NewError(s3.CodeBucketNotEmpty, "The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
+	}
+	if row.Snapshots > 0 {
+		e.With("HasSnapshots", "true")
+	}
+	return e
 }
 
 func (c *call) getBucketLocation() error {

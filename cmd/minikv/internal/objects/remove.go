@@ -3,6 +3,7 @@ package objects
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -65,6 +66,9 @@ func (r *Run) RemoveBucket(ctx context.Context, name string, force bool) error {
 	err := deleteBucket()
 	if s3client.Code(err) != "BucketNotEmpty" {
 		return err
+	}
+	if refusal, ok := errors.AsType[*s3client.Error](err); ok && refusal.HasSnapshots {
+		return errors.New("nothing was deleted: the bucket has snapshots; remove them first with minikv snapshot rm")
 	}
 	if !force {
 		return fmt.Errorf("%w; --force deletes its objects and all their versions", err)
