@@ -287,6 +287,10 @@ func TestLDAPUsersLeaveAndReturn(t *testing.T) {
 	s.awaitAccess(bob, "")
 	require.Empty(t, s.access(session, "k"))
 	require.Contains(t, s.must("user", "show", "ldap:bob"), "not-in-directory")
+	enabled := s.CLI(t, "user", "enable", "ldap:bob")
+	require.Zero(t, enabled.Code)
+	require.Contains(t, enabled.Err, "stays locked out")
+	require.Empty(t, s.CLI(t, "user", "enable", "ldap:ann").Err)
 	directory.Set(harness.UserDN("carl"), "description")
 	directory.Set(harness.UserDN("bob"), "description")
 	s.awaitAccess(bob, "rw")
@@ -339,6 +343,18 @@ func TestLDAPRestrictionsFollowThePerson(t *testing.T) {
 			_, err = s.assume("robert", "bob-password")
 			require.NoError(s.t, err)
 		},
+		"a disabled user stays disabled under an earlier DN": func(s ldapStore, directory *harness.Slapd, _ string) {
+			key, carl := s.ownKey(s.signIn("bob")), s.signIn("carl")
+			directory.Rename(harness.UserDN("bob"), "uid=robert")
+			s.must("user", "disable", "ldap:robert")
+			directory.Rename(harness.UserDN("robert"), "uid=bob")
+			_, err := s.assume("bob", "bob-password")
+			require.ErrorContains(s.t, err, "disabled")
+			require.Empty(s.t, s.access(key, "k"))
+			require.Equal(s.t, "rw", s.access(carl, "k"))
+			s.must("user", "enable", "ldap:bob")
+			require.NotContains(s.t, s.must("user", "list"), "disabled")
+		},
 		"the Deny of a bucket survives user remove": func(s ldapStore, _ *harness.Slapd, arn string) {
 			require.NoError(s.t, deny(s, arn))
 			old := s.signIn("bob")
@@ -361,6 +377,25 @@ func TestLDAPRestrictionsFollowThePerson(t *testing.T) {
 			test(s, directory, arnOf(s, "bob"))
 		})
 	}
+}
+
+func TestLDAPNamesSelectChangesToRestore(t *testing.T) {
+	s, directory := startWithLDAP(t)
+	bob, carl := s.signIn("bob"), s.signIn("carl")
+	for key, who := range map[string]credentials.Value{"by-bob": bob, "by-carl": carl} {
+		require.Equal(t, "rw", s.access(who, key))
+		require.Zero(t, s.as(who, "rm", "shared/"+key, "--endpoint", s.S3).Code)
+	}
+	require.Contains(t, s.must("undo", "restore", "shared", "--to", "1h", "--partial", "--user", "ldap:"+harness.UserDN("carl")), "by-carl")
+	directory.Delete(harness.UserDN("bob"))
+	s.awaitAccess(bob, "")
+	s.must("undelete", "shared", "--user", "ldap:bob", "--yes")
+	listed := s.must("find", "shared")
+	require.Contains(t, listed, "by-bob")
+	require.NotContains(t, listed, "by-carl")
+	s.refuses("cannot be found", "undelete", "shared", "--user", "ldap:nobody")
+	// This is NAME:ACCOUNT, for a local user who is called ldap.
+	s.refuses("no change", "undelete", "shared", "--user", "ldap:123456789012")
 }
 
 func TestLDAPOutageChangesNothing(t *testing.T) {

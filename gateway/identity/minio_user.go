@@ -147,9 +147,7 @@ var minioUserActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		row.Disabled = q.Status == disabled
-		d.Put(row)
-		return nil, nil
+		return nil, d.setUserDisabled(row, q.Status == disabled)
 	}),
 	newAction("user-info", func(d *Draft, q *minioUserRequest) (any, error) {
 		d.authorizeAs(opGetUser)

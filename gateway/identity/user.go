@@ -40,6 +40,28 @@ func (d *Draft) userOf(row *metapb.IdentityRow) *User {
 	}
 }
 
+// setUserDisabled disables or enables a user. A directory user has a row for each DN that its entry
+// has had. All of them change, so that moving the entry back does not undo the change.
+func (d *Draft) setUserDisabled(user *metapb.IdentityRow, disable bool) error {
+	user.Disabled = disable
+	d.Put(user)
+	if user.Ldap.GetUuid() == "" {
+		return nil
+	}
+	all, err := d.ldapUsers()
+	for _, row := range all {
+		if row.Id == user.Id || row.Ldap.Uuid != user.Ldap.Uuid || row.Disabled == disable {
+			continue
+		}
+		if err := d.authorizeRow(row, d.ARN("user", row.Path, row.Name)); err != nil {
+			return err
+		}
+		row.Disabled = disable
+		d.Put(row)
+	}
+	return err
+}
+
 var userActions = []Verb{
 	newAction("CreateUser", func(d *Draft, q *struct {
 		UserName, Path, PermissionsBoundary string
@@ -101,9 +123,7 @@ var userActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		row.Disabled = q.Status == "Inactive"
-		d.Put(row)
-		return nil, nil
+		return nil, d.setUserDisabled(row, q.Status == "Inactive")
 	}),
 	newAction("ListGroupsForUser", func(d *Draft, q *struct {
 		UserName string

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
+	"minikv/gateway/identity"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
@@ -70,18 +72,15 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 	var yes, detach bool
 	conn.add(c, e)
 	c.Flags().StringVar(&q.AccessKey, "key", "", "only changes made with this `access-key`")
-	c.Flags().StringVar(&q.User, "user", "", "only changes made by the user or role of this `name`, or by root")
+	c.Flags().StringVar(&q.User, "user", "", "only changes made by the user or role of this `name`, by ldap:LOGIN, or by root")
 	c.Flags().BoolVar(&q.Lifecycle, "lifecycle", false, "only changes made by lifecycle rules")
 	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
 	c.Flags().BoolVar(&q.AllAccounts, "all-accounts", false, "as the store's root, also restore buckets of other accounts")
 	c.Flags().BoolVar(&yes, "yes", false, "carry out the plan")
 	c.Flags().BoolVar(&detach, "no-wait", false, "with --yes, start the job without waiting for it")
 	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		// Reject empty values, so that an unset shell variable cannot widen the restore.
-		for _, name := range []string{"to", "since", "until", "key", "user", "group"} {
-			if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
-				return usagef("--%s is empty", name)
-			}
+		if err := refuseEmpty(cmd, "to", "since", "until", "key", "user", "group"); err != nil {
+			return err
 		}
 		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
 			return err
@@ -97,6 +96,9 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 			return err
 		}
 		if err := e.resolveMoments(cmd.Context(), cl, q.Bucket, &q.To, &q.Until); err != nil {
+			return err
+		}
+		if q.User, err = recordedUser(cmd.Context(), cl, q.User); err != nil {
 			return err
 		}
 		if !yes {
@@ -115,6 +117,22 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 		}
 		return reportRestore(e, a)
 	}
+}
+
+var accountDigits = regexp.MustCompile(`^\d{12}$`)
+
+// recordedUser returns the name under which the history records a user's changes. For ldap:LOGIN
+// and ldap:DN, that is the generated name.
+func recordedUser(ctx context.Context, cl *client.Client, name string) (string, error) {
+	// With an account's ID, the name is NAME:ACCOUNT for a local user who is called ldap.
+	if entry, ok := strings.CutPrefix(name, identity.LDAPPrefix); !ok || accountDigits.MatchString(entry) {
+		return name, nil
+	}
+	found, err := callIAM[userDetails](ctx, cl, "GetUser", request{"UserName": name})
+	if err != nil {
+		return "", fmt.Errorf("cannot look up --user %q (minikv undo changes shows a name that needs no lookup): %w", name, err)
+	}
+	return found.User.UserName, nil
 }
 
 func countsText(n ops.RestoreCounts) string {

@@ -165,7 +165,14 @@ func newUserRemove(e *env) *cobra.Command {
 func newUserStatusChange(e *env, use, short, status string) *cobra.Command {
 	c := &cobra.Command{Use: use + " NAME", Short: short, Args: oneArg("name")}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
-		return callIAM[noResult](ctx, cl, "UpdateUserStatus", request{"UserName": args[0], "Status": status})
+		_, err := callIAM[noResult](ctx, cl, "UpdateUserStatus", request{"UserName": args[0], "Status": status})
+		if err == nil && status == "Active" && identity.IsLDAPName(args[0]) {
+			// The change has succeeded, also for a caller who may not read the user.
+			if found, err := callIAM[userDetails](ctx, cl, "GetUser", request{"UserName": args[0]}); err == nil && found.User.NotInDirectory {
+				fmt.Fprintf(e.err, "minikv: %s is enabled, but stays locked out until it is in the LDAP directory again\n", printable(args[0]))
+			}
+		}
+		return noResult{}, err
 	}, printNothing)
 	return c
 }
