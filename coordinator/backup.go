@@ -22,9 +22,14 @@ import (
 // Backup writes a backup of the metadata to w. It includes every write that was acknowledged before
 // the call. Only the leader can make a backup.
 func (c *Coordinator) Backup(ctx context.Context, w io.Writer) error {
+	return c.node.Backup(ctx, backupWriter(ctx, w, c.cfg.Clock.Now()))
+}
+
+// backupWriter returns a function that writes a database to w, as a backup that was made at a time.
+func backupWriter(ctx context.Context, w io.Writer, made time.Time) func(consensus.Checkpointed, io.Reader) error {
 	const op = "coordinator.Backup"
-	return c.node.Backup(ctx, func(at consensus.Checkpointed, tar io.Reader) error {
-		out, err := backup.NewWriter(w, backupHeader(at, c.cfg.Clock.Now()))
+	return func(at consensus.Checkpointed, tar io.Reader) error {
+		out, err := backup.NewWriter(w, backupHeader(at, made))
 		if err != nil {
 			return errs.Wrap(op, err)
 		}
@@ -32,7 +37,7 @@ func (c *Coordinator) Backup(ctx context.Context, w io.Writer) error {
 			return errs.Wrap(op, err)
 		}
 		return errs.Wrap(op, out.Close())
-	})
+	}
 }
 
 // Salvage writes the contents of a stopped coordinator's directory, including its whole log, to w

@@ -61,7 +61,9 @@ type Coordinator struct {
 	closeErr  error
 
 	// collectMu is held while the deletion queue is processed. It guards queuePlace and collectAt.
-	collectMu  pace.Mutex
+	collectMu pace.Mutex
+	// holdAfter, if not 0, is a log index. What later entries have queued is kept for a Checkpoint.
+	holdAfter  atomic.Uint64
 	queuePlace upkeep.Place
 	backlog    atomic.Bool // the last collection step left due rows that can be collected
 	// clusterID caches the cluster's ID, because reading it decodes the whole layout. It is nil until

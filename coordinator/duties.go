@@ -107,6 +107,9 @@ func (c *Coordinator) CollectOnce(ctx context.Context) (upkeep.Collected, error)
 	}
 	c.collectMu.Lock()
 	defer c.collectMu.Unlock()
+	if held := c.holdAfter.Load(); held != 0 && !c.skipsQueueDelay() {
+		upTo = min(upTo, held)
+	}
 	c.queuePlace.Full = c.anyDiskFull()
 	did, err := upkeep.Collect(ctx, c, v, upTo, &c.queuePlace)
 	c.backlog.Store(c.queuePlace.Midway() && did.Runs+did.Parts > did.Waited)

@@ -62,7 +62,13 @@ func (n *Node) Backup(ctx context.Context, f func(at Checkpointed, tar io.Reader
 		n.suspectDamage()
 		return errs.Wrap(op, err)
 	}
-	at, err := describe(fs, dir, n.opts.KV, nil)
+	return StreamDatabase(fs, dir, n.opts.KV, f)
+}
+
+// StreamDatabase calls f with a tar stream of the database in dir, which must not be in use.
+func StreamDatabase(fs vfs.FS, dir string, o kv.Options, f func(at Checkpointed, tar io.Reader) error) error {
+	const op = "consensus.Backup"
+	at, err := describe(fs, dir, o, nil)
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
@@ -268,7 +274,7 @@ func (n *Node) rehome(addr raft.ServerAddress) error {
 	return errs.Wrap(op, vfs.SyncDir(n.opts.FS, n.opts.Dir))
 }
 
-// removeBackup removes the checkpoint that an interrupted backup left behind.
+// removeBackup removes the databases that interrupted backups and loads have left behind.
 func (n *Node) removeBackup() error {
 	names, err := n.opts.FS.List(n.opts.Dir)
 	if err != nil {
@@ -276,8 +282,8 @@ func (n *Node) removeBackup() error {
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, backupDir) {
-			return n.opts.FS.RemoveAll(n.opts.FS.PathJoin(n.opts.Dir, name))
+			err = cmp.Or(err, n.opts.FS.RemoveAll(n.opts.FS.PathJoin(n.opts.Dir, name)))
 		}
 	}
-	return nil
+	return err
 }

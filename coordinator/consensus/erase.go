@@ -194,13 +194,16 @@ func (n *Node) dropSegments(ctx context.Context, segment, last uint64) error {
 }
 
 // awaitBackup waits until no backup is running, because a backup's checkpoint may have hard links
-// to the old tables.
+// to the old tables. A backup to a repository can take hours, so it loses its checkpoint instead.
 func (n *Node) awaitBackup(ctx context.Context) error {
 	return await(ctx, "a backup is in progress", func() (bool, error) {
 		if !n.backupMu.TryLock() {
 			return false, nil
 		}
 		defer n.backupMu.Unlock()
+		if p := n.pinned.Load(); p != nil {
+			p.Release()
+		}
 		return true, n.removeBackup()
 	})
 }

@@ -217,3 +217,10 @@ func CheckTable(fs vfs.FS, name string) error {
 	}
 	return nil
 }
+
+// OpenReadOnly opens the store in dir with a small cache, and changes none of its files. Damage
+// causes an error and is never fatal.
+func OpenReadOnly(fs vfs.FS, dir string) (*DB, error) {
+	db, err := openReadOnly(fs, dir)
+	return db, errs.Wrap("kv.OpenReadOnly", asDamage(err))
+}

@@ -19,39 +19,45 @@ import (
 func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 	a := auditor{v: v, sums: q.Sums, rowsLeft: int(clampLimit(q.Limit, queueLimitDefault, listLimitMax)), answer: new(metapb.AuditAnswer)}
 	if len(q.LostRuns) > 0 {
-		a.lost = map[string]bool{}
+		lost := map[string]bool{}
 		for _, base := range q.LostRuns {
-			a.lost[string(base)] = true
+			lost[string(base)] = true
 		}
+		a.lost = func(base []byte) bool { return lost[string(base)] }
 	}
+	return a.answer, a.page(q.After)
+}
+
+// page checks the rows that follow the key after, until rowsLeft is used up.
+func (a *auditor) page(after []byte) error {
 	tables := []byte{tablePast, tableObjects, tableParts, tableVersions}
 	if a.lost != nil {
 		tables = []byte{tablePast, tableObjects, tableUploads, tableVersions}
 	}
 	for _, table := range tables {
 		lower := []byte{table}
-		if len(q.After) > 0 {
-			if q.After[0] > table {
+		if len(after) > 0 {
+			if after[0] > table {
 				continue
 			}
-			if q.After[0] == table {
-				lower = append(bytes.Clone(q.After), 0)
+			if after[0] == table {
+				lower = append(bytes.Clone(after), 0)
 			}
 		}
-		err := scan(v.s, lower, []byte{table + 1}, a.checkRow)
+		err := scan(a.v.s, lower, []byte{table + 1}, a.checkRow)
 		if err != nil || len(a.answer.Next) > 0 {
-			return a.answer, err
+			return err
 		}
 	}
-	return a.answer, nil
+	return nil
 }
 
 // auditor holds the state of one page of an AuditQuery.
 type auditor struct {
 	v    *view
 	sums bool // also report the checksums of whole runs
-	// lost has the bases of the lost runs whose objects the query asks for.
-	lost map[string]bool
+	// lost, if not nil, selects the runs whose objects are listed.
+	lost func(base []byte) bool
 	// buckets maps bucket IDs, in hex, to names. It is loaded when the first lost object is found.
 	buckets  map[string]string
 	rowsLeft int
@@ -120,7 +126,7 @@ func (a *auditor) checkObject(key, value []byte) error {
 func (a *auditor) reportIfLost(key []byte, o *metapb.ObjectRow) error {
 	lost := false
 	parts, err := a.v.runsOf(o, func(base []byte) bool {
-		lost = a.lost[string(base)]
+		lost = a.lost(base)
 		return !lost
 	})
 	a.rowsLeft -= parts

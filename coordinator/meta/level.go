@@ -25,7 +25,8 @@ import (
 //	15 recovery from lost disks; histories count shared bytes once
 //	16 histories include the configuration of buckets; purges of single keys; timelines
 //	17 passwords; users and groups of an LDAP directory; filters of restores
-const Level = object.LevelSignIn
+//	18 restores from a backup repository
+const Level = object.LevelLoad
 
 // LevelOf returns the format level that a command needs, which is the highest needs_level in
 // proto/meta.proto among the fields that are set.

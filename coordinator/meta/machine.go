@@ -258,6 +258,9 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 	if m.cluster == nil {
 		return refuse(errs.Unavailable, "there is no cluster yet")
 	}
+	if m.cluster.Loading && t.disturbsLoad() {
+		return refuseWhileLoading()
+	}
 	if len(t.c.Session) > 0 && t.c.IamRevision != m.cluster.IamRevision {
 		return refuse(errs.StaleIAM, "authorized at revision %d, now it is %d", t.c.IamRevision, m.cluster.IamRevision)
 	}
@@ -307,6 +310,8 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.acceptClock(op.AcceptClock)
 	case *metapb.Command_DropUnnamed:
 		return t.dropUnnamed()
+	case *metapb.Command_BeginLoad:
+		return t.beginLoad()
 	case *metapb.Command_CountUsage:
 		return t.countUsage(op.CountUsage, res)
 	case *metapb.Command_SetQuota:

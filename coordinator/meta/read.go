@@ -61,6 +61,9 @@ func (v *view) stale(caller *metapb.CallerRef) (bool, error) {
 }
 
 func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
+	if v.m.Cluster().GetLoading() && readsObjects(query) {
+		return nil, refuseWhileLoading()
+	}
 	a := &metapb.Answer{Index: v.s.Index}
 	switch q := query.GetQ().(type) {
 	case *metapb.Query_GetBucket:

@@ -80,9 +80,10 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 		c.Level = max(c.Level, levelFewerMembers)
 	}
 	// The data of the histories may have been deleted since the backup.
-	if c.Level >= object.LevelSoftDelete {
+	if c.Level >= object.LevelSoftDelete && !c.Loaded {
 		c.HistoryFloor = &metapb.Moment{Stamp: stamp(epoch<<entriesBits, 0, 0), TimeMs: seconds * msPerSecond}
 	}
+	c.Isolated, c.Loaded = c.Isolated || c.Loaded, false
 	// A gateway may outlive the restore with cached permissions that are newer than the backup.
 	// Invalidate them, even if the backup has no identities.
 	c.IdentityIndex = epoch << entriesBits

@@ -40,6 +40,10 @@ func (t *txn) dropUnnamed() error {
 	}
 	c := t.clusterForUpdate()
 	c.Keep = false
+	if c.Isolated { // gateways read this flag with the layout
+		c.Isolated = false
+		return t.layoutChanged()
+	}
 	return t.setCluster(c)
 }
 

@@ -57,6 +57,15 @@ func endTimeline(db *kv.DB, b *kv.Batch) error {
 	return putRow(b, timelineKey, row)
 }
 
+// Position returns the store's current log position; see view.position.
+func (m *Machine) Position(others ...*metapb.LogPosition) (now *metapb.LogPosition, lost bool, err error) {
+	err = withView(m.db, func(v *view) (err error) {
+		now, lost, err = v.position(others)
+		return err
+	})
+	return now, lost, err
+}
+
 // position returns the log position of this snapshot, which is nil in a store without timelines.
 // lost reports whether any of the positions in others is not in the store's past.
 func (v *view) position(others []*metapb.LogPosition) (_ *metapb.LogPosition, lost bool, err error) {

@@ -1,6 +1,10 @@
 package iam
 
-import "minikv/gateway/iam/policy"
+import (
+	"strings"
+
+	"minikv/gateway/iam/policy"
+)
 
 // Request holds all inputs of an authorization decision.
 type Request struct {
@@ -98,6 +102,9 @@ func Decide(r *Request) Decision {
 	}
 	if r.Who == OriginService {
 		return Decision{Allowed: originActions[r.Action], By: ByService}
+	}
+	if r.Who.ReadsEverything {
+		return Decision{Allowed: strings.HasPrefix(string(r.Action), "s3:Get") || strings.HasPrefix(string(r.Action), "s3:List"), By: ByService}
 	}
 	if r.Action == "" || r.Bucket == nil && !bucketlessActions[r.Action] {
 		return Decision{}

@@ -22,6 +22,9 @@ type Account struct {
 	// Root marks the store's administrator, who has no special rights on the buckets of other
 	// accounts.
 	Root bool
+	// ReadsEverything allows all reads, whatever the policies say. No account of a store has it, only
+	// that of minikv repo serve, whose user knows the passphrase of the backup.
+	ReadsEverything bool
 	// Stored holds the rights of a user, role or key that is stored in the metadata. It is nil for a
 	// configured user, which is the root of its own account.
 	Stored *Stored

@@ -285,15 +285,14 @@ func (r *Ring) add(ctx context.Context, number uint32) error {
 	plain := make([]byte, keyLen)
 	rand.Read(plain) // never fails
 	row := &metapb.RingRow{Number: number}
-	if err := r.appendSlots(row, plain, r.slots); err != nil {
+	if err := r.appendSlots(row, plain, r.salt(), r.slots); err != nil {
 		return err
 	}
 	return r.store(ctx, row)
 }
 
 // appendSlots wraps the key plain for each of the slots, and appends the results to the key's row.
-func (r *Ring) appendSlots(row *metapb.RingRow, plain []byte, slots []Slot) error {
-	salt := r.salt()
+func (r *Ring) appendSlots(row *metapb.RingRow, plain, salt []byte, slots []Slot) error {
 	r.unlockMu.Lock()
 	defer r.unlockMu.Unlock()
 	for _, s := range slots {

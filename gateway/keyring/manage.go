@@ -168,7 +168,7 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 		if plain == nil {
 			continue
 		}
-		if err := r.appendSlots(row, plain, r.slots); err != nil {
+		if err := r.appendSlots(row, plain, r.salt(), r.slots); err != nil {
 			return keys, errs.Wrap(op, err)
 		}
 		if err := r.store(ctx, row); err != nil {

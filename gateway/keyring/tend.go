@@ -270,7 +270,7 @@ func (r *Ring) addSlots(ctx context.Context, row *metapb.RingRow) error {
 	}
 	r.unlockMu.Unlock()
 	if len(missing) > 0 && plain != nil {
-		if err := r.appendSlots(row, plain, missing); err != nil {
+		if err := r.appendSlots(row, plain, r.salt(), missing); err != nil {
 			return err
 		}
 		if err := r.store(ctx, row); err != nil && !errs.Is(err, errs.Conflict) {

@@ -99,7 +99,7 @@ func (k *Keys) NameOf(ctx context.Context, arn string) (string, error) {
 
 func (k *Keys) isAllowed(ask *objects.Ask, account, arn string, action iam.Action) bool {
 	switch who := ask.Who; {
-	case who == iam.Service, who == iam.OriginService, who == iam.ReplicationService, who == iam.LogService:
+	case who == iam.Service, who == iam.OriginService, who == iam.ReplicationService, who == iam.LogService, who.ReadsEverything:
 		return true
 	case who == iam.Anonymous || who.AccountID != account:
 		return false

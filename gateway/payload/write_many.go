@@ -18,9 +18,9 @@ import (
 // needs its own calls to volumes.
 const individualWritesMax = 64
 
-// batchVolume is a Volume that can prepare many blobs of at most 64 KiB in one call. After an
+// BatchVolume is a Volume that can prepare many blobs of at most 64 KiB in one call. After an
 // error, any of the blobs may or may not be stored.
-type batchVolume interface {
+type BatchVolume interface {
 	PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error)
 }
 
@@ -142,7 +142,7 @@ func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
 // prepareMany sends the blobs of c to their volume, and reports the result to each attempt.
 func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 	first, l := c.attempts[0], c.lanes[0]
-	v, ok := l.volume.(batchVolume)
+	v, ok := l.volume.(BatchVolume)
 	if !ok {
 		var wg sync.WaitGroup
 		slots := make(chan struct{}, individualWritesMax)

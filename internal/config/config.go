@@ -56,6 +56,7 @@ type Config struct {
 	S3URL          string // public URL of the S3 API, without a final slash; empty if unknown
 	Console        Console
 	LDAP           ldap.Config
+	Backup         Backup
 
 	// RootUser and RootPassword are empty if they are not configured. The server then uses the
 	// credentials that it generated and stored at its first start.

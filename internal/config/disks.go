@@ -100,6 +100,13 @@ func flagValue(f *pflag.Flag) any {
 	if p, ok := f.Value.(*pathsFlag); ok && len(p.paths) > 1 {
 		return p.paths
 	}
+	if list, ok := f.Value.(pflag.SliceValue); ok { // a flag of another command than serve
+		var values []any
+		for _, v := range list.GetSlice() {
+			values = append(values, v)
+		}
+		return values
+	}
 	return f.Value.String()
 }
 

@@ -53,6 +53,7 @@ const (
 	groupLDAP       = "LDAP"
 	groupBuckets    = "Bucket and Domain"
 	groupStore      = "Storage"
+	groupBackup     = "Backup"
 	groupEncryption = "Encryption"
 	groupOps        = "Logging"
 	groupLimits     = "Limit and Timeout"

@@ -15,7 +15,7 @@ const usersMax = 10000
 
 // Validate checks the rules that involve more than one setting.
 func (c *Config) Validate() error {
-	return errors.Join(c.validateTLS(), c.validateVault(), c.validateDomains(), c.validateRoot(), c.validateDev(), c.validateUsers(), c.validateListeners(), c.validateConsole(), c.validateCluster(), c.validateDisks())
+	return errors.Join(c.validateTLS(), c.validateVault(), c.validateDomains(), c.validateRoot(), c.validateDev(), c.validateUsers(), c.validateListeners(), c.validateConsole(), c.validateCluster(), c.validateDisks(), c.validateBackup())
 }
 
 func (c *Config) validateTLS() error {

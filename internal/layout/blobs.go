@@ -12,24 +12,53 @@ import (
 // stripes.
 func Stored(r *metapb.Run) iter.Seq2[object.BlobID, uint32] {
 	return func(yield func(object.BlobID, uint32) bool) {
+		for id, length := range Blobs(r) {
+			for slot := range max(1, id.Code().Pieces()) {
+				if !yield(id.Sibling(slot), uint32(stripe.StoredLen(id.Code(), length))) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Blobs yields the id and the stored length of each blob of a run, in the order of the data. For a
+// stripe, that is the id of its first piece, and its length without parity.
+func Blobs(r *metapb.Run) iter.Seq2[object.BlobID, int] {
+	return func(yield func(object.BlobID, int) bool) {
 		base, err := object.BlobIDFrom(r.GetBase())
 		if err != nil {
 			return
 		}
 		blob, left := object.StoredRun(r)
 		for _, g := range r.Ranges {
-			code := object.Code(g.Pool)
 			for i := range g.Count {
 				n := min(left, uint64(blob))
 				left -= n
-				for slot := range max(1, code.Pieces()) {
-					if !yield(base.Run().Piece(code, g.First+i, slot), uint32(stripe.StoredLen(code, int(n)))) {
-						return
-					}
+				if !yield(base.Run().Piece(object.Code(g.Pool), g.First+i, 0), int(n)) {
+					return
 				}
 			}
 		}
 	}
+}
+
+// Recode returns the ranges that a run has if each blob is stored as a PUT with the given code
+// would store it, and reports whether any blob changes its pool. The counters stay the same.
+func Recode(r *metapb.Run, code object.Code) (ranges []*metapb.CounterRange, changed bool) {
+	full, _ := object.StoredRun(r)
+	for id, length := range Blobs(r) {
+		var pool uint32
+		if code != 0 && id.Counter() < object.StripeCountersMax && length >= min(stripe.BlobMin(code), int(full)) {
+			pool = uint32(code)
+		}
+		changed = changed || pool != uint32(id.Pool())
+		if n := len(ranges) - 1; n < 0 || ranges[n].Pool != pool || ranges[n].First+ranges[n].Count != id.Counter() {
+			ranges = append(ranges, &metapb.CounterRange{First: id.Counter(), Pool: pool})
+		}
+		ranges[len(ranges)-1].Count++
+	}
+	return ranges, changed
 }
 
 // Position returns the index within its run of a blob, or of the stripe that a piece belongs to. ok

@@ -53,6 +53,8 @@ func hasProblems(operation string, result []byte) bool {
 		return resultIsBad(result, func(a *ops.VerifyAnswer) bool { return !a.Sound })
 	case ops.VerifyContents.Name:
 		return resultIsBad(result, func(a *ops.ContentsAnswer) bool { return a.Wrong+a.Unread > 0 })
+	case ops.RepoBackup.Name:
+		return resultIsBad(result, func(a *ops.RepoBackupAnswer) bool { return len(a.Backup.Lacks)+len(a.Problems) > 0 })
 	case ops.Repair.Name:
 		return resultIsBad(result, func(a *ops.RepairAnswer) bool { return a.Missing > 0 })
 	case ops.Compact.Name:

@@ -17,6 +17,12 @@ import (
 // contains parentheses.
 const rootName = "(root)"
 
+// RootAccount returns root's account, without an access key. It is the same in every store.
+func RootAccount() iam.Account {
+	id, account := config.DefaultIDs(rootName)
+	return iam.Account{CanonicalID: id, AccountID: account, DisplayName: "root", Root: true}
+}
+
 // loadUsers returns root, followed by the configured users. An account with an old access key has a
 // second entry for that key. If the settings have no root credentials, loadUsers reads them from
 // the data directory, or generates them there.
@@ -36,11 +42,9 @@ func (n *Node) loadUsers(cfg *config.Config) ([]iam.User, error) {
 	if cfg.RootUserOld == key && cfg.RootPasswordOld != secret {
 		return nil, badSetting("root-user-old: %q is the current root access key, with a different secret; allowed: a previous access key, or none", key)
 	}
-	id, account := config.DefaultIDs(rootName)
-	users := []iam.User{{
-		Account:   iam.Account{AccessKey: key, CanonicalID: id, AccountID: account, DisplayName: "root", Root: true},
-		SecretKey: secret,
-	}}
+	root := RootAccount()
+	root.AccessKey = key
+	users := []iam.User{{Account: root, SecretKey: secret}}
 	addOldKey := func(key, secret string) { // adds a second access key for the user that was appended last
 		if key != "" {
 			u := users[len(users)-1]
@@ -50,7 +54,7 @@ func (n *Node) loadUsers(cfg *config.Config) ([]iam.User, error) {
 	}
 	addOldKey(cfg.RootUserOld, cfg.RootPasswordOld)
 	for _, u := range cfg.Users {
-		if u.AccessKey == key || u.OldAccessKey == key || u.CanonicalID == id || u.AccountID == account {
+		if u.AccessKey == key || u.OldAccessKey == key || u.CanonicalID == root.CanonicalID || u.AccountID == root.AccountID {
 			return nil, badSetting("users: %q has the same access key or ID as root; allowed: a unique access key and ID", u.AccessKey)
 		}
 		users = append(users, iam.User{

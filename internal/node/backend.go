@@ -12,12 +12,14 @@ import (
 	"minikv/coordinator"
 	"minikv/coordinator/member"
 	"minikv/gateway"
+	"minikv/gateway/keyring"
 	"minikv/gateway/objects"
 	"minikv/internal/config"
 	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/metaclient"
 	"minikv/internal/node/admin"
+	"minikv/internal/node/backups"
 	"minikv/internal/node/datadir"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -62,6 +64,8 @@ type backend struct {
 	reports     *metaclient.Reports
 
 	operations *ops.Dispatcher
+	backups    *backups.Service // nil without the coordinator role
+	ringSlots  []keyring.Slot
 	gateway    atomic.Pointer[gateway.Gateway] // nil until the gateway is attached
 
 	info     *nodeInfo
@@ -76,7 +80,7 @@ var (
 
 func newBackend(n *Node, self *nodeInfo) *backend {
 	b := &backend{
-		cfg: n.cfg, opt: &n.opt, dir: n.dir, diskSet: n.dir.Disks, fatal: n.fatal, info: self,
+		cfg: n.cfg, opt: &n.opt, dir: n.dir, diskSet: n.dir.Disks, fatal: n.fatal, info: self, ringSlots: n.ringSlots(),
 		nodeLog: n.log, log: n.log.Named("cluster"), volumeLog: n.log.Named("volume"),
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
@@ -128,11 +132,8 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 	if err = b.watchDisks(); err != nil {
 		return err
 	}
-	if err = b.serve(); err != nil {
-		return err
-	}
 	b.reports = metaclient.NewReports(b.leader, b.nodeLog.Named("reports"))
-	return nil
+	return b.serve()
 }
 
 func (b *backend) openVolumes() error {
@@ -182,6 +183,9 @@ func (b *backend) openOperations() {
 		p.Remote, p.Scrubs = b.remote, b
 	}
 	b.operations = admin.New(p)
+	if b.coord != nil {
+		b.openBackups()
+	}
 }
 
 // AddStatusNotes implements admin.StatusNotes.
@@ -207,7 +211,7 @@ func (b *backend) serve() (err error) {
 		return err
 	}
 	b.openOperations()
-	self := rpc.LocalNode{Name: b.cfg.Node, Handler: b.eraser().wrapHandler(b.wrapScrubHandler(b.info.disks.wrapHandler(b.info.monitor.Answer)))}
+	self := rpc.LocalNode{Name: b.cfg.Node, Handler: b.eraser().wrapHandler(b.wrapScrubHandler(b.wrapProbeHandler(b.info.disks.wrapHandler(b.info.monitor.Answer))))}
 	if b.coord != nil {
 		self.Relay = b.relay
 		rpc.RegisterCoordinator(b.server, rpc.LocalCoordinator{

@@ -163,7 +163,7 @@ func (b *backend) samples() []telemetry.Sample {
 		telemetry.GatewayBadReplicas.Sample(float64(b.badReplicas.Load())),
 	}
 	if b.coord != nil {
-		out = append(out, collectors.Coordinator(b.coord)...)
+		out = append(append(out, collectors.Coordinator(b.coord)...), b.backups.Samples()...)
 	}
 	// These metrics come from heartbeats, which a single process with one disk does not send.
 	if !b.oneDisk() {

@@ -89,6 +89,12 @@ func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret,
 	if cfg.SoftDeleteLimit > 0 { // older releases do not have this setting
 		add("soft-delete.limit", fmt.Sprint(cfg.SoftDeleteLimit))
 	}
+	if b := &cfg.Backup; b.On() { // likewise
+		add("backup.to", b.To.String())
+		add("backup.every", b.Every.String())
+		add("backup.keep", fmt.Sprint(b.Keep))
+		add("backup.lock", b.Lock.String())
+	}
 	add("down-after", cfg.DownAfter.String())
 	add("out-after", cfg.OutAfter.String())
 	add("repair.rate", fmt.Sprint(cfg.RepairRate))

@@ -13,6 +13,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/gateway"
 	"minikv/internal/config"
+	"minikv/internal/node/backups"
 	"minikv/internal/reach"
 	"minikv/internal/vfs"
 	"minikv/volume"
@@ -31,7 +32,7 @@ type Options struct {
 	Reload  func() (*config.Config, error)
 	Reloads <-chan struct{}
 
-	// FS is the file system of the data directories. Other files that the settings name, such as
+	// FS is the file system of the data directories and the backup repository. Other files, such as
 	// certificates and the audit log, are always accessed through the operating system.
 	FS vfs.FS
 	// Listen opens all ports. The address of a listener must be a *net.TCPAddr.
@@ -39,7 +40,7 @@ type Options struct {
 	// DialNode connects to the other nodes of the cluster.
 	DialNode reach.Dialer
 	// DialOutside connects to all other servers: remotes, origins, notification targets, OIDC issuers,
-	// Vault and the audit webhook. Host names are resolved by the operating system.
+	// Vault, the audit webhook and the backup repository. The operating system resolves host names.
 	DialOutside reach.Dialer
 
 	// Now reads the node's wall clock, which may be offset from this machine's. It is used for the
@@ -53,6 +54,7 @@ type Options struct {
 	AdjustCoordinator func(*coordinator.Config)
 	AdjustGateway     func(*gateway.Options)
 	AdjustVolume      func(*volume.Config)
+	AdjustBackups     func(*backups.Options)
 
 	// ownsProcess is set by Run. Only then does the node change process-wide state: the runtime's
 	// limits, tracing, and the status that the service manager shows.

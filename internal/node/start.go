@@ -42,6 +42,9 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.onClose("the gateway", func() error { n.gateway.Close(); return nil })
 	n.onClose("the jobs", n.monitor.Jobs.Close) // jobs use the gateway, so they must be closed before it
+	if b := n.backend.backups; b != nil {
+		n.background("the backups", b.Run)
+	}
 	return nil
 }
 

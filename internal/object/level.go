@@ -37,3 +37,6 @@ const LevelBucketNonce = 16
 
 // LevelSignIn is the format level of passwords, and of the users and groups of an LDAP directory.
 const LevelSignIn = 17
+
+// LevelLoad is the format level of a store into which a backup from a repository is restored.
+const LevelLoad = 18

@@ -10,7 +10,7 @@ var Backup = newOp[None, None](Spec{
 
 // Resume ends the pause that follows a restore.
 var Resume = newOp[ResumeRequest, ResumeAnswer](Spec{
-	Name: "resume", Kind: Do,
+	Name: "resume", Kind: Do, ChangesLayout: true,
 	Description: "Resumes expiration and garbage collection, which are paused after a restore.",
 })
 

@@ -38,6 +38,7 @@ var backgroundOps = []struct {
 	{Repair.Name, func() any { return new(RepairRequest) }},
 	{Compact.Name, func() any { return new(CompactRequest) }},
 	{OriginCopy.Name, func() any { return new(OriginCopyRequest) }},
+	{RepoBackup.Name, func() any { return new(RepoBackupRequest) }},
 }
 
 // placeOf returns where a request runs. A background job starts where its operation runs. An
@@ -64,7 +65,7 @@ const (
 
 // JobStartRequest names an operation and its request.
 type JobStartRequest struct {
-	Operation string          `json:"operation"`         // name of the operation: verify, verify/contents, repair, compact or origin/copy
+	Operation string          `json:"operation"`         // name of the operation: verify, verify/contents, repair, compact, origin/copy or repo/backup
 	Request   json.RawMessage `json:"request,omitempty"` // the request of that operation
 }
 

@@ -171,4 +171,25 @@ var (
 		"Changes of a bucket cannot be delivered to a notification or replication target.", "Resolve the cause in the message.")
 	ProblemMoreWorkers = newProblem("more-workers", Degraded,
 		"More workers of buckets have problems than the status lists.", "`minikv worker ls` lists all of them.")
+
+	ProblemBackupFailing = newProblem("backup-failing", Degraded,
+		"The backup repository cannot be used, or the last backup has failed.",
+		"Resolve the cause in the message, and then run `minikv repo backup`.")
+	ProblemBackupNotAdopted = newProblem("backup-not-adopted", Degraded,
+		"The store makes no backups, because it was restored or rolled back, another store owns the repository, or its list of backups is damaged.",
+		"If this store has the right data and is to write the backups, run `minikv repo adopt`.")
+	ProblemBackupIncomplete = newProblem("backup-incomplete", Degraded,
+		"The newest backup lacks something.", "Resolve the cause in the message, and then run `minikv repo backup`.")
+	ProblemBackupTooOld = newProblem("backup-too-old", Degraded,
+		"There has been no complete backup for twice `backup.every`.",
+		"If a backup is running, check that `backup.limit` and the target let it copy faster than clients write.")
+	ProblemBackupDamaged = newProblem("backup-damaged", Degraded,
+		"Files of retained backups are missing or damaged.",
+		"Check the target's disk, and see [damaged backups](../guides/backup.md#damaged-backups).")
+	ProblemBackupUpkeep = newProblem("backup-upkeep", Degraded,
+		"Expired backups could not be deleted, or a key file of the repository could not be repaired.",
+		"Resolve the cause in the message. The next backup tries again.")
+	ProblemRestoreUnfinished = newProblem("restore-unfinished", Unavailable,
+		"A backup from a repository is being restored into this store, which refuses clients until that is done.",
+		"[Finish the restore](../guides/backup.md#restore-a-cluster).")
 )

@@ -44,6 +44,8 @@ type StatusAnswer struct {
 
 	Pools []StatusPool `json:"pools,omitempty"` // erasure-coded pools
 
+	Backup *RepoStatusAnswer `json:"backup,omitempty"` // state of the backups; absent if no repository is configured
+
 	ExpiryPaused     bool `json:"expiry_paused,omitempty"`     // whether expiration is paused after a restore
 	CollectionPaused bool `json:"collection_paused,omitempty"` // whether unreferenced blobs are kept after a restore
 	Searching        bool `json:"searching,omitempty"`         // whether the volumes are being searched for the data after a restore

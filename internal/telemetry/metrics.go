@@ -425,6 +425,27 @@ var (
 		"Blobs that the garbage collector found to be committed after their commit hint was lost.", "volume")
 )
 
+// Metrics of the backups.
+var (
+	backupMetrics = newGroup("Backups",
+		"Exported if `backup.to` is set: the interval by every coordinator, and the others by the leader.")
+
+	BackupInterval = backupMetrics.add(Gauge, "minikv_backup_interval_seconds",
+		"The setting backup.every, or 0 without a schedule.")
+	BackupLastSuccess = backupMetrics.add(Gauge, "minikv_backup_last_success_timestamp_seconds",
+		"Time of the newest backup that is complete and not known to be damaged. Absent if the leader knows none.")
+	BackupProblems = backupMetrics.add(Gauge, "minikv_backup_problems",
+		"Problems of the backups that minikv status reports.")
+	BackupRunning = backupMetrics.add(Gauge, "minikv_backup_running",
+		"1 while a backup is being made or loaded.")
+	BackupProgress = backupMetrics.add(Gauge, "minikv_backup_progress_bytes",
+		"Bytes of data that the running backup has dealt with (done), and an estimate of all of them (total).", "part")
+	BackupsRetained = backupMetrics.add(Gauge, "minikv_backup_retained",
+		"Backups in the repository.")
+	BackupRepositoryBytes = backupMetrics.add(Gauge, "minikv_backup_repository_bytes",
+		"Size of the repository.")
+)
+
 // Metrics of bucket replication.
 var (
 	replicationMetrics = newGroup("Bucket replication",

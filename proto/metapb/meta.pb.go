@@ -4745,7 +4745,15 @@ type ClusterRow struct {
 	// configuration of buckets.
 	SettingsSince *Moment `protobuf:"bytes,33,opt,name=settings_since,json=settingsSince,proto3" json:"settings_since,omitempty"`
 	// The pool for the large blobs of buckets that choose no pool. Pool 0 stores replicas.
-	DefaultPool   uint32 `protobuf:"varint,280,opt,name=default_pool,json=defaultPool,proto3" json:"default_pool,omitempty"`
+	DefaultPool uint32 `protobuf:"varint,280,opt,name=default_pool,json=defaultPool,proto3" json:"default_pool,omitempty"`
+	// True from BeginLoad on. Such a store refuses clients, until a restore replaces its metadata.
+	Loading bool `protobuf:"varint,350,opt,name=loading,proto3" json:"loading,omitempty"`
+	// True in the metadata backup that a load from a repository produces. Unlike with other backups,
+	// the volumes have all the data that it refers to.
+	Loaded bool `protobuf:"varint,351,opt,name=loaded,proto3" json:"loaded,omitempty"`
+	// True from the restore of such a backup until keep is cleared. The original store may still be
+	// running, so this one contacts no remote, standby or notification target.
+	Isolated      bool `protobuf:"varint,352,opt,name=isolated,proto3" json:"isolated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4934,6 +4942,27 @@ func (x *ClusterRow) GetDefaultPool() uint32 {
 	return 0
 }
 
+func (x *ClusterRow) GetLoading() bool {
+	if x != nil {
+		return x.Loading
+	}
+	return false
+}
+
+func (x *ClusterRow) GetLoaded() bool {
+	if x != nil {
+		return x.Loaded
+	}
+	return false
+}
+
+func (x *ClusterRow) GetIsolated() bool {
+	if x != nil {
+		return x.Isolated
+	}
+	return false
+}
+
 // SessionRow is the session of a gateway, which makes retries of its commands take effect at most
 // once.
 type SessionRow struct {
@@ -5106,6 +5135,7 @@ type Command struct {
 	//	*Command_SetBucketLock
 	//	*Command_SetLock
 	//	*Command_DropUnnamed
+	//	*Command_BeginLoad
 	//	*Command_PutDataKey
 	//	*Command_RegisterVolume
 	//	*Command_SetVolumeState
@@ -5566,6 +5596,15 @@ func (x *Command) GetDropUnnamed() *DropUnnamed {
 	return nil
 }
 
+func (x *Command) GetBeginLoad() *BeginLoad {
+	if x != nil {
+		if x, ok := x.Op.(*Command_BeginLoad); ok {
+			return x.BeginLoad
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutDataKey() *PutDataKey {
 	if x != nil {
 		if x, ok := x.Op.(*Command_PutDataKey); ok {
@@ -6021,6 +6060,10 @@ type Command_DropUnnamed struct {
 	DropUnnamed *DropUnnamed `protobuf:"bytes,51,opt,name=drop_unnamed,json=dropUnnamed,proto3,oneof"`
 }
 
+type Command_BeginLoad struct {
+	BeginLoad *BeginLoad `protobuf:"bytes,350,opt,name=begin_load,json=beginLoad,proto3,oneof"`
+}
+
 type Command_PutDataKey struct {
 	PutDataKey *PutDataKey `protobuf:"bytes,57,opt,name=put_data_key,json=putDataKey,proto3,oneof"`
 }
@@ -6228,6 +6271,8 @@ func (*Command_SetBucketLock) isCommand_Op() {}
 func (*Command_SetLock) isCommand_Op() {}
 
 func (*Command_DropUnnamed) isCommand_Op() {}
+
+func (*Command_BeginLoad) isCommand_Op() {}
 
 func (*Command_PutDataKey) isCommand_Op() {}
 
@@ -7353,6 +7398,44 @@ func (*DropUnnamed) Descriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{66}
 }
 
+// BeginLoad prepares an empty store for the blobs of a backup in a repository. It sets
+// ClusterRow.loading and ClusterRow.keep.
+type BeginLoad struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginLoad) Reset() {
+	*x = BeginLoad{}
+	mi := &file_meta_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginLoad) ProtoMessage() {}
+
+func (x *BeginLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
+func (*BeginLoad) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{67}
+}
+
 // BucketRef identifies a bucket in the state in which the gateway authorized a request.
 type BucketRef struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7369,7 +7452,7 @@ type BucketRef struct {
 
 func (x *BucketRef) Reset() {
 	*x = BucketRef{}
-	mi := &file_meta_proto_msgTypes[67]
+	mi := &file_meta_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7381,7 +7464,7 @@ func (x *BucketRef) String() string {
 func (*BucketRef) ProtoMessage() {}
 
 func (x *BucketRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[67]
+	mi := &file_meta_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7394,7 +7477,7 @@ func (x *BucketRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketRef.ProtoReflect.Descriptor instead.
 func (*BucketRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{67}
+	return file_meta_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BucketRef) GetName() string {
@@ -7443,7 +7526,7 @@ type Written struct {
 
 func (x *Written) Reset() {
 	*x = Written{}
-	mi := &file_meta_proto_msgTypes[68]
+	mi := &file_meta_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7455,7 +7538,7 @@ func (x *Written) String() string {
 func (*Written) ProtoMessage() {}
 
 func (x *Written) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[68]
+	mi := &file_meta_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7468,7 +7551,7 @@ func (x *Written) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Written.ProtoReflect.Descriptor instead.
 func (*Written) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{68}
+	return file_meta_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Written) GetRun() *Run {
@@ -7519,7 +7602,7 @@ type ShardWrite struct {
 
 func (x *ShardWrite) Reset() {
 	*x = ShardWrite{}
-	mi := &file_meta_proto_msgTypes[69]
+	mi := &file_meta_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7531,7 +7614,7 @@ func (x *ShardWrite) String() string {
 func (*ShardWrite) ProtoMessage() {}
 
 func (x *ShardWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[69]
+	mi := &file_meta_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7544,7 +7627,7 @@ func (x *ShardWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardWrite.ProtoReflect.Descriptor instead.
 func (*ShardWrite) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{69}
+	return file_meta_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShardWrite) GetShard() uint32 {
@@ -7580,7 +7663,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[70]
+	mi := &file_meta_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7592,7 +7675,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[70]
+	mi := &file_meta_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7605,7 +7688,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{70}
+	return file_meta_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Confirmation) GetVolumes() []uint32 {
@@ -7640,7 +7723,7 @@ type Conditions struct {
 
 func (x *Conditions) Reset() {
 	*x = Conditions{}
-	mi := &file_meta_proto_msgTypes[71]
+	mi := &file_meta_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7652,7 +7735,7 @@ func (x *Conditions) String() string {
 func (*Conditions) ProtoMessage() {}
 
 func (x *Conditions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[71]
+	mi := &file_meta_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7665,7 +7748,7 @@ func (x *Conditions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conditions.ProtoReflect.Descriptor instead.
 func (*Conditions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{71}
+	return file_meta_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Conditions) GetIfNoneMatchAny() bool {
@@ -7733,7 +7816,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_meta_proto_msgTypes[72]
+	mi := &file_meta_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7745,7 +7828,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[72]
+	mi := &file_meta_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7758,7 +7841,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{72}
+	return file_meta_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *OpenSession) GetId() []byte {
@@ -7776,7 +7859,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_meta_proto_msgTypes[73]
+	mi := &file_meta_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7788,7 +7871,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[73]
+	mi := &file_meta_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7801,7 +7884,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{73}
+	return file_meta_proto_rawDescGZIP(), []int{74}
 }
 
 type CreateCluster struct {
@@ -7819,7 +7902,7 @@ type CreateCluster struct {
 
 func (x *CreateCluster) Reset() {
 	*x = CreateCluster{}
-	mi := &file_meta_proto_msgTypes[74]
+	mi := &file_meta_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7831,7 +7914,7 @@ func (x *CreateCluster) String() string {
 func (*CreateCluster) ProtoMessage() {}
 
 func (x *CreateCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[74]
+	mi := &file_meta_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7844,7 +7927,7 @@ func (x *CreateCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateCluster.ProtoReflect.Descriptor instead.
 func (*CreateCluster) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{74}
+	return file_meta_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CreateCluster) GetId() []byte {
@@ -7913,7 +7996,7 @@ type TickEpoch struct {
 
 func (x *TickEpoch) Reset() {
 	*x = TickEpoch{}
-	mi := &file_meta_proto_msgTypes[75]
+	mi := &file_meta_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7925,7 +8008,7 @@ func (x *TickEpoch) String() string {
 func (*TickEpoch) ProtoMessage() {}
 
 func (x *TickEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[75]
+	mi := &file_meta_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7938,7 +8021,7 @@ func (x *TickEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TickEpoch.ProtoReflect.Descriptor instead.
 func (*TickEpoch) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{75}
+	return file_meta_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *TickEpoch) GetFrom() uint64 {
@@ -7980,7 +8063,7 @@ type AcceptClock struct {
 
 func (x *AcceptClock) Reset() {
 	*x = AcceptClock{}
-	mi := &file_meta_proto_msgTypes[76]
+	mi := &file_meta_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7992,7 +8075,7 @@ func (x *AcceptClock) String() string {
 func (*AcceptClock) ProtoMessage() {}
 
 func (x *AcceptClock) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[76]
+	mi := &file_meta_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8005,7 +8088,7 @@ func (x *AcceptClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptClock.ProtoReflect.Descriptor instead.
 func (*AcceptClock) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{76}
+	return file_meta_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AcceptClock) GetTimeMs() int64 {
@@ -8031,7 +8114,7 @@ type CreateBucket struct {
 
 func (x *CreateBucket) Reset() {
 	*x = CreateBucket{}
-	mi := &file_meta_proto_msgTypes[77]
+	mi := &file_meta_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8043,7 +8126,7 @@ func (x *CreateBucket) String() string {
 func (*CreateBucket) ProtoMessage() {}
 
 func (x *CreateBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[77]
+	mi := &file_meta_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8056,7 +8139,7 @@ func (x *CreateBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBucket.ProtoReflect.Descriptor instead.
 func (*CreateBucket) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{77}
+	return file_meta_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CreateBucket) GetName() string {
@@ -8127,7 +8210,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_meta_proto_msgTypes[78]
+	mi := &file_meta_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8139,7 +8222,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[78]
+	mi := &file_meta_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8152,7 +8235,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{78}
+	return file_meta_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Document) GetName() string {
@@ -8197,7 +8280,7 @@ type SetBucketConfig struct {
 
 func (x *SetBucketConfig) Reset() {
 	*x = SetBucketConfig{}
-	mi := &file_meta_proto_msgTypes[79]
+	mi := &file_meta_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8209,7 +8292,7 @@ func (x *SetBucketConfig) String() string {
 func (*SetBucketConfig) ProtoMessage() {}
 
 func (x *SetBucketConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[79]
+	mi := &file_meta_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8222,7 +8305,7 @@ func (x *SetBucketConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBucketConfig.ProtoReflect.Descriptor instead.
 func (*SetBucketConfig) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{79}
+	return file_meta_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SetBucketConfig) GetBucket() *BucketRef {
@@ -8297,7 +8380,7 @@ type DeleteBucket struct {
 
 func (x *DeleteBucket) Reset() {
 	*x = DeleteBucket{}
-	mi := &file_meta_proto_msgTypes[80]
+	mi := &file_meta_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8309,7 +8392,7 @@ func (x *DeleteBucket) String() string {
 func (*DeleteBucket) ProtoMessage() {}
 
 func (x *DeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[80]
+	mi := &file_meta_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8322,7 +8405,7 @@ func (x *DeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBucket.ProtoReflect.Descriptor instead.
 func (*DeleteBucket) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{80}
+	return file_meta_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DeleteBucket) GetBucket() *BucketRef {
@@ -8352,7 +8435,7 @@ type NewObject struct {
 
 func (x *NewObject) Reset() {
 	*x = NewObject{}
-	mi := &file_meta_proto_msgTypes[81]
+	mi := &file_meta_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8364,7 +8447,7 @@ func (x *NewObject) String() string {
 func (*NewObject) ProtoMessage() {}
 
 func (x *NewObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[81]
+	mi := &file_meta_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8377,7 +8460,7 @@ func (x *NewObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewObject.ProtoReflect.Descriptor instead.
 func (*NewObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{81}
+	return file_meta_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *NewObject) GetSize() uint64 {
@@ -8464,7 +8547,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_meta_proto_msgTypes[82]
+	mi := &file_meta_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8476,7 +8559,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[82]
+	mi := &file_meta_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8489,7 +8572,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{82}
+	return file_meta_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PutObject) GetBucket() *BucketRef {
@@ -8546,7 +8629,7 @@ type Brought struct {
 
 func (x *Brought) Reset() {
 	*x = Brought{}
-	mi := &file_meta_proto_msgTypes[83]
+	mi := &file_meta_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8558,7 +8641,7 @@ func (x *Brought) String() string {
 func (*Brought) ProtoMessage() {}
 
 func (x *Brought) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[83]
+	mi := &file_meta_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8571,7 +8654,7 @@ func (x *Brought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Brought.ProtoReflect.Descriptor instead.
 func (*Brought) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{83}
+	return file_meta_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Brought) GetOrigin() uint64 {
@@ -8598,7 +8681,7 @@ type DeleteObjects struct {
 
 func (x *DeleteObjects) Reset() {
 	*x = DeleteObjects{}
-	mi := &file_meta_proto_msgTypes[84]
+	mi := &file_meta_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8610,7 +8693,7 @@ func (x *DeleteObjects) String() string {
 func (*DeleteObjects) ProtoMessage() {}
 
 func (x *DeleteObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[84]
+	mi := &file_meta_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8623,7 +8706,7 @@ func (x *DeleteObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjects.ProtoReflect.Descriptor instead.
 func (*DeleteObjects) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{84}
+	return file_meta_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DeleteObjects) GetBucket() *BucketRef {
@@ -8655,7 +8738,7 @@ type DeleteKey struct {
 
 func (x *DeleteKey) Reset() {
 	*x = DeleteKey{}
-	mi := &file_meta_proto_msgTypes[85]
+	mi := &file_meta_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8667,7 +8750,7 @@ func (x *DeleteKey) String() string {
 func (*DeleteKey) ProtoMessage() {}
 
 func (x *DeleteKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[85]
+	mi := &file_meta_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8680,7 +8763,7 @@ func (x *DeleteKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKey.ProtoReflect.Descriptor instead.
 func (*DeleteKey) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{85}
+	return file_meta_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DeleteKey) GetKey() string {
@@ -8737,7 +8820,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_meta_proto_msgTypes[86]
+	mi := &file_meta_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8749,7 +8832,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[86]
+	mi := &file_meta_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8762,7 +8845,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{86}
+	return file_meta_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Source) GetBucket() *BucketRef {
@@ -8834,7 +8917,7 @@ type CopyObject struct {
 
 func (x *CopyObject) Reset() {
 	*x = CopyObject{}
-	mi := &file_meta_proto_msgTypes[87]
+	mi := &file_meta_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8846,7 +8929,7 @@ func (x *CopyObject) String() string {
 func (*CopyObject) ProtoMessage() {}
 
 func (x *CopyObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[87]
+	mi := &file_meta_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8859,7 +8942,7 @@ func (x *CopyObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyObject.ProtoReflect.Descriptor instead.
 func (*CopyObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{87}
+	return file_meta_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CopyObject) GetSource() *Source {
@@ -8980,7 +9063,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_meta_proto_msgTypes[88]
+	mi := &file_meta_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8992,7 +9075,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[88]
+	mi := &file_meta_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9005,7 +9088,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{88}
+	return file_meta_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Move) GetSource() string {
@@ -9047,7 +9130,7 @@ type RenameObject struct {
 
 func (x *RenameObject) Reset() {
 	*x = RenameObject{}
-	mi := &file_meta_proto_msgTypes[89]
+	mi := &file_meta_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9059,7 +9142,7 @@ func (x *RenameObject) String() string {
 func (*RenameObject) ProtoMessage() {}
 
 func (x *RenameObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[89]
+	mi := &file_meta_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9072,7 +9155,7 @@ func (x *RenameObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameObject.ProtoReflect.Descriptor instead.
 func (*RenameObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{89}
+	return file_meta_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RenameObject) GetBucket() *BucketRef {
@@ -9131,7 +9214,7 @@ type PutTags struct {
 
 func (x *PutTags) Reset() {
 	*x = PutTags{}
-	mi := &file_meta_proto_msgTypes[90]
+	mi := &file_meta_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9143,7 +9226,7 @@ func (x *PutTags) String() string {
 func (*PutTags) ProtoMessage() {}
 
 func (x *PutTags) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[90]
+	mi := &file_meta_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9156,7 +9239,7 @@ func (x *PutTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTags.ProtoReflect.Descriptor instead.
 func (*PutTags) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{90}
+	return file_meta_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PutTags) GetBucket() *BucketRef {
@@ -9211,7 +9294,7 @@ type PutAcl struct {
 
 func (x *PutAcl) Reset() {
 	*x = PutAcl{}
-	mi := &file_meta_proto_msgTypes[91]
+	mi := &file_meta_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9223,7 +9306,7 @@ func (x *PutAcl) String() string {
 func (*PutAcl) ProtoMessage() {}
 
 func (x *PutAcl) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[91]
+	mi := &file_meta_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9236,7 +9319,7 @@ func (x *PutAcl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAcl.ProtoReflect.Descriptor instead.
 func (*PutAcl) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{91}
+	return file_meta_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PutAcl) GetBucket() *BucketRef {
@@ -9301,7 +9384,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_meta_proto_msgTypes[92]
+	mi := &file_meta_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9313,7 +9396,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[92]
+	mi := &file_meta_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9326,7 +9409,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{92}
+	return file_meta_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CreateUpload) GetBucket() *BucketRef {
@@ -9424,7 +9507,7 @@ type UploadRef struct {
 
 func (x *UploadRef) Reset() {
 	*x = UploadRef{}
-	mi := &file_meta_proto_msgTypes[93]
+	mi := &file_meta_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9436,7 +9519,7 @@ func (x *UploadRef) String() string {
 func (*UploadRef) ProtoMessage() {}
 
 func (x *UploadRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[93]
+	mi := &file_meta_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9449,7 +9532,7 @@ func (x *UploadRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRef.ProtoReflect.Descriptor instead.
 func (*UploadRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{93}
+	return file_meta_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UploadRef) GetBucket() *BucketRef {
@@ -9487,7 +9570,7 @@ type PutPart struct {
 
 func (x *PutPart) Reset() {
 	*x = PutPart{}
-	mi := &file_meta_proto_msgTypes[94]
+	mi := &file_meta_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9499,7 +9582,7 @@ func (x *PutPart) String() string {
 func (*PutPart) ProtoMessage() {}
 
 func (x *PutPart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[94]
+	mi := &file_meta_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9512,7 +9595,7 @@ func (x *PutPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPart.ProtoReflect.Descriptor instead.
 func (*PutPart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{94}
+	return file_meta_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PutPart) GetUpload() *UploadRef {
@@ -9575,7 +9658,7 @@ type CopyPart struct {
 
 func (x *CopyPart) Reset() {
 	*x = CopyPart{}
-	mi := &file_meta_proto_msgTypes[95]
+	mi := &file_meta_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9587,7 +9670,7 @@ func (x *CopyPart) String() string {
 func (*CopyPart) ProtoMessage() {}
 
 func (x *CopyPart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[95]
+	mi := &file_meta_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9600,7 +9683,7 @@ func (x *CopyPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPart.ProtoReflect.Descriptor instead.
 func (*CopyPart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{95}
+	return file_meta_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CopyPart) GetUpload() *UploadRef {
@@ -9670,7 +9753,7 @@ type CompletePart struct {
 
 func (x *CompletePart) Reset() {
 	*x = CompletePart{}
-	mi := &file_meta_proto_msgTypes[96]
+	mi := &file_meta_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9682,7 +9765,7 @@ func (x *CompletePart) String() string {
 func (*CompletePart) ProtoMessage() {}
 
 func (x *CompletePart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[96]
+	mi := &file_meta_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9695,7 +9778,7 @@ func (x *CompletePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompletePart.ProtoReflect.Descriptor instead.
 func (*CompletePart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{96}
+	return file_meta_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CompletePart) GetNumber() uint32 {
@@ -9734,7 +9817,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_meta_proto_msgTypes[97]
+	mi := &file_meta_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9746,7 +9829,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[97]
+	mi := &file_meta_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9759,7 +9842,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{97}
+	return file_meta_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CompleteUpload) GetUpload() *UploadRef {
@@ -9820,7 +9903,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_meta_proto_msgTypes[98]
+	mi := &file_meta_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9832,7 +9915,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[98]
+	mi := &file_meta_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9845,7 +9928,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{98}
+	return file_meta_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *AbortUpload) GetUpload() *UploadRef {
@@ -9866,7 +9949,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_meta_proto_msgTypes[99]
+	mi := &file_meta_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9878,7 +9961,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[99]
+	mi := &file_meta_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9891,7 +9974,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{99}
+	return file_meta_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Batch) GetBucket() *BucketRef {
@@ -9927,7 +10010,7 @@ type BatchOp struct {
 
 func (x *BatchOp) Reset() {
 	*x = BatchOp{}
-	mi := &file_meta_proto_msgTypes[100]
+	mi := &file_meta_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9939,7 +10022,7 @@ func (x *BatchOp) String() string {
 func (*BatchOp) ProtoMessage() {}
 
 func (x *BatchOp) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[100]
+	mi := &file_meta_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9952,7 +10035,7 @@ func (x *BatchOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOp.ProtoReflect.Descriptor instead.
 func (*BatchOp) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{100}
+	return file_meta_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *BatchOp) GetKey() string {
@@ -10057,7 +10140,7 @@ type BatchPut struct {
 
 func (x *BatchPut) Reset() {
 	*x = BatchPut{}
-	mi := &file_meta_proto_msgTypes[101]
+	mi := &file_meta_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10069,7 +10152,7 @@ func (x *BatchPut) String() string {
 func (*BatchPut) ProtoMessage() {}
 
 func (x *BatchPut) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[101]
+	mi := &file_meta_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10082,7 +10165,7 @@ func (x *BatchPut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchPut.ProtoReflect.Descriptor instead.
 func (*BatchPut) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{101}
+	return file_meta_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *BatchPut) GetObject() *NewObject {
@@ -10111,7 +10194,7 @@ type ReleaseParts struct {
 
 func (x *ReleaseParts) Reset() {
 	*x = ReleaseParts{}
-	mi := &file_meta_proto_msgTypes[102]
+	mi := &file_meta_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10123,7 +10206,7 @@ func (x *ReleaseParts) String() string {
 func (*ReleaseParts) ProtoMessage() {}
 
 func (x *ReleaseParts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[102]
+	mi := &file_meta_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10136,7 +10219,7 @@ func (x *ReleaseParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseParts.ProtoReflect.Descriptor instead.
 func (*ReleaseParts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{102}
+	return file_meta_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ReleaseParts) GetQueueKey() []byte {
@@ -10164,7 +10247,7 @@ type CollectRuns struct {
 
 func (x *CollectRuns) Reset() {
 	*x = CollectRuns{}
-	mi := &file_meta_proto_msgTypes[103]
+	mi := &file_meta_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10176,7 +10259,7 @@ func (x *CollectRuns) String() string {
 func (*CollectRuns) ProtoMessage() {}
 
 func (x *CollectRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[103]
+	mi := &file_meta_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10189,7 +10272,7 @@ func (x *CollectRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectRuns.ProtoReflect.Descriptor instead.
 func (*CollectRuns) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{103}
+	return file_meta_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *CollectRuns) GetQueueKeys() [][]byte {
@@ -10209,7 +10292,7 @@ type ClearMissing struct {
 
 func (x *ClearMissing) Reset() {
 	*x = ClearMissing{}
-	mi := &file_meta_proto_msgTypes[104]
+	mi := &file_meta_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10221,7 +10304,7 @@ func (x *ClearMissing) String() string {
 func (*ClearMissing) ProtoMessage() {}
 
 func (x *ClearMissing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[104]
+	mi := &file_meta_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10234,7 +10317,7 @@ func (x *ClearMissing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearMissing.ProtoReflect.Descriptor instead.
 func (*ClearMissing) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{104}
+	return file_meta_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ClearMissing) GetRows() []*MissingRow {
@@ -10256,7 +10339,7 @@ type ReportMissing struct {
 
 func (x *ReportMissing) Reset() {
 	*x = ReportMissing{}
-	mi := &file_meta_proto_msgTypes[105]
+	mi := &file_meta_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10268,7 +10351,7 @@ func (x *ReportMissing) String() string {
 func (*ReportMissing) ProtoMessage() {}
 
 func (x *ReportMissing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[105]
+	mi := &file_meta_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10281,7 +10364,7 @@ func (x *ReportMissing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMissing.ProtoReflect.Descriptor instead.
 func (*ReportMissing) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{105}
+	return file_meta_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ReportMissing) GetRows() []*MissingRow {
@@ -10308,7 +10391,7 @@ type PruneCompleted struct {
 
 func (x *PruneCompleted) Reset() {
 	*x = PruneCompleted{}
-	mi := &file_meta_proto_msgTypes[106]
+	mi := &file_meta_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10320,7 +10403,7 @@ func (x *PruneCompleted) String() string {
 func (*PruneCompleted) ProtoMessage() {}
 
 func (x *PruneCompleted) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[106]
+	mi := &file_meta_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10333,7 +10416,7 @@ func (x *PruneCompleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneCompleted.ProtoReflect.Descriptor instead.
 func (*PruneCompleted) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{106}
+	return file_meta_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *PruneCompleted) GetBeforeMs() int64 {
@@ -10387,7 +10470,7 @@ type RegisterVolume struct {
 
 func (x *RegisterVolume) Reset() {
 	*x = RegisterVolume{}
-	mi := &file_meta_proto_msgTypes[107]
+	mi := &file_meta_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10399,7 +10482,7 @@ func (x *RegisterVolume) String() string {
 func (*RegisterVolume) ProtoMessage() {}
 
 func (x *RegisterVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[107]
+	mi := &file_meta_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10412,7 +10495,7 @@ func (x *RegisterVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterVolume.ProtoReflect.Descriptor instead.
 func (*RegisterVolume) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{107}
+	return file_meta_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RegisterVolume) GetId() []byte {
@@ -10482,7 +10565,7 @@ type SetVolumeState struct {
 
 func (x *SetVolumeState) Reset() {
 	*x = SetVolumeState{}
-	mi := &file_meta_proto_msgTypes[108]
+	mi := &file_meta_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10494,7 +10577,7 @@ func (x *SetVolumeState) String() string {
 func (*SetVolumeState) ProtoMessage() {}
 
 func (x *SetVolumeState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[108]
+	mi := &file_meta_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10507,7 +10590,7 @@ func (x *SetVolumeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeState.ProtoReflect.Descriptor instead.
 func (*SetVolumeState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{108}
+	return file_meta_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SetVolumeState) GetNumber() uint32 {
@@ -10560,7 +10643,7 @@ type JoinShard struct {
 
 func (x *JoinShard) Reset() {
 	*x = JoinShard{}
-	mi := &file_meta_proto_msgTypes[109]
+	mi := &file_meta_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10572,7 +10655,7 @@ func (x *JoinShard) String() string {
 func (*JoinShard) ProtoMessage() {}
 
 func (x *JoinShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[109]
+	mi := &file_meta_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10585,7 +10668,7 @@ func (x *JoinShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinShard.ProtoReflect.Descriptor instead.
 func (*JoinShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{109}
+	return file_meta_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *JoinShard) GetShard() uint32 {
@@ -10628,7 +10711,7 @@ type FlipShard struct {
 
 func (x *FlipShard) Reset() {
 	*x = FlipShard{}
-	mi := &file_meta_proto_msgTypes[110]
+	mi := &file_meta_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10640,7 +10723,7 @@ func (x *FlipShard) String() string {
 func (*FlipShard) ProtoMessage() {}
 
 func (x *FlipShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[110]
+	mi := &file_meta_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10653,7 +10736,7 @@ func (x *FlipShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlipShard.ProtoReflect.Descriptor instead.
 func (*FlipShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{110}
+	return file_meta_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *FlipShard) GetShard() uint32 {
@@ -10681,7 +10764,7 @@ type CancelJoin struct {
 
 func (x *CancelJoin) Reset() {
 	*x = CancelJoin{}
-	mi := &file_meta_proto_msgTypes[111]
+	mi := &file_meta_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10693,7 +10776,7 @@ func (x *CancelJoin) String() string {
 func (*CancelJoin) ProtoMessage() {}
 
 func (x *CancelJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[111]
+	mi := &file_meta_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10706,7 +10789,7 @@ func (x *CancelJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJoin.ProtoReflect.Descriptor instead.
 func (*CancelJoin) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{111}
+	return file_meta_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *CancelJoin) GetShard() uint32 {
@@ -10738,7 +10821,7 @@ type ReleaseShard struct {
 
 func (x *ReleaseShard) Reset() {
 	*x = ReleaseShard{}
-	mi := &file_meta_proto_msgTypes[112]
+	mi := &file_meta_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10750,7 +10833,7 @@ func (x *ReleaseShard) String() string {
 func (*ReleaseShard) ProtoMessage() {}
 
 func (x *ReleaseShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[112]
+	mi := &file_meta_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10763,7 +10846,7 @@ func (x *ReleaseShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseShard.ProtoReflect.Descriptor instead.
 func (*ReleaseShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{112}
+	return file_meta_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ReleaseShard) GetShard() uint32 {
@@ -10805,7 +10888,7 @@ type SetLoadSteps struct {
 
 func (x *SetLoadSteps) Reset() {
 	*x = SetLoadSteps{}
-	mi := &file_meta_proto_msgTypes[113]
+	mi := &file_meta_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10817,7 +10900,7 @@ func (x *SetLoadSteps) String() string {
 func (*SetLoadSteps) ProtoMessage() {}
 
 func (x *SetLoadSteps) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[113]
+	mi := &file_meta_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10830,7 +10913,7 @@ func (x *SetLoadSteps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoadSteps.ProtoReflect.Descriptor instead.
 func (*SetLoadSteps) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{113}
+	return file_meta_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SetLoadSteps) GetNumber() uint32 {
@@ -10859,7 +10942,7 @@ type SetRebalance struct {
 
 func (x *SetRebalance) Reset() {
 	*x = SetRebalance{}
-	mi := &file_meta_proto_msgTypes[114]
+	mi := &file_meta_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10871,7 +10954,7 @@ func (x *SetRebalance) String() string {
 func (*SetRebalance) ProtoMessage() {}
 
 func (x *SetRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[114]
+	mi := &file_meta_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10884,7 +10967,7 @@ func (x *SetRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRebalance.ProtoReflect.Descriptor instead.
 func (*SetRebalance) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{114}
+	return file_meta_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SetRebalance) GetRunning() bool {
@@ -10923,7 +11006,7 @@ type SetReplication struct {
 
 func (x *SetReplication) Reset() {
 	*x = SetReplication{}
-	mi := &file_meta_proto_msgTypes[115]
+	mi := &file_meta_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10935,7 +11018,7 @@ func (x *SetReplication) String() string {
 func (*SetReplication) ProtoMessage() {}
 
 func (x *SetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[115]
+	mi := &file_meta_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10948,7 +11031,7 @@ func (x *SetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplication.ProtoReflect.Descriptor instead.
 func (*SetReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{115}
+	return file_meta_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SetReplication) GetPool() uint32 {
@@ -10983,7 +11066,7 @@ type SetVolumeWeight struct {
 
 func (x *SetVolumeWeight) Reset() {
 	*x = SetVolumeWeight{}
-	mi := &file_meta_proto_msgTypes[116]
+	mi := &file_meta_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10995,7 +11078,7 @@ func (x *SetVolumeWeight) String() string {
 func (*SetVolumeWeight) ProtoMessage() {}
 
 func (x *SetVolumeWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[116]
+	mi := &file_meta_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11008,7 +11091,7 @@ func (x *SetVolumeWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeWeight.ProtoReflect.Descriptor instead.
 func (*SetVolumeWeight) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{116}
+	return file_meta_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SetVolumeWeight) GetNumber() uint32 {
@@ -11035,7 +11118,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_meta_proto_msgTypes[117]
+	mi := &file_meta_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11047,7 +11130,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[117]
+	mi := &file_meta_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11060,7 +11143,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{117}
+	return file_meta_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -11086,7 +11169,7 @@ type ClaimWorker struct {
 
 func (x *ClaimWorker) Reset() {
 	*x = ClaimWorker{}
-	mi := &file_meta_proto_msgTypes[118]
+	mi := &file_meta_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11098,7 +11181,7 @@ func (x *ClaimWorker) String() string {
 func (*ClaimWorker) ProtoMessage() {}
 
 func (x *ClaimWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[118]
+	mi := &file_meta_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11111,7 +11194,7 @@ func (x *ClaimWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimWorker.ProtoReflect.Descriptor instead.
 func (*ClaimWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{118}
+	return file_meta_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ClaimWorker) GetBucketId() []byte {
@@ -11161,7 +11244,7 @@ type AdvanceWorker struct {
 
 func (x *AdvanceWorker) Reset() {
 	*x = AdvanceWorker{}
-	mi := &file_meta_proto_msgTypes[119]
+	mi := &file_meta_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11173,7 +11256,7 @@ func (x *AdvanceWorker) String() string {
 func (*AdvanceWorker) ProtoMessage() {}
 
 func (x *AdvanceWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[119]
+	mi := &file_meta_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11186,7 +11269,7 @@ func (x *AdvanceWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceWorker.ProtoReflect.Descriptor instead.
 func (*AdvanceWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{119}
+	return file_meta_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *AdvanceWorker) GetBucketId() []byte {
@@ -11257,7 +11340,7 @@ type MoveStaged struct {
 
 func (x *MoveStaged) Reset() {
 	*x = MoveStaged{}
-	mi := &file_meta_proto_msgTypes[120]
+	mi := &file_meta_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11269,7 +11352,7 @@ func (x *MoveStaged) String() string {
 func (*MoveStaged) ProtoMessage() {}
 
 func (x *MoveStaged) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[120]
+	mi := &file_meta_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11282,7 +11365,7 @@ func (x *MoveStaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveStaged.ProtoReflect.Descriptor instead.
 func (*MoveStaged) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{120}
+	return file_meta_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *MoveStaged) GetAdvance() *AdvanceWorker {
@@ -11309,7 +11392,7 @@ type MoveItem struct {
 
 func (x *MoveItem) Reset() {
 	*x = MoveItem{}
-	mi := &file_meta_proto_msgTypes[121]
+	mi := &file_meta_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11321,7 +11404,7 @@ func (x *MoveItem) String() string {
 func (*MoveItem) ProtoMessage() {}
 
 func (x *MoveItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[121]
+	mi := &file_meta_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11334,7 +11417,7 @@ func (x *MoveItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveItem.ProtoReflect.Descriptor instead.
 func (*MoveItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{121}
+	return file_meta_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *MoveItem) GetVersion() []byte {
@@ -11392,7 +11475,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_meta_proto_msgTypes[122]
+	mi := &file_meta_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11404,7 +11487,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[122]
+	mi := &file_meta_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11417,7 +11500,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{122}
+	return file_meta_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -11769,7 +11852,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_meta_proto_msgTypes[123]
+	mi := &file_meta_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11781,7 +11864,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[123]
+	mi := &file_meta_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11794,7 +11877,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{123}
+	return file_meta_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *MoveResult) GetSkipped() []uint32 {
@@ -11823,7 +11906,7 @@ type PutResult struct {
 
 func (x *PutResult) Reset() {
 	*x = PutResult{}
-	mi := &file_meta_proto_msgTypes[124]
+	mi := &file_meta_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11835,7 +11918,7 @@ func (x *PutResult) String() string {
 func (*PutResult) ProtoMessage() {}
 
 func (x *PutResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[124]
+	mi := &file_meta_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11848,7 +11931,7 @@ func (x *PutResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutResult.ProtoReflect.Descriptor instead.
 func (*PutResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{124}
+	return file_meta_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *PutResult) GetVersion() []byte {
@@ -11942,7 +12025,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_meta_proto_msgTypes[125]
+	mi := &file_meta_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11954,7 +12037,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[125]
+	mi := &file_meta_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11967,7 +12050,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{125}
+	return file_meta_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DeleteResult) GetKind() uint32 {
@@ -12022,7 +12105,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_meta_proto_msgTypes[126]
+	mi := &file_meta_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12034,7 +12117,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[126]
+	mi := &file_meta_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12047,7 +12130,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{126}
+	return file_meta_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -12075,7 +12158,7 @@ type BatchOpResult struct {
 
 func (x *BatchOpResult) Reset() {
 	*x = BatchOpResult{}
-	mi := &file_meta_proto_msgTypes[127]
+	mi := &file_meta_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12087,7 +12170,7 @@ func (x *BatchOpResult) String() string {
 func (*BatchOpResult) ProtoMessage() {}
 
 func (x *BatchOpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[127]
+	mi := &file_meta_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12100,7 +12183,7 @@ func (x *BatchOpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOpResult.ProtoReflect.Descriptor instead.
 func (*BatchOpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{127}
+	return file_meta_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *BatchOpResult) GetFound() bool {
@@ -12133,7 +12216,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_meta_proto_msgTypes[128]
+	mi := &file_meta_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12145,7 +12228,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[128]
+	mi := &file_meta_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12158,7 +12241,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{128}
+	return file_meta_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *BatchResult) GetResults() []*BatchOpResult {
@@ -12178,7 +12261,7 @@ type ReleaseResult struct {
 
 func (x *ReleaseResult) Reset() {
 	*x = ReleaseResult{}
-	mi := &file_meta_proto_msgTypes[129]
+	mi := &file_meta_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12190,7 +12273,7 @@ func (x *ReleaseResult) String() string {
 func (*ReleaseResult) ProtoMessage() {}
 
 func (x *ReleaseResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[129]
+	mi := &file_meta_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12203,7 +12286,7 @@ func (x *ReleaseResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResult.ProtoReflect.Descriptor instead.
 func (*ReleaseResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{129}
+	return file_meta_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ReleaseResult) GetReleased() uint32 {
@@ -12271,7 +12354,7 @@ type Query struct {
 
 func (x *Query) Reset() {
 	*x = Query{}
-	mi := &file_meta_proto_msgTypes[130]
+	mi := &file_meta_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12283,7 +12366,7 @@ func (x *Query) String() string {
 func (*Query) ProtoMessage() {}
 
 func (x *Query) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[130]
+	mi := &file_meta_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12296,7 +12379,7 @@ func (x *Query) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Query.ProtoReflect.Descriptor instead.
 func (*Query) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{130}
+	return file_meta_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Query) GetQ() isQuery_Q {
@@ -12900,7 +12983,7 @@ type Asker struct {
 
 func (x *Asker) Reset() {
 	*x = Asker{}
-	mi := &file_meta_proto_msgTypes[131]
+	mi := &file_meta_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12912,7 +12995,7 @@ func (x *Asker) String() string {
 func (*Asker) ProtoMessage() {}
 
 func (x *Asker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[131]
+	mi := &file_meta_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12925,7 +13008,7 @@ func (x *Asker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Asker.ProtoReflect.Descriptor instead.
 func (*Asker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{131}
+	return file_meta_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Asker) GetLevel() uint32 {
@@ -12995,7 +13078,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_meta_proto_msgTypes[132]
+	mi := &file_meta_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13007,7 +13090,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[132]
+	mi := &file_meta_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13020,7 +13103,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{132}
+	return file_meta_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Answer) GetIndex() uint64 {
@@ -13612,7 +13695,7 @@ type GetBucketQuery struct {
 
 func (x *GetBucketQuery) Reset() {
 	*x = GetBucketQuery{}
-	mi := &file_meta_proto_msgTypes[133]
+	mi := &file_meta_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13624,7 +13707,7 @@ func (x *GetBucketQuery) String() string {
 func (*GetBucketQuery) ProtoMessage() {}
 
 func (x *GetBucketQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[133]
+	mi := &file_meta_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13637,7 +13720,7 @@ func (x *GetBucketQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketQuery.ProtoReflect.Descriptor instead.
 func (*GetBucketQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{133}
+	return file_meta_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *GetBucketQuery) GetName() string {
@@ -13661,7 +13744,7 @@ type GetConfigQuery struct {
 
 func (x *GetConfigQuery) Reset() {
 	*x = GetConfigQuery{}
-	mi := &file_meta_proto_msgTypes[134]
+	mi := &file_meta_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13673,7 +13756,7 @@ func (x *GetConfigQuery) String() string {
 func (*GetConfigQuery) ProtoMessage() {}
 
 func (x *GetConfigQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[134]
+	mi := &file_meta_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13686,7 +13769,7 @@ func (x *GetConfigQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigQuery.ProtoReflect.Descriptor instead.
 func (*GetConfigQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{134}
+	return file_meta_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *GetConfigQuery) GetBucket() string {
@@ -13724,7 +13807,7 @@ type GetConfigAnswer struct {
 
 func (x *GetConfigAnswer) Reset() {
 	*x = GetConfigAnswer{}
-	mi := &file_meta_proto_msgTypes[135]
+	mi := &file_meta_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13736,7 +13819,7 @@ func (x *GetConfigAnswer) String() string {
 func (*GetConfigAnswer) ProtoMessage() {}
 
 func (x *GetConfigAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[135]
+	mi := &file_meta_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13749,7 +13832,7 @@ func (x *GetConfigAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigAnswer.ProtoReflect.Descriptor instead.
 func (*GetConfigAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{135}
+	return file_meta_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *GetConfigAnswer) GetBucket() *BucketRow {
@@ -13784,7 +13867,7 @@ type CallerQuery struct {
 
 func (x *CallerQuery) Reset() {
 	*x = CallerQuery{}
-	mi := &file_meta_proto_msgTypes[136]
+	mi := &file_meta_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13796,7 +13879,7 @@ func (x *CallerQuery) String() string {
 func (*CallerQuery) ProtoMessage() {}
 
 func (x *CallerQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[136]
+	mi := &file_meta_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13809,7 +13892,7 @@ func (x *CallerQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerQuery.ProtoReflect.Descriptor instead.
 func (*CallerQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{136}
+	return file_meta_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *CallerQuery) GetAccessKey() string {
@@ -13844,7 +13927,7 @@ type CallerAnswer struct {
 
 func (x *CallerAnswer) Reset() {
 	*x = CallerAnswer{}
-	mi := &file_meta_proto_msgTypes[137]
+	mi := &file_meta_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13856,7 +13939,7 @@ func (x *CallerAnswer) String() string {
 func (*CallerAnswer) ProtoMessage() {}
 
 func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[137]
+	mi := &file_meta_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13869,7 +13952,7 @@ func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerAnswer.ProtoReflect.Descriptor instead.
 func (*CallerAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{137}
+	return file_meta_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *CallerAnswer) GetKey() *AccessKeyRow {
@@ -13927,7 +14010,7 @@ type IdentitiesQuery struct {
 
 func (x *IdentitiesQuery) Reset() {
 	*x = IdentitiesQuery{}
-	mi := &file_meta_proto_msgTypes[138]
+	mi := &file_meta_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13939,7 +14022,7 @@ func (x *IdentitiesQuery) String() string {
 func (*IdentitiesQuery) ProtoMessage() {}
 
 func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[138]
+	mi := &file_meta_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13952,7 +14035,7 @@ func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesQuery.ProtoReflect.Descriptor instead.
 func (*IdentitiesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{138}
+	return file_meta_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *IdentitiesQuery) GetAccount() string {
@@ -14026,7 +14109,7 @@ type IdentitiesAnswer struct {
 
 func (x *IdentitiesAnswer) Reset() {
 	*x = IdentitiesAnswer{}
-	mi := &file_meta_proto_msgTypes[139]
+	mi := &file_meta_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14038,7 +14121,7 @@ func (x *IdentitiesAnswer) String() string {
 func (*IdentitiesAnswer) ProtoMessage() {}
 
 func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[139]
+	mi := &file_meta_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14051,7 +14134,7 @@ func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesAnswer.ProtoReflect.Descriptor instead.
 func (*IdentitiesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{139}
+	return file_meta_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *IdentitiesAnswer) GetAny() uint64 {
@@ -14102,7 +14185,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_meta_proto_msgTypes[140]
+	mi := &file_meta_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14114,7 +14197,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[140]
+	mi := &file_meta_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14127,7 +14210,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{140}
+	return file_meta_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *UsageQuery) GetAccount() string {
@@ -14169,7 +14252,7 @@ type UsageAnswer struct {
 
 func (x *UsageAnswer) Reset() {
 	*x = UsageAnswer{}
-	mi := &file_meta_proto_msgTypes[141]
+	mi := &file_meta_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14181,7 +14264,7 @@ func (x *UsageAnswer) String() string {
 func (*UsageAnswer) ProtoMessage() {}
 
 func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[141]
+	mi := &file_meta_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14194,7 +14277,7 @@ func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageAnswer.ProtoReflect.Descriptor instead.
 func (*UsageAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{141}
+	return file_meta_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *UsageAnswer) GetBuckets() []*BucketUsage {
@@ -14228,7 +14311,7 @@ type BucketUsage struct {
 
 func (x *BucketUsage) Reset() {
 	*x = BucketUsage{}
-	mi := &file_meta_proto_msgTypes[142]
+	mi := &file_meta_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14240,7 +14323,7 @@ func (x *BucketUsage) String() string {
 func (*BucketUsage) ProtoMessage() {}
 
 func (x *BucketUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[142]
+	mi := &file_meta_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14253,7 +14336,7 @@ func (x *BucketUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUsage.ProtoReflect.Descriptor instead.
 func (*BucketUsage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{142}
+	return file_meta_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *BucketUsage) GetBucket() *BucketRow {
@@ -14281,7 +14364,7 @@ type RingQuery struct {
 
 func (x *RingQuery) Reset() {
 	*x = RingQuery{}
-	mi := &file_meta_proto_msgTypes[143]
+	mi := &file_meta_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14293,7 +14376,7 @@ func (x *RingQuery) String() string {
 func (*RingQuery) ProtoMessage() {}
 
 func (x *RingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[143]
+	mi := &file_meta_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14306,7 +14389,7 @@ func (x *RingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingQuery.ProtoReflect.Descriptor instead.
 func (*RingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{143}
+	return file_meta_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RingQuery) GetAfter() string {
@@ -14334,7 +14417,7 @@ type RingAnswer struct {
 
 func (x *RingAnswer) Reset() {
 	*x = RingAnswer{}
-	mi := &file_meta_proto_msgTypes[144]
+	mi := &file_meta_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14346,7 +14429,7 @@ func (x *RingAnswer) String() string {
 func (*RingAnswer) ProtoMessage() {}
 
 func (x *RingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[144]
+	mi := &file_meta_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14359,7 +14442,7 @@ func (x *RingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingAnswer.ProtoReflect.Descriptor instead.
 func (*RingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{144}
+	return file_meta_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RingAnswer) GetKeys() []*RingRow {
@@ -14398,7 +14481,7 @@ type DataKeysQuery struct {
 
 func (x *DataKeysQuery) Reset() {
 	*x = DataKeysQuery{}
-	mi := &file_meta_proto_msgTypes[145]
+	mi := &file_meta_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14410,7 +14493,7 @@ func (x *DataKeysQuery) String() string {
 func (*DataKeysQuery) ProtoMessage() {}
 
 func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[145]
+	mi := &file_meta_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14423,7 +14506,7 @@ func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysQuery.ProtoReflect.Descriptor instead.
 func (*DataKeysQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{145}
+	return file_meta_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DataKeysQuery) GetIds() [][]byte {
@@ -14471,7 +14554,7 @@ type DataKeysAnswer struct {
 
 func (x *DataKeysAnswer) Reset() {
 	*x = DataKeysAnswer{}
-	mi := &file_meta_proto_msgTypes[146]
+	mi := &file_meta_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14483,7 +14566,7 @@ func (x *DataKeysAnswer) String() string {
 func (*DataKeysAnswer) ProtoMessage() {}
 
 func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[146]
+	mi := &file_meta_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14496,7 +14579,7 @@ func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysAnswer.ProtoReflect.Descriptor instead.
 func (*DataKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{146}
+	return file_meta_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DataKeysAnswer) GetKeys() []*DataKeyRow {
@@ -14525,7 +14608,7 @@ type ListBucketsQuery struct {
 
 func (x *ListBucketsQuery) Reset() {
 	*x = ListBucketsQuery{}
-	mi := &file_meta_proto_msgTypes[147]
+	mi := &file_meta_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14537,7 +14620,7 @@ func (x *ListBucketsQuery) String() string {
 func (*ListBucketsQuery) ProtoMessage() {}
 
 func (x *ListBucketsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[147]
+	mi := &file_meta_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14550,7 +14633,7 @@ func (x *ListBucketsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsQuery.ProtoReflect.Descriptor instead.
 func (*ListBucketsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{147}
+	return file_meta_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListBucketsQuery) GetOwner() string {
@@ -14591,7 +14674,7 @@ type ListBucketsAnswer struct {
 
 func (x *ListBucketsAnswer) Reset() {
 	*x = ListBucketsAnswer{}
-	mi := &file_meta_proto_msgTypes[148]
+	mi := &file_meta_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14603,7 +14686,7 @@ func (x *ListBucketsAnswer) String() string {
 func (*ListBucketsAnswer) ProtoMessage() {}
 
 func (x *ListBucketsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[148]
+	mi := &file_meta_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14616,7 +14699,7 @@ func (x *ListBucketsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsAnswer.ProtoReflect.Descriptor instead.
 func (*ListBucketsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{148}
+	return file_meta_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListBucketsAnswer) GetBuckets() []*BucketRow {
@@ -14653,7 +14736,7 @@ type GetObjectQuery struct {
 
 func (x *GetObjectQuery) Reset() {
 	*x = GetObjectQuery{}
-	mi := &file_meta_proto_msgTypes[149]
+	mi := &file_meta_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14665,7 +14748,7 @@ func (x *GetObjectQuery) String() string {
 func (*GetObjectQuery) ProtoMessage() {}
 
 func (x *GetObjectQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[149]
+	mi := &file_meta_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14678,7 +14761,7 @@ func (x *GetObjectQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectQuery.ProtoReflect.Descriptor instead.
 func (*GetObjectQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{149}
+	return file_meta_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *GetObjectQuery) GetBucket() string {
@@ -14762,7 +14845,7 @@ type GetObjectAnswer struct {
 
 func (x *GetObjectAnswer) Reset() {
 	*x = GetObjectAnswer{}
-	mi := &file_meta_proto_msgTypes[150]
+	mi := &file_meta_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14774,7 +14857,7 @@ func (x *GetObjectAnswer) String() string {
 func (*GetObjectAnswer) ProtoMessage() {}
 
 func (x *GetObjectAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[150]
+	mi := &file_meta_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14787,7 +14870,7 @@ func (x *GetObjectAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectAnswer.ProtoReflect.Descriptor instead.
 func (*GetObjectAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{150}
+	return file_meta_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *GetObjectAnswer) GetBucket() *BucketRow {
@@ -14842,7 +14925,7 @@ type InlineQuery struct {
 
 func (x *InlineQuery) Reset() {
 	*x = InlineQuery{}
-	mi := &file_meta_proto_msgTypes[151]
+	mi := &file_meta_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14854,7 +14937,7 @@ func (x *InlineQuery) String() string {
 func (*InlineQuery) ProtoMessage() {}
 
 func (x *InlineQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[151]
+	mi := &file_meta_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14867,7 +14950,7 @@ func (x *InlineQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineQuery.ProtoReflect.Descriptor instead.
 func (*InlineQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{151}
+	return file_meta_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *InlineQuery) GetVersion() []byte {
@@ -14887,7 +14970,7 @@ type InlinesQuery struct {
 
 func (x *InlinesQuery) Reset() {
 	*x = InlinesQuery{}
-	mi := &file_meta_proto_msgTypes[152]
+	mi := &file_meta_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14899,7 +14982,7 @@ func (x *InlinesQuery) String() string {
 func (*InlinesQuery) ProtoMessage() {}
 
 func (x *InlinesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[152]
+	mi := &file_meta_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14912,7 +14995,7 @@ func (x *InlinesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinesQuery.ProtoReflect.Descriptor instead.
 func (*InlinesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{152}
+	return file_meta_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *InlinesQuery) GetVersions() [][]byte {
@@ -14933,7 +15016,7 @@ type InlinesAnswer struct {
 
 func (x *InlinesAnswer) Reset() {
 	*x = InlinesAnswer{}
-	mi := &file_meta_proto_msgTypes[153]
+	mi := &file_meta_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14945,7 +15028,7 @@ func (x *InlinesAnswer) String() string {
 func (*InlinesAnswer) ProtoMessage() {}
 
 func (x *InlinesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[153]
+	mi := &file_meta_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14958,7 +15041,7 @@ func (x *InlinesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinesAnswer.ProtoReflect.Descriptor instead.
 func (*InlinesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{153}
+	return file_meta_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *InlinesAnswer) GetFound() []*InlineBytes {
@@ -14980,7 +15063,7 @@ type InlineBytes struct {
 
 func (x *InlineBytes) Reset() {
 	*x = InlineBytes{}
-	mi := &file_meta_proto_msgTypes[154]
+	mi := &file_meta_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14992,7 +15075,7 @@ func (x *InlineBytes) String() string {
 func (*InlineBytes) ProtoMessage() {}
 
 func (x *InlineBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[154]
+	mi := &file_meta_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15005,7 +15088,7 @@ func (x *InlineBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineBytes.ProtoReflect.Descriptor instead.
 func (*InlineBytes) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{154}
+	return file_meta_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *InlineBytes) GetRow() *InlineRow {
@@ -15034,7 +15117,7 @@ type GetObjectsAnswer struct {
 
 func (x *GetObjectsAnswer) Reset() {
 	*x = GetObjectsAnswer{}
-	mi := &file_meta_proto_msgTypes[155]
+	mi := &file_meta_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15046,7 +15129,7 @@ func (x *GetObjectsAnswer) String() string {
 func (*GetObjectsAnswer) ProtoMessage() {}
 
 func (x *GetObjectsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[155]
+	mi := &file_meta_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15059,7 +15142,7 @@ func (x *GetObjectsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectsAnswer.ProtoReflect.Descriptor instead.
 func (*GetObjectsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{155}
+	return file_meta_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *GetObjectsAnswer) GetBucket() *BucketRow {
@@ -15093,7 +15176,7 @@ type FoundObject struct {
 
 func (x *FoundObject) Reset() {
 	*x = FoundObject{}
-	mi := &file_meta_proto_msgTypes[156]
+	mi := &file_meta_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15105,7 +15188,7 @@ func (x *FoundObject) String() string {
 func (*FoundObject) ProtoMessage() {}
 
 func (x *FoundObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[156]
+	mi := &file_meta_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15118,7 +15201,7 @@ func (x *FoundObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundObject.ProtoReflect.Descriptor instead.
 func (*FoundObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{156}
+	return file_meta_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *FoundObject) GetRow() *ObjectRow {
@@ -15144,7 +15227,7 @@ type WorkersQuery struct {
 
 func (x *WorkersQuery) Reset() {
 	*x = WorkersQuery{}
-	mi := &file_meta_proto_msgTypes[157]
+	mi := &file_meta_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15156,7 +15239,7 @@ func (x *WorkersQuery) String() string {
 func (*WorkersQuery) ProtoMessage() {}
 
 func (x *WorkersQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[157]
+	mi := &file_meta_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15169,7 +15252,7 @@ func (x *WorkersQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersQuery.ProtoReflect.Descriptor instead.
 func (*WorkersQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{157}
+	return file_meta_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *WorkersQuery) GetBucketId() []byte {
@@ -15190,7 +15273,7 @@ type WorkersAnswer struct {
 
 func (x *WorkersAnswer) Reset() {
 	*x = WorkersAnswer{}
-	mi := &file_meta_proto_msgTypes[158]
+	mi := &file_meta_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15202,7 +15285,7 @@ func (x *WorkersAnswer) String() string {
 func (*WorkersAnswer) ProtoMessage() {}
 
 func (x *WorkersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[158]
+	mi := &file_meta_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15215,7 +15298,7 @@ func (x *WorkersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersAnswer.ProtoReflect.Descriptor instead.
 func (*WorkersAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{158}
+	return file_meta_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *WorkersAnswer) GetWorkers() []*WorkerRow {
@@ -15250,7 +15333,7 @@ type StagedQuery struct {
 
 func (x *StagedQuery) Reset() {
 	*x = StagedQuery{}
-	mi := &file_meta_proto_msgTypes[159]
+	mi := &file_meta_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15262,7 +15345,7 @@ func (x *StagedQuery) String() string {
 func (*StagedQuery) ProtoMessage() {}
 
 func (x *StagedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[159]
+	mi := &file_meta_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15275,7 +15358,7 @@ func (x *StagedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedQuery.ProtoReflect.Descriptor instead.
 func (*StagedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{159}
+	return file_meta_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *StagedQuery) GetAfter() []byte {
@@ -15302,7 +15385,7 @@ type StagedAnswer struct {
 
 func (x *StagedAnswer) Reset() {
 	*x = StagedAnswer{}
-	mi := &file_meta_proto_msgTypes[160]
+	mi := &file_meta_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15314,7 +15397,7 @@ func (x *StagedAnswer) String() string {
 func (*StagedAnswer) ProtoMessage() {}
 
 func (x *StagedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[160]
+	mi := &file_meta_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15327,7 +15410,7 @@ func (x *StagedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedAnswer.ProtoReflect.Descriptor instead.
 func (*StagedAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{160}
+	return file_meta_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *StagedAnswer) GetObjects() []*StagedObject {
@@ -15354,7 +15437,7 @@ type StagedObject struct {
 
 func (x *StagedObject) Reset() {
 	*x = StagedObject{}
-	mi := &file_meta_proto_msgTypes[161]
+	mi := &file_meta_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15366,7 +15449,7 @@ func (x *StagedObject) String() string {
 func (*StagedObject) ProtoMessage() {}
 
 func (x *StagedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[161]
+	mi := &file_meta_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15379,7 +15462,7 @@ func (x *StagedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedObject.ProtoReflect.Descriptor instead.
 func (*StagedObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{161}
+	return file_meta_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *StagedObject) GetVersion() []byte {
@@ -15418,7 +15501,7 @@ type ListObjectsQuery struct {
 
 func (x *ListObjectsQuery) Reset() {
 	*x = ListObjectsQuery{}
-	mi := &file_meta_proto_msgTypes[162]
+	mi := &file_meta_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15430,7 +15513,7 @@ func (x *ListObjectsQuery) String() string {
 func (*ListObjectsQuery) ProtoMessage() {}
 
 func (x *ListObjectsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[162]
+	mi := &file_meta_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15443,7 +15526,7 @@ func (x *ListObjectsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsQuery.ProtoReflect.Descriptor instead.
 func (*ListObjectsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{162}
+	return file_meta_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ListObjectsQuery) GetBucket() string {
@@ -15531,7 +15614,7 @@ type ListObjectsAnswer struct {
 
 func (x *ListObjectsAnswer) Reset() {
 	*x = ListObjectsAnswer{}
-	mi := &file_meta_proto_msgTypes[163]
+	mi := &file_meta_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15543,7 +15626,7 @@ func (x *ListObjectsAnswer) String() string {
 func (*ListObjectsAnswer) ProtoMessage() {}
 
 func (x *ListObjectsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[163]
+	mi := &file_meta_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15556,7 +15639,7 @@ func (x *ListObjectsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsAnswer.ProtoReflect.Descriptor instead.
 func (*ListObjectsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{163}
+	return file_meta_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ListObjectsAnswer) GetBucket() *BucketRow {
@@ -15607,7 +15690,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_meta_proto_msgTypes[164]
+	mi := &file_meta_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15619,7 +15702,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[164]
+	mi := &file_meta_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15632,7 +15715,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{164}
+	return file_meta_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Gone) GetKeys() []string {
@@ -15661,7 +15744,7 @@ type ListEntry struct {
 
 func (x *ListEntry) Reset() {
 	*x = ListEntry{}
-	mi := &file_meta_proto_msgTypes[165]
+	mi := &file_meta_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15673,7 +15756,7 @@ func (x *ListEntry) String() string {
 func (*ListEntry) ProtoMessage() {}
 
 func (x *ListEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[165]
+	mi := &file_meta_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15686,7 +15769,7 @@ func (x *ListEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEntry.ProtoReflect.Descriptor instead.
 func (*ListEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{165}
+	return file_meta_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ListEntry) GetKey() string {
@@ -15729,7 +15812,7 @@ type ListVersionsQuery struct {
 
 func (x *ListVersionsQuery) Reset() {
 	*x = ListVersionsQuery{}
-	mi := &file_meta_proto_msgTypes[166]
+	mi := &file_meta_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15741,7 +15824,7 @@ func (x *ListVersionsQuery) String() string {
 func (*ListVersionsQuery) ProtoMessage() {}
 
 func (x *ListVersionsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[166]
+	mi := &file_meta_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15754,7 +15837,7 @@ func (x *ListVersionsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsQuery.ProtoReflect.Descriptor instead.
 func (*ListVersionsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{166}
+	return file_meta_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ListVersionsQuery) GetBucket() string {
@@ -15818,7 +15901,7 @@ type ListVersionsAnswer struct {
 
 func (x *ListVersionsAnswer) Reset() {
 	*x = ListVersionsAnswer{}
-	mi := &file_meta_proto_msgTypes[167]
+	mi := &file_meta_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15830,7 +15913,7 @@ func (x *ListVersionsAnswer) String() string {
 func (*ListVersionsAnswer) ProtoMessage() {}
 
 func (x *ListVersionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[167]
+	mi := &file_meta_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15843,7 +15926,7 @@ func (x *ListVersionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsAnswer.ProtoReflect.Descriptor instead.
 func (*ListVersionsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{167}
+	return file_meta_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ListVersionsAnswer) GetBucket() *BucketRow {
@@ -15886,7 +15969,7 @@ type VersionEntry struct {
 
 func (x *VersionEntry) Reset() {
 	*x = VersionEntry{}
-	mi := &file_meta_proto_msgTypes[168]
+	mi := &file_meta_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15898,7 +15981,7 @@ func (x *VersionEntry) String() string {
 func (*VersionEntry) ProtoMessage() {}
 
 func (x *VersionEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[168]
+	mi := &file_meta_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15911,7 +15994,7 @@ func (x *VersionEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionEntry.ProtoReflect.Descriptor instead.
 func (*VersionEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{168}
+	return file_meta_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *VersionEntry) GetKey() string {
@@ -15946,7 +16029,7 @@ type GetUploadQuery struct {
 
 func (x *GetUploadQuery) Reset() {
 	*x = GetUploadQuery{}
-	mi := &file_meta_proto_msgTypes[169]
+	mi := &file_meta_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15958,7 +16041,7 @@ func (x *GetUploadQuery) String() string {
 func (*GetUploadQuery) ProtoMessage() {}
 
 func (x *GetUploadQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[169]
+	mi := &file_meta_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15971,7 +16054,7 @@ func (x *GetUploadQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadQuery.ProtoReflect.Descriptor instead.
 func (*GetUploadQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{169}
+	return file_meta_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *GetUploadQuery) GetBucket() string {
@@ -16006,7 +16089,7 @@ type GetUploadAnswer struct {
 
 func (x *GetUploadAnswer) Reset() {
 	*x = GetUploadAnswer{}
-	mi := &file_meta_proto_msgTypes[170]
+	mi := &file_meta_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16018,7 +16101,7 @@ func (x *GetUploadAnswer) String() string {
 func (*GetUploadAnswer) ProtoMessage() {}
 
 func (x *GetUploadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[170]
+	mi := &file_meta_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16031,7 +16114,7 @@ func (x *GetUploadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadAnswer.ProtoReflect.Descriptor instead.
 func (*GetUploadAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{170}
+	return file_meta_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *GetUploadAnswer) GetBucket() *BucketRow {
@@ -16068,7 +16151,7 @@ type ListPartsQuery struct {
 
 func (x *ListPartsQuery) Reset() {
 	*x = ListPartsQuery{}
-	mi := &file_meta_proto_msgTypes[171]
+	mi := &file_meta_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16080,7 +16163,7 @@ func (x *ListPartsQuery) String() string {
 func (*ListPartsQuery) ProtoMessage() {}
 
 func (x *ListPartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[171]
+	mi := &file_meta_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16093,7 +16176,7 @@ func (x *ListPartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsQuery.ProtoReflect.Descriptor instead.
 func (*ListPartsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{171}
+	return file_meta_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ListPartsQuery) GetBucket() string {
@@ -16143,7 +16226,7 @@ type ListPartsAnswer struct {
 
 func (x *ListPartsAnswer) Reset() {
 	*x = ListPartsAnswer{}
-	mi := &file_meta_proto_msgTypes[172]
+	mi := &file_meta_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16155,7 +16238,7 @@ func (x *ListPartsAnswer) String() string {
 func (*ListPartsAnswer) ProtoMessage() {}
 
 func (x *ListPartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[172]
+	mi := &file_meta_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16168,7 +16251,7 @@ func (x *ListPartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsAnswer.ProtoReflect.Descriptor instead.
 func (*ListPartsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{172}
+	return file_meta_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListPartsAnswer) GetBucket() *BucketRow {
@@ -16213,7 +16296,7 @@ type ListUploadsQuery struct {
 
 func (x *ListUploadsQuery) Reset() {
 	*x = ListUploadsQuery{}
-	mi := &file_meta_proto_msgTypes[173]
+	mi := &file_meta_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16225,7 +16308,7 @@ func (x *ListUploadsQuery) String() string {
 func (*ListUploadsQuery) ProtoMessage() {}
 
 func (x *ListUploadsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[173]
+	mi := &file_meta_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16238,7 +16321,7 @@ func (x *ListUploadsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploadsQuery.ProtoReflect.Descriptor instead.
 func (*ListUploadsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{173}
+	return file_meta_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ListUploadsQuery) GetBucket() string {
@@ -16294,7 +16377,7 @@ type ListUploadsAnswer struct {
 
 func (x *ListUploadsAnswer) Reset() {
 	*x = ListUploadsAnswer{}
-	mi := &file_meta_proto_msgTypes[174]
+	mi := &file_meta_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16306,7 +16389,7 @@ func (x *ListUploadsAnswer) String() string {
 func (*ListUploadsAnswer) ProtoMessage() {}
 
 func (x *ListUploadsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[174]
+	mi := &file_meta_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16319,7 +16402,7 @@ func (x *ListUploadsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploadsAnswer.ProtoReflect.Descriptor instead.
 func (*ListUploadsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{174}
+	return file_meta_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ListUploadsAnswer) GetBucket() *BucketRow {
@@ -16353,7 +16436,7 @@ type UploadEntry struct {
 
 func (x *UploadEntry) Reset() {
 	*x = UploadEntry{}
-	mi := &file_meta_proto_msgTypes[175]
+	mi := &file_meta_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16365,7 +16448,7 @@ func (x *UploadEntry) String() string {
 func (*UploadEntry) ProtoMessage() {}
 
 func (x *UploadEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[175]
+	mi := &file_meta_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16378,7 +16461,7 @@ func (x *UploadEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadEntry.ProtoReflect.Descriptor instead.
 func (*UploadEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{175}
+	return file_meta_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *UploadEntry) GetCommonPrefix() string {
@@ -16407,7 +16490,7 @@ type BodyPartsQuery struct {
 
 func (x *BodyPartsQuery) Reset() {
 	*x = BodyPartsQuery{}
-	mi := &file_meta_proto_msgTypes[176]
+	mi := &file_meta_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16419,7 +16502,7 @@ func (x *BodyPartsQuery) String() string {
 func (*BodyPartsQuery) ProtoMessage() {}
 
 func (x *BodyPartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[176]
+	mi := &file_meta_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16432,7 +16515,7 @@ func (x *BodyPartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyPartsQuery.ProtoReflect.Descriptor instead.
 func (*BodyPartsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{176}
+	return file_meta_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BodyPartsQuery) GetBodyId() []byte {
@@ -16474,7 +16557,7 @@ type BodyPartsAnswer struct {
 
 func (x *BodyPartsAnswer) Reset() {
 	*x = BodyPartsAnswer{}
-	mi := &file_meta_proto_msgTypes[177]
+	mi := &file_meta_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16486,7 +16569,7 @@ func (x *BodyPartsAnswer) String() string {
 func (*BodyPartsAnswer) ProtoMessage() {}
 
 func (x *BodyPartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[177]
+	mi := &file_meta_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16499,7 +16582,7 @@ func (x *BodyPartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyPartsAnswer.ProtoReflect.Descriptor instead.
 func (*BodyPartsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{177}
+	return file_meta_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *BodyPartsAnswer) GetBody() *BodyRow {
@@ -16532,7 +16615,7 @@ type RunStatesQuery struct {
 
 func (x *RunStatesQuery) Reset() {
 	*x = RunStatesQuery{}
-	mi := &file_meta_proto_msgTypes[178]
+	mi := &file_meta_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16544,7 +16627,7 @@ func (x *RunStatesQuery) String() string {
 func (*RunStatesQuery) ProtoMessage() {}
 
 func (x *RunStatesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[178]
+	mi := &file_meta_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16557,7 +16640,7 @@ func (x *RunStatesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatesQuery.ProtoReflect.Descriptor instead.
 func (*RunStatesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{178}
+	return file_meta_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RunStatesQuery) GetBases() [][]byte {
@@ -16579,7 +16662,7 @@ type RunState struct {
 
 func (x *RunState) Reset() {
 	*x = RunState{}
-	mi := &file_meta_proto_msgTypes[179]
+	mi := &file_meta_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16591,7 +16674,7 @@ func (x *RunState) String() string {
 func (*RunState) ProtoMessage() {}
 
 func (x *RunState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[179]
+	mi := &file_meta_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16604,7 +16687,7 @@ func (x *RunState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunState.ProtoReflect.Descriptor instead.
 func (*RunState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{179}
+	return file_meta_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RunState) GetState() uint32 {
@@ -16646,7 +16729,7 @@ type RunStatesAnswer struct {
 
 func (x *RunStatesAnswer) Reset() {
 	*x = RunStatesAnswer{}
-	mi := &file_meta_proto_msgTypes[180]
+	mi := &file_meta_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16658,7 +16741,7 @@ func (x *RunStatesAnswer) String() string {
 func (*RunStatesAnswer) ProtoMessage() {}
 
 func (x *RunStatesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[180]
+	mi := &file_meta_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16671,7 +16754,7 @@ func (x *RunStatesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatesAnswer.ProtoReflect.Descriptor instead.
 func (*RunStatesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{180}
+	return file_meta_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RunStatesAnswer) GetStates() []*RunState {
@@ -16703,7 +16786,7 @@ type LayoutQuery struct {
 
 func (x *LayoutQuery) Reset() {
 	*x = LayoutQuery{}
-	mi := &file_meta_proto_msgTypes[181]
+	mi := &file_meta_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16715,7 +16798,7 @@ func (x *LayoutQuery) String() string {
 func (*LayoutQuery) ProtoMessage() {}
 
 func (x *LayoutQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[181]
+	mi := &file_meta_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16728,7 +16811,7 @@ func (x *LayoutQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutQuery.ProtoReflect.Descriptor instead.
 func (*LayoutQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{181}
+	return file_meta_proto_rawDescGZIP(), []int{182}
 }
 
 // Layout is the cluster's row with all pools, shards and volumes. Gateways need it to place and
@@ -16747,7 +16830,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_meta_proto_msgTypes[182]
+	mi := &file_meta_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16759,7 +16842,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[182]
+	mi := &file_meta_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16772,7 +16855,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{182}
+	return file_meta_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *Layout) GetCluster() *ClusterRow {
@@ -16828,7 +16911,7 @@ type QueueQuery struct {
 
 func (x *QueueQuery) Reset() {
 	*x = QueueQuery{}
-	mi := &file_meta_proto_msgTypes[183]
+	mi := &file_meta_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16840,7 +16923,7 @@ func (x *QueueQuery) String() string {
 func (*QueueQuery) ProtoMessage() {}
 
 func (x *QueueQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[183]
+	mi := &file_meta_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16853,7 +16936,7 @@ func (x *QueueQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueQuery.ProtoReflect.Descriptor instead.
 func (*QueueQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{183}
+	return file_meta_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *QueueQuery) GetAfter() []byte {
@@ -16880,7 +16963,7 @@ type QueueEntry struct {
 
 func (x *QueueEntry) Reset() {
 	*x = QueueEntry{}
-	mi := &file_meta_proto_msgTypes[184]
+	mi := &file_meta_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16892,7 +16975,7 @@ func (x *QueueEntry) String() string {
 func (*QueueEntry) ProtoMessage() {}
 
 func (x *QueueEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[184]
+	mi := &file_meta_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16905,7 +16988,7 @@ func (x *QueueEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueEntry.ProtoReflect.Descriptor instead.
 func (*QueueEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{184}
+	return file_meta_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *QueueEntry) GetKey() []byte {
@@ -16931,7 +17014,7 @@ type QueueAnswer struct {
 
 func (x *QueueAnswer) Reset() {
 	*x = QueueAnswer{}
-	mi := &file_meta_proto_msgTypes[185]
+	mi := &file_meta_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16943,7 +17026,7 @@ func (x *QueueAnswer) String() string {
 func (*QueueAnswer) ProtoMessage() {}
 
 func (x *QueueAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[185]
+	mi := &file_meta_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16956,7 +17039,7 @@ func (x *QueueAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueAnswer.ProtoReflect.Descriptor instead.
 func (*QueueAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{185}
+	return file_meta_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *QueueAnswer) GetEntries() []*QueueEntry {
@@ -16977,7 +17060,7 @@ type StatsQuery struct {
 
 func (x *StatsQuery) Reset() {
 	*x = StatsQuery{}
-	mi := &file_meta_proto_msgTypes[186]
+	mi := &file_meta_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16989,7 +17072,7 @@ func (x *StatsQuery) String() string {
 func (*StatsQuery) ProtoMessage() {}
 
 func (x *StatsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[186]
+	mi := &file_meta_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17002,7 +17085,7 @@ func (x *StatsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsQuery.ProtoReflect.Descriptor instead.
 func (*StatsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{186}
+	return file_meta_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *StatsQuery) GetDamage() bool {
@@ -17045,7 +17128,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_meta_proto_msgTypes[187]
+	mi := &file_meta_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17057,7 +17140,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[187]
+	mi := &file_meta_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17070,7 +17153,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{187}
+	return file_meta_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Damage) GetUnreadable() uint64 {
@@ -17127,7 +17210,7 @@ type PoolDamage struct {
 
 func (x *PoolDamage) Reset() {
 	*x = PoolDamage{}
-	mi := &file_meta_proto_msgTypes[188]
+	mi := &file_meta_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17139,7 +17222,7 @@ func (x *PoolDamage) String() string {
 func (*PoolDamage) ProtoMessage() {}
 
 func (x *PoolDamage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[188]
+	mi := &file_meta_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17152,7 +17235,7 @@ func (x *PoolDamage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolDamage.ProtoReflect.Descriptor instead.
 func (*PoolDamage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{188}
+	return file_meta_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *PoolDamage) GetPool() uint32 {
@@ -17218,7 +17301,7 @@ type StatsAnswer struct {
 
 func (x *StatsAnswer) Reset() {
 	*x = StatsAnswer{}
-	mi := &file_meta_proto_msgTypes[189]
+	mi := &file_meta_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17230,7 +17313,7 @@ func (x *StatsAnswer) String() string {
 func (*StatsAnswer) ProtoMessage() {}
 
 func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[189]
+	mi := &file_meta_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17243,7 +17326,7 @@ func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsAnswer.ProtoReflect.Descriptor instead.
 func (*StatsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{189}
+	return file_meta_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *StatsAnswer) GetBuckets() uint64 {
@@ -17461,7 +17544,7 @@ type MissingQuery struct {
 
 func (x *MissingQuery) Reset() {
 	*x = MissingQuery{}
-	mi := &file_meta_proto_msgTypes[190]
+	mi := &file_meta_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17473,7 +17556,7 @@ func (x *MissingQuery) String() string {
 func (*MissingQuery) ProtoMessage() {}
 
 func (x *MissingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[190]
+	mi := &file_meta_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17486,7 +17569,7 @@ func (x *MissingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingQuery.ProtoReflect.Descriptor instead.
 func (*MissingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{190}
+	return file_meta_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *MissingQuery) GetAfter() *MissingRow {
@@ -17521,7 +17604,7 @@ type MissingAnswer struct {
 
 func (x *MissingAnswer) Reset() {
 	*x = MissingAnswer{}
-	mi := &file_meta_proto_msgTypes[191]
+	mi := &file_meta_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17533,7 +17616,7 @@ func (x *MissingAnswer) String() string {
 func (*MissingAnswer) ProtoMessage() {}
 
 func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[191]
+	mi := &file_meta_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17546,7 +17629,7 @@ func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingAnswer.ProtoReflect.Descriptor instead.
 func (*MissingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{191}
+	return file_meta_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *MissingAnswer) GetRows() []*MissingRow {
@@ -17583,7 +17666,7 @@ type RunsQuery struct {
 
 func (x *RunsQuery) Reset() {
 	*x = RunsQuery{}
-	mi := &file_meta_proto_msgTypes[192]
+	mi := &file_meta_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17595,7 +17678,7 @@ func (x *RunsQuery) String() string {
 func (*RunsQuery) ProtoMessage() {}
 
 func (x *RunsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[192]
+	mi := &file_meta_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17608,7 +17691,7 @@ func (x *RunsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsQuery.ProtoReflect.Descriptor instead.
 func (*RunsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{192}
+	return file_meta_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RunsQuery) GetAfter() []byte {
@@ -17649,7 +17732,7 @@ type RunsAnswer struct {
 
 func (x *RunsAnswer) Reset() {
 	*x = RunsAnswer{}
-	mi := &file_meta_proto_msgTypes[193]
+	mi := &file_meta_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17661,7 +17744,7 @@ func (x *RunsAnswer) String() string {
 func (*RunsAnswer) ProtoMessage() {}
 
 func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[193]
+	mi := &file_meta_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17674,7 +17757,7 @@ func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsAnswer.ProtoReflect.Descriptor instead.
 func (*RunsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{193}
+	return file_meta_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RunsAnswer) GetRuns() []*Run {
@@ -17700,7 +17783,7 @@ type MissingCountsQuery struct {
 
 func (x *MissingCountsQuery) Reset() {
 	*x = MissingCountsQuery{}
-	mi := &file_meta_proto_msgTypes[194]
+	mi := &file_meta_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17712,7 +17795,7 @@ func (x *MissingCountsQuery) String() string {
 func (*MissingCountsQuery) ProtoMessage() {}
 
 func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[194]
+	mi := &file_meta_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17725,7 +17808,7 @@ func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsQuery.ProtoReflect.Descriptor instead.
 func (*MissingCountsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{194}
+	return file_meta_proto_rawDescGZIP(), []int{195}
 }
 
 type MissingCount struct {
@@ -17740,7 +17823,7 @@ type MissingCount struct {
 
 func (x *MissingCount) Reset() {
 	*x = MissingCount{}
-	mi := &file_meta_proto_msgTypes[195]
+	mi := &file_meta_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17752,7 +17835,7 @@ func (x *MissingCount) String() string {
 func (*MissingCount) ProtoMessage() {}
 
 func (x *MissingCount) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[195]
+	mi := &file_meta_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17765,7 +17848,7 @@ func (x *MissingCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCount.ProtoReflect.Descriptor instead.
 func (*MissingCount) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{195}
+	return file_meta_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *MissingCount) GetPool() uint32 {
@@ -17805,7 +17888,7 @@ type MissingCountsAnswer struct {
 
 func (x *MissingCountsAnswer) Reset() {
 	*x = MissingCountsAnswer{}
-	mi := &file_meta_proto_msgTypes[196]
+	mi := &file_meta_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17817,7 +17900,7 @@ func (x *MissingCountsAnswer) String() string {
 func (*MissingCountsAnswer) ProtoMessage() {}
 
 func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[196]
+	mi := &file_meta_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17830,7 +17913,7 @@ func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsAnswer.ProtoReflect.Descriptor instead.
 func (*MissingCountsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{196}
+	return file_meta_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *MissingCountsAnswer) GetCounts() []*MissingCount {
@@ -17855,7 +17938,7 @@ type AuditQuery struct {
 
 func (x *AuditQuery) Reset() {
 	*x = AuditQuery{}
-	mi := &file_meta_proto_msgTypes[197]
+	mi := &file_meta_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17867,7 +17950,7 @@ func (x *AuditQuery) String() string {
 func (*AuditQuery) ProtoMessage() {}
 
 func (x *AuditQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[197]
+	mi := &file_meta_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17880,7 +17963,7 @@ func (x *AuditQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditQuery.ProtoReflect.Descriptor instead.
 func (*AuditQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{197}
+	return file_meta_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *AuditQuery) GetAfter() []byte {
@@ -17926,7 +18009,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_meta_proto_msgTypes[198]
+	mi := &file_meta_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17938,7 +18021,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[198]
+	mi := &file_meta_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17951,7 +18034,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{198}
+	return file_meta_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *AuditAnswer) GetObjects() uint64 {
@@ -18007,7 +18090,7 @@ type Dangling struct {
 
 func (x *Dangling) Reset() {
 	*x = Dangling{}
-	mi := &file_meta_proto_msgTypes[199]
+	mi := &file_meta_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18019,7 +18102,7 @@ func (x *Dangling) String() string {
 func (*Dangling) ProtoMessage() {}
 
 func (x *Dangling) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[199]
+	mi := &file_meta_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18032,7 +18115,7 @@ func (x *Dangling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dangling.ProtoReflect.Descriptor instead.
 func (*Dangling) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{199}
+	return file_meta_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *Dangling) GetRow() string {
@@ -18062,7 +18145,7 @@ type WholeSum struct {
 
 func (x *WholeSum) Reset() {
 	*x = WholeSum{}
-	mi := &file_meta_proto_msgTypes[200]
+	mi := &file_meta_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18074,7 +18157,7 @@ func (x *WholeSum) String() string {
 func (*WholeSum) ProtoMessage() {}
 
 func (x *WholeSum) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[200]
+	mi := &file_meta_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18087,7 +18170,7 @@ func (x *WholeSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WholeSum.ProtoReflect.Descriptor instead.
 func (*WholeSum) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{200}
+	return file_meta_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *WholeSum) GetRow() string {
@@ -18123,7 +18206,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18135,7 +18218,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18148,7 +18231,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{201}
+	return file_meta_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *Moment) GetStamp() []byte {
@@ -18186,7 +18269,7 @@ type PastRow struct {
 
 func (x *PastRow) Reset() {
 	*x = PastRow{}
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18198,7 +18281,7 @@ func (x *PastRow) String() string {
 func (*PastRow) ProtoMessage() {}
 
 func (x *PastRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18211,7 +18294,7 @@ func (x *PastRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastRow.ProtoReflect.Descriptor instead.
 func (*PastRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{202}
+	return file_meta_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *PastRow) GetWas() *ObjectRow {
@@ -18279,7 +18362,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18291,7 +18374,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18304,7 +18387,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{203}
+	return file_meta_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *Setting) GetName() string {
@@ -18399,7 +18482,7 @@ type PastSettingRow struct {
 
 func (x *PastSettingRow) Reset() {
 	*x = PastSettingRow{}
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18411,7 +18494,7 @@ func (x *PastSettingRow) String() string {
 func (*PastSettingRow) ProtoMessage() {}
 
 func (x *PastSettingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18424,7 +18507,7 @@ func (x *PastSettingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSettingRow.ProtoReflect.Descriptor instead.
 func (*PastSettingRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{204}
+	return file_meta_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *PastSettingRow) GetWas() *Setting {
@@ -18473,7 +18556,7 @@ type SharedRow struct {
 
 func (x *SharedRow) Reset() {
 	*x = SharedRow{}
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18485,7 +18568,7 @@ func (x *SharedRow) String() string {
 func (*SharedRow) ProtoMessage() {}
 
 func (x *SharedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18498,7 +18581,7 @@ func (x *SharedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRow.ProtoReflect.Descriptor instead.
 func (*SharedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{205}
+	return file_meta_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *SharedRow) GetReferences() uint64 {
@@ -18530,7 +18613,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18542,7 +18625,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18555,7 +18638,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{206}
+	return file_meta_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *Hold) GetKind() uint32 {
@@ -18602,7 +18685,7 @@ type HistoryRow struct {
 
 func (x *HistoryRow) Reset() {
 	*x = HistoryRow{}
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18614,7 +18697,7 @@ func (x *HistoryRow) String() string {
 func (*HistoryRow) ProtoMessage() {}
 
 func (x *HistoryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18627,7 +18710,7 @@ func (x *HistoryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRow.ProtoReflect.Descriptor instead.
 func (*HistoryRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{207}
+	return file_meta_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *HistoryRow) GetName() string {
@@ -18696,7 +18779,7 @@ type SnapshotRow struct {
 
 func (x *SnapshotRow) Reset() {
 	*x = SnapshotRow{}
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18708,7 +18791,7 @@ func (x *SnapshotRow) String() string {
 func (*SnapshotRow) ProtoMessage() {}
 
 func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18721,7 +18804,7 @@ func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRow.ProtoReflect.Descriptor instead.
 func (*SnapshotRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{208}
+	return file_meta_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *SnapshotRow) GetName() string {
@@ -18761,7 +18844,7 @@ type RestoreSpec struct {
 
 func (x *RestoreSpec) Reset() {
 	*x = RestoreSpec{}
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18773,7 +18856,7 @@ func (x *RestoreSpec) String() string {
 func (*RestoreSpec) ProtoMessage() {}
 
 func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18786,7 +18869,7 @@ func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSpec.ProtoReflect.Descriptor instead.
 func (*RestoreSpec) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{209}
+	return file_meta_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *RestoreSpec) GetPrefix() string {
@@ -18876,7 +18959,7 @@ type RestoreFilter struct {
 
 func (x *RestoreFilter) Reset() {
 	*x = RestoreFilter{}
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18888,7 +18971,7 @@ func (x *RestoreFilter) String() string {
 func (*RestoreFilter) ProtoMessage() {}
 
 func (x *RestoreFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18901,7 +18984,7 @@ func (x *RestoreFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreFilter.ProtoReflect.Descriptor instead.
 func (*RestoreFilter) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{210}
+	return file_meta_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *RestoreFilter) GetKeys() []string {
@@ -18962,7 +19045,7 @@ type LossesQuery struct {
 
 func (x *LossesQuery) Reset() {
 	*x = LossesQuery{}
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18974,7 +19057,7 @@ func (x *LossesQuery) String() string {
 func (*LossesQuery) ProtoMessage() {}
 
 func (x *LossesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18987,7 +19070,7 @@ func (x *LossesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossesQuery.ProtoReflect.Descriptor instead.
 func (*LossesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{211}
+	return file_meta_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *LossesQuery) GetBucket() string {
@@ -19046,7 +19129,7 @@ type LossesAnswer struct {
 
 func (x *LossesAnswer) Reset() {
 	*x = LossesAnswer{}
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19058,7 +19141,7 @@ func (x *LossesAnswer) String() string {
 func (*LossesAnswer) ProtoMessage() {}
 
 func (x *LossesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19071,7 +19154,7 @@ func (x *LossesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossesAnswer.ProtoReflect.Descriptor instead.
 func (*LossesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{212}
+	return file_meta_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *LossesAnswer) GetChanges() []*Change {
@@ -19126,7 +19209,7 @@ type RestoreCounts struct {
 
 func (x *RestoreCounts) Reset() {
 	*x = RestoreCounts{}
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19138,7 +19221,7 @@ func (x *RestoreCounts) String() string {
 func (*RestoreCounts) ProtoMessage() {}
 
 func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19151,7 +19234,7 @@ func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCounts.ProtoReflect.Descriptor instead.
 func (*RestoreCounts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{213}
+	return file_meta_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *RestoreCounts) GetExamined() uint64 {
@@ -19232,7 +19315,7 @@ type RestoreRow struct {
 
 func (x *RestoreRow) Reset() {
 	*x = RestoreRow{}
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19244,7 +19327,7 @@ func (x *RestoreRow) String() string {
 func (*RestoreRow) ProtoMessage() {}
 
 func (x *RestoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19257,7 +19340,7 @@ func (x *RestoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRow.ProtoReflect.Descriptor instead.
 func (*RestoreRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{214}
+	return file_meta_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *RestoreRow) GetId() []byte {
@@ -19355,7 +19438,7 @@ type SetSoftDelete struct {
 
 func (x *SetSoftDelete) Reset() {
 	*x = SetSoftDelete{}
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19367,7 +19450,7 @@ func (x *SetSoftDelete) String() string {
 func (*SetSoftDelete) ProtoMessage() {}
 
 func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19380,7 +19463,7 @@ func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSoftDelete.ProtoReflect.Descriptor instead.
 func (*SetSoftDelete) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{215}
+	return file_meta_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *SetSoftDelete) GetBucket() string {
@@ -19415,7 +19498,7 @@ type TrimHistory struct {
 
 func (x *TrimHistory) Reset() {
 	*x = TrimHistory{}
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19427,7 +19510,7 @@ func (x *TrimHistory) String() string {
 func (*TrimHistory) ProtoMessage() {}
 
 func (x *TrimHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19440,7 +19523,7 @@ func (x *TrimHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimHistory.ProtoReflect.Descriptor instead.
 func (*TrimHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{216}
+	return file_meta_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *TrimHistory) GetBucketId() []byte {
@@ -19496,7 +19579,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19508,7 +19591,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19521,7 +19604,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{217}
+	return file_meta_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *TrimResult) GetRows() uint64 {
@@ -19596,7 +19679,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19608,7 +19691,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19621,7 +19704,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{218}
+	return file_meta_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *PurgeHistory) GetBucketId() []byte {
@@ -19672,7 +19755,7 @@ type SetSnapshot struct {
 
 func (x *SetSnapshot) Reset() {
 	*x = SetSnapshot{}
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19684,7 +19767,7 @@ func (x *SetSnapshot) String() string {
 func (*SetSnapshot) ProtoMessage() {}
 
 func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19697,7 +19780,7 @@ func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSnapshot.ProtoReflect.Descriptor instead.
 func (*SetSnapshot) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{219}
+	return file_meta_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *SetSnapshot) GetBucket() string {
@@ -19747,7 +19830,7 @@ type StartRestore struct {
 
 func (x *StartRestore) Reset() {
 	*x = StartRestore{}
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19759,7 +19842,7 @@ func (x *StartRestore) String() string {
 func (*StartRestore) ProtoMessage() {}
 
 func (x *StartRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19772,7 +19855,7 @@ func (x *StartRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRestore.ProtoReflect.Descriptor instead.
 func (*StartRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{220}
+	return file_meta_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *StartRestore) GetBucket() string {
@@ -19821,7 +19904,7 @@ type PastSettingRef struct {
 
 func (x *PastSettingRef) Reset() {
 	*x = PastSettingRef{}
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19833,7 +19916,7 @@ func (x *PastSettingRef) String() string {
 func (*PastSettingRef) ProtoMessage() {}
 
 func (x *PastSettingRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19846,7 +19929,7 @@ func (x *PastSettingRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastSettingRef.ProtoReflect.Descriptor instead.
 func (*PastSettingRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{221}
+	return file_meta_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *PastSettingRef) GetName() string {
@@ -19885,7 +19968,7 @@ type PutBack struct {
 
 func (x *PutBack) Reset() {
 	*x = PutBack{}
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19897,7 +19980,7 @@ func (x *PutBack) String() string {
 func (*PutBack) ProtoMessage() {}
 
 func (x *PutBack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19910,7 +19993,7 @@ func (x *PutBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBack.ProtoReflect.Descriptor instead.
 func (*PutBack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{222}
+	return file_meta_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *PutBack) GetJob() []byte {
@@ -19997,7 +20080,7 @@ type PutBackItem struct {
 
 func (x *PutBackItem) Reset() {
 	*x = PutBackItem{}
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20009,7 +20092,7 @@ func (x *PutBackItem) String() string {
 func (*PutBackItem) ProtoMessage() {}
 
 func (x *PutBackItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20022,7 +20105,7 @@ func (x *PutBackItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackItem.ProtoReflect.Descriptor instead.
 func (*PutBackItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{223}
+	return file_meta_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *PutBackItem) GetKey() string {
@@ -20065,7 +20148,7 @@ type InterruptRestore struct {
 
 func (x *InterruptRestore) Reset() {
 	*x = InterruptRestore{}
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20077,7 +20160,7 @@ func (x *InterruptRestore) String() string {
 func (*InterruptRestore) ProtoMessage() {}
 
 func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20090,7 +20173,7 @@ func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterruptRestore.ProtoReflect.Descriptor instead.
 func (*InterruptRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{224}
+	return file_meta_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *InterruptRestore) GetJob() []byte {
@@ -20132,7 +20215,7 @@ type HistoryQuery struct {
 
 func (x *HistoryQuery) Reset() {
 	*x = HistoryQuery{}
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20144,7 +20227,7 @@ func (x *HistoryQuery) String() string {
 func (*HistoryQuery) ProtoMessage() {}
 
 func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20157,7 +20240,7 @@ func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryQuery.ProtoReflect.Descriptor instead.
 func (*HistoryQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{225}
+	return file_meta_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *HistoryQuery) GetBucket() string {
@@ -20207,7 +20290,7 @@ type OlderQuery struct {
 
 func (x *OlderQuery) Reset() {
 	*x = OlderQuery{}
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20219,7 +20302,7 @@ func (x *OlderQuery) String() string {
 func (*OlderQuery) ProtoMessage() {}
 
 func (x *OlderQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20232,7 +20315,7 @@ func (x *OlderQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OlderQuery.ProtoReflect.Descriptor instead.
 func (*OlderQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{226}
+	return file_meta_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *OlderQuery) GetBucketId() []byte {
@@ -20267,7 +20350,7 @@ type OlderAnswer struct {
 
 func (x *OlderAnswer) Reset() {
 	*x = OlderAnswer{}
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20279,7 +20362,7 @@ func (x *OlderAnswer) String() string {
 func (*OlderAnswer) ProtoMessage() {}
 
 func (x *OlderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20292,7 +20375,7 @@ func (x *OlderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OlderAnswer.ProtoReflect.Descriptor instead.
 func (*OlderAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{227}
+	return file_meta_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *OlderAnswer) GetObjects() uint64 {
@@ -20328,7 +20411,7 @@ type HistoryAnswer struct {
 
 func (x *HistoryAnswer) Reset() {
 	*x = HistoryAnswer{}
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20340,7 +20423,7 @@ func (x *HistoryAnswer) String() string {
 func (*HistoryAnswer) ProtoMessage() {}
 
 func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20353,7 +20436,7 @@ func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryAnswer.ProtoReflect.Descriptor instead.
 func (*HistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{228}
+	return file_meta_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *HistoryAnswer) GetKeepS() uint32 {
@@ -20401,7 +20484,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20413,7 +20496,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20426,7 +20509,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{229}
+	return file_meta_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *BucketHistory) GetBucket() *BucketRow {
@@ -20503,7 +20586,7 @@ type MomentQuery struct {
 
 func (x *MomentQuery) Reset() {
 	*x = MomentQuery{}
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20515,7 +20598,7 @@ func (x *MomentQuery) String() string {
 func (*MomentQuery) ProtoMessage() {}
 
 func (x *MomentQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20528,7 +20611,7 @@ func (x *MomentQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentQuery.ProtoReflect.Descriptor instead.
 func (*MomentQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{230}
+	return file_meta_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *MomentQuery) GetBucket() string {
@@ -20562,7 +20645,7 @@ type MomentAnswer struct {
 
 func (x *MomentAnswer) Reset() {
 	*x = MomentAnswer{}
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20574,7 +20657,7 @@ func (x *MomentAnswer) String() string {
 func (*MomentAnswer) ProtoMessage() {}
 
 func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20587,7 +20670,7 @@ func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentAnswer.ProtoReflect.Descriptor instead.
 func (*MomentAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{231}
+	return file_meta_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *MomentAnswer) GetBucket() *BucketRow {
@@ -20670,7 +20753,7 @@ type RestorePlanQuery struct {
 
 func (x *RestorePlanQuery) Reset() {
 	*x = RestorePlanQuery{}
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20682,7 +20765,7 @@ func (x *RestorePlanQuery) String() string {
 func (*RestorePlanQuery) ProtoMessage() {}
 
 func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20695,7 +20778,7 @@ func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanQuery.ProtoReflect.Descriptor instead.
 func (*RestorePlanQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{232}
+	return file_meta_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *RestorePlanQuery) GetJob() []byte {
@@ -20759,7 +20842,7 @@ type RestorePlanAnswer struct {
 
 func (x *RestorePlanAnswer) Reset() {
 	*x = RestorePlanAnswer{}
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20771,7 +20854,7 @@ func (x *RestorePlanAnswer) String() string {
 func (*RestorePlanAnswer) ProtoMessage() {}
 
 func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20784,7 +20867,7 @@ func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanAnswer.ProtoReflect.Descriptor instead.
 func (*RestorePlanAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{233}
+	return file_meta_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *RestorePlanAnswer) GetStep() *PutBack {
@@ -20857,7 +20940,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20869,7 +20952,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20882,7 +20965,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{234}
+	return file_meta_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *SettingChange) GetWas() *Setting {
@@ -20951,7 +21034,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20963,7 +21046,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20976,7 +21059,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{235}
+	return file_meta_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *Change) GetKey() string {
@@ -21030,7 +21113,7 @@ type RestoresQuery struct {
 
 func (x *RestoresQuery) Reset() {
 	*x = RestoresQuery{}
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21042,7 +21125,7 @@ func (x *RestoresQuery) String() string {
 func (*RestoresQuery) ProtoMessage() {}
 
 func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21055,7 +21138,7 @@ func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresQuery.ProtoReflect.Descriptor instead.
 func (*RestoresQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{236}
+	return file_meta_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *RestoresQuery) GetIds() [][]byte {
@@ -21080,7 +21163,7 @@ type DeletedQuery struct {
 
 func (x *DeletedQuery) Reset() {
 	*x = DeletedQuery{}
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21092,7 +21175,7 @@ func (x *DeletedQuery) String() string {
 func (*DeletedQuery) ProtoMessage() {}
 
 func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21105,7 +21188,7 @@ func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedQuery.ProtoReflect.Descriptor instead.
 func (*DeletedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{237}
+	return file_meta_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *DeletedQuery) GetBucket() string {
@@ -21159,7 +21242,7 @@ type RestoresAnswer struct {
 
 func (x *RestoresAnswer) Reset() {
 	*x = RestoresAnswer{}
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21171,7 +21254,7 @@ func (x *RestoresAnswer) String() string {
 func (*RestoresAnswer) ProtoMessage() {}
 
 func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21184,7 +21267,7 @@ func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresAnswer.ProtoReflect.Descriptor instead.
 func (*RestoresAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{238}
+	return file_meta_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *RestoresAnswer) GetJobs() []*RestoreRow {
@@ -21208,7 +21291,7 @@ type DiffQuery struct {
 
 func (x *DiffQuery) Reset() {
 	*x = DiffQuery{}
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21220,7 +21303,7 @@ func (x *DiffQuery) String() string {
 func (*DiffQuery) ProtoMessage() {}
 
 func (x *DiffQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21233,7 +21316,7 @@ func (x *DiffQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffQuery.ProtoReflect.Descriptor instead.
 func (*DiffQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{239}
+	return file_meta_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *DiffQuery) GetBucket() string {
@@ -21284,7 +21367,7 @@ type DiffAnswer struct {
 
 func (x *DiffAnswer) Reset() {
 	*x = DiffAnswer{}
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21296,7 +21379,7 @@ func (x *DiffAnswer) String() string {
 func (*DiffAnswer) ProtoMessage() {}
 
 func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21309,7 +21392,7 @@ func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffAnswer.ProtoReflect.Descriptor instead.
 func (*DiffAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{240}
+	return file_meta_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *DiffAnswer) GetChanges() []*Change {
@@ -21355,7 +21438,7 @@ type FeedRow struct {
 
 func (x *FeedRow) Reset() {
 	*x = FeedRow{}
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21367,7 +21450,7 @@ func (x *FeedRow) String() string {
 func (*FeedRow) ProtoMessage() {}
 
 func (x *FeedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21380,7 +21463,7 @@ func (x *FeedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
 func (*FeedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{241}
+	return file_meta_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *FeedRow) GetBucket() string {
@@ -21487,7 +21570,7 @@ type ChangeRow struct {
 
 func (x *ChangeRow) Reset() {
 	*x = ChangeRow{}
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21499,7 +21582,7 @@ func (x *ChangeRow) String() string {
 func (*ChangeRow) ProtoMessage() {}
 
 func (x *ChangeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21512,7 +21595,7 @@ func (x *ChangeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
 func (*ChangeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{242}
+	return file_meta_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *ChangeRow) GetNumber() uint64 {
@@ -21689,7 +21772,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21701,7 +21784,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21714,7 +21797,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{243}
+	return file_meta_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *Client) GetAddress() string {
@@ -21757,7 +21840,7 @@ type WorkerSet struct {
 
 func (x *WorkerSet) Reset() {
 	*x = WorkerSet{}
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21769,7 +21852,7 @@ func (x *WorkerSet) String() string {
 func (*WorkerSet) ProtoMessage() {}
 
 func (x *WorkerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21782,7 +21865,7 @@ func (x *WorkerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSet.ProtoReflect.Descriptor instead.
 func (*WorkerSet) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{244}
+	return file_meta_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *WorkerSet) GetKind() string {
@@ -21810,7 +21893,7 @@ type OpenFeed struct {
 
 func (x *OpenFeed) Reset() {
 	*x = OpenFeed{}
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21822,7 +21905,7 @@ func (x *OpenFeed) String() string {
 func (*OpenFeed) ProtoMessage() {}
 
 func (x *OpenFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21835,7 +21918,7 @@ func (x *OpenFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
 func (*OpenFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{245}
+	return file_meta_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *OpenFeed) GetBucket() *BucketRef {
@@ -21863,7 +21946,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21875,7 +21958,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21888,7 +21971,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{246}
+	return file_meta_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *TrimFeed) GetBucketId() []byte {
@@ -21949,7 +22032,7 @@ type UpdateWorker struct {
 
 func (x *UpdateWorker) Reset() {
 	*x = UpdateWorker{}
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21961,7 +22044,7 @@ func (x *UpdateWorker) String() string {
 func (*UpdateWorker) ProtoMessage() {}
 
 func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21974,7 +22057,7 @@ func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
 func (*UpdateWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{247}
+	return file_meta_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *UpdateWorker) GetBucketId() []byte {
@@ -22037,7 +22120,7 @@ type ChangesQuery struct {
 
 func (x *ChangesQuery) Reset() {
 	*x = ChangesQuery{}
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22049,7 +22132,7 @@ func (x *ChangesQuery) String() string {
 func (*ChangesQuery) ProtoMessage() {}
 
 func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22062,7 +22145,7 @@ func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
 func (*ChangesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{248}
+	return file_meta_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ChangesQuery) GetBucketId() []byte {
@@ -22115,7 +22198,7 @@ type ChangesAnswer struct {
 
 func (x *ChangesAnswer) Reset() {
 	*x = ChangesAnswer{}
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22127,7 +22210,7 @@ func (x *ChangesAnswer) String() string {
 func (*ChangesAnswer) ProtoMessage() {}
 
 func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22140,7 +22223,7 @@ func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
 func (*ChangesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{249}
+	return file_meta_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *ChangesAnswer) GetFeed() *FeedRow {
@@ -22196,7 +22279,7 @@ type FeedsQuery struct {
 
 func (x *FeedsQuery) Reset() {
 	*x = FeedsQuery{}
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22208,7 +22291,7 @@ func (x *FeedsQuery) String() string {
 func (*FeedsQuery) ProtoMessage() {}
 
 func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22221,7 +22304,7 @@ func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
 func (*FeedsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{250}
+	return file_meta_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *FeedsQuery) GetChangedAfter() uint64 {
@@ -22247,7 +22330,7 @@ type FeedsAnswer struct {
 
 func (x *FeedsAnswer) Reset() {
 	*x = FeedsAnswer{}
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22259,7 +22342,7 @@ func (x *FeedsAnswer) String() string {
 func (*FeedsAnswer) ProtoMessage() {}
 
 func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22272,7 +22355,7 @@ func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
 func (*FeedsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{251}
+	return file_meta_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *FeedsAnswer) GetFeeds() []*FeedState {
@@ -22296,7 +22379,7 @@ type FeedState struct {
 
 func (x *FeedState) Reset() {
 	*x = FeedState{}
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22308,7 +22391,7 @@ func (x *FeedState) String() string {
 func (*FeedState) ProtoMessage() {}
 
 func (x *FeedState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22321,7 +22404,7 @@ func (x *FeedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
 func (*FeedState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{252}
+	return file_meta_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *FeedState) GetBucketId() []byte {
@@ -22402,7 +22485,7 @@ type ReplicationState struct {
 
 func (x *ReplicationState) Reset() {
 	*x = ReplicationState{}
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22414,7 +22497,7 @@ func (x *ReplicationState) String() string {
 func (*ReplicationState) ProtoMessage() {}
 
 func (x *ReplicationState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22427,7 +22510,7 @@ func (x *ReplicationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
 func (*ReplicationState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{253}
+	return file_meta_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *ReplicationState) GetRules() []*RuleStart {
@@ -22546,7 +22629,7 @@ type RuleStart struct {
 
 func (x *RuleStart) Reset() {
 	*x = RuleStart{}
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22558,7 +22641,7 @@ func (x *RuleStart) String() string {
 func (*RuleStart) ProtoMessage() {}
 
 func (x *RuleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22571,7 +22654,7 @@ func (x *RuleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
 func (*RuleStart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{254}
+	return file_meta_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *RuleStart) GetSelector() uint64 {
@@ -22607,7 +22690,7 @@ type ReplicationWalk struct {
 
 func (x *ReplicationWalk) Reset() {
 	*x = ReplicationWalk{}
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22619,7 +22702,7 @@ func (x *ReplicationWalk) String() string {
 func (*ReplicationWalk) ProtoMessage() {}
 
 func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22632,7 +22715,7 @@ func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
 func (*ReplicationWalk) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{255}
+	return file_meta_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *ReplicationWalk) GetId() uint64 {
@@ -22709,7 +22792,7 @@ type ParkedRow struct {
 
 func (x *ParkedRow) Reset() {
 	*x = ParkedRow{}
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22721,7 +22804,7 @@ func (x *ParkedRow) String() string {
 func (*ParkedRow) ProtoMessage() {}
 
 func (x *ParkedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22734,7 +22817,7 @@ func (x *ParkedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
 func (*ParkedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{256}
+	return file_meta_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ParkedRow) GetKey() string {
@@ -22804,7 +22887,7 @@ type ReplicationRules struct {
 
 func (x *ReplicationRules) Reset() {
 	*x = ReplicationRules{}
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22816,7 +22899,7 @@ func (x *ReplicationRules) String() string {
 func (*ReplicationRules) ProtoMessage() {}
 
 func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22829,7 +22912,7 @@ func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationRules.ProtoReflect.Descriptor instead.
 func (*ReplicationRules) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{257}
+	return file_meta_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *ReplicationRules) GetRules() []*RuleSelector {
@@ -22850,7 +22933,7 @@ type RuleSelector struct {
 
 func (x *RuleSelector) Reset() {
 	*x = RuleSelector{}
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22862,7 +22945,7 @@ func (x *RuleSelector) String() string {
 func (*RuleSelector) ProtoMessage() {}
 
 func (x *RuleSelector) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22875,7 +22958,7 @@ func (x *RuleSelector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSelector.ProtoReflect.Descriptor instead.
 func (*RuleSelector) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{258}
+	return file_meta_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *RuleSelector) GetRemote() string {
@@ -22921,7 +23004,7 @@ type ReplicationProgress struct {
 
 func (x *ReplicationProgress) Reset() {
 	*x = ReplicationProgress{}
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22933,7 +23016,7 @@ func (x *ReplicationProgress) String() string {
 func (*ReplicationProgress) ProtoMessage() {}
 
 func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22946,7 +23029,7 @@ func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
 func (*ReplicationProgress) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{259}
+	return file_meta_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *ReplicationProgress) GetSentObjects() uint64 {
@@ -23057,7 +23140,7 @@ type ParkChange struct {
 
 func (x *ParkChange) Reset() {
 	*x = ParkChange{}
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23069,7 +23152,7 @@ func (x *ParkChange) String() string {
 func (*ParkChange) ProtoMessage() {}
 
 func (x *ParkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23082,7 +23165,7 @@ func (x *ParkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
 func (*ParkChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{260}
+	return file_meta_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *ParkChange) GetBucketId() []byte {
@@ -23153,7 +23236,7 @@ type UpdateReplication struct {
 
 func (x *UpdateReplication) Reset() {
 	*x = UpdateReplication{}
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23165,7 +23248,7 @@ func (x *UpdateReplication) String() string {
 func (*UpdateReplication) ProtoMessage() {}
 
 func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23178,7 +23261,7 @@ func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
 func (*UpdateReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{261}
+	return file_meta_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *UpdateReplication) GetBucketId() []byte {
@@ -23255,7 +23338,7 @@ type ReplicationQuery struct {
 
 func (x *ReplicationQuery) Reset() {
 	*x = ReplicationQuery{}
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23267,7 +23350,7 @@ func (x *ReplicationQuery) String() string {
 func (*ReplicationQuery) ProtoMessage() {}
 
 func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23280,7 +23363,7 @@ func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
 func (*ReplicationQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{262}
+	return file_meta_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *ReplicationQuery) GetBucketId() []byte {
@@ -23339,7 +23422,7 @@ type ReplicationAnswer struct {
 
 func (x *ReplicationAnswer) Reset() {
 	*x = ReplicationAnswer{}
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23351,7 +23434,7 @@ func (x *ReplicationAnswer) String() string {
 func (*ReplicationAnswer) ProtoMessage() {}
 
 func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23364,7 +23447,7 @@ func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
 func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{263}
+	return file_meta_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
@@ -23428,7 +23511,7 @@ type PairState struct {
 
 func (x *PairState) Reset() {
 	*x = PairState{}
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23440,7 +23523,7 @@ func (x *PairState) String() string {
 func (*PairState) ProtoMessage() {}
 
 func (x *PairState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23453,7 +23536,7 @@ func (x *PairState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PairState.ProtoReflect.Descriptor instead.
 func (*PairState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{264}
+	return file_meta_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *PairState) GetId() []byte {
@@ -23532,7 +23615,7 @@ type StandbyPair struct {
 
 func (x *StandbyPair) Reset() {
 	*x = StandbyPair{}
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23544,7 +23627,7 @@ func (x *StandbyPair) String() string {
 func (*StandbyPair) ProtoMessage() {}
 
 func (x *StandbyPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23557,7 +23640,7 @@ func (x *StandbyPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyPair.ProtoReflect.Descriptor instead.
 func (*StandbyPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{265}
+	return file_meta_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *StandbyPair) GetState() *PairState {
@@ -23629,7 +23712,7 @@ type LaneRow struct {
 
 func (x *LaneRow) Reset() {
 	*x = LaneRow{}
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23641,7 +23724,7 @@ func (x *LaneRow) String() string {
 func (*LaneRow) ProtoMessage() {}
 
 func (x *LaneRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23654,7 +23737,7 @@ func (x *LaneRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneRow.ProtoReflect.Descriptor instead.
 func (*LaneRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{266}
+	return file_meta_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *LaneRow) GetTerm() uint32 {
@@ -23700,7 +23783,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23712,7 +23795,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23725,7 +23808,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{267}
+	return file_meta_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *Replica) GetPair() []byte {
@@ -23820,7 +23903,7 @@ type ReplicaVersion struct {
 
 func (x *ReplicaVersion) Reset() {
 	*x = ReplicaVersion{}
-	mi := &file_meta_proto_msgTypes[268]
+	mi := &file_meta_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23832,7 +23915,7 @@ func (x *ReplicaVersion) String() string {
 func (*ReplicaVersion) ProtoMessage() {}
 
 func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[268]
+	mi := &file_meta_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23845,7 +23928,7 @@ func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVersion.ProtoReflect.Descriptor instead.
 func (*ReplicaVersion) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{268}
+	return file_meta_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *ReplicaVersion) GetVersion() []byte {
@@ -23956,7 +24039,7 @@ type AmendReplica struct {
 
 func (x *AmendReplica) Reset() {
 	*x = AmendReplica{}
-	mi := &file_meta_proto_msgTypes[269]
+	mi := &file_meta_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23968,7 +24051,7 @@ func (x *AmendReplica) String() string {
 func (*AmendReplica) ProtoMessage() {}
 
 func (x *AmendReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[269]
+	mi := &file_meta_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23981,7 +24064,7 @@ func (x *AmendReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AmendReplica.ProtoReflect.Descriptor instead.
 func (*AmendReplica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{269}
+	return file_meta_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *AmendReplica) GetBucket() *BucketRef {
@@ -24031,7 +24114,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_meta_proto_msgTypes[270]
+	mi := &file_meta_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24043,7 +24126,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[270]
+	mi := &file_meta_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24056,7 +24139,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{270}
+	return file_meta_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *LogPosition) GetTimeline() uint64 {
@@ -24086,7 +24169,7 @@ type TimelineRow struct {
 
 func (x *TimelineRow) Reset() {
 	*x = TimelineRow{}
-	mi := &file_meta_proto_msgTypes[271]
+	mi := &file_meta_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24098,7 +24181,7 @@ func (x *TimelineRow) String() string {
 func (*TimelineRow) ProtoMessage() {}
 
 func (x *TimelineRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[271]
+	mi := &file_meta_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24111,7 +24194,7 @@ func (x *TimelineRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimelineRow.ProtoReflect.Descriptor instead.
 func (*TimelineRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{271}
+	return file_meta_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *TimelineRow) GetId() uint64 {
@@ -24150,7 +24233,7 @@ type PeerPosition struct {
 
 func (x *PeerPosition) Reset() {
 	*x = PeerPosition{}
-	mi := &file_meta_proto_msgTypes[272]
+	mi := &file_meta_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24162,7 +24245,7 @@ func (x *PeerPosition) String() string {
 func (*PeerPosition) ProtoMessage() {}
 
 func (x *PeerPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[272]
+	mi := &file_meta_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24175,7 +24258,7 @@ func (x *PeerPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPosition.ProtoReflect.Descriptor instead.
 func (*PeerPosition) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{272}
+	return file_meta_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *PeerPosition) GetNow() *LogPosition {
@@ -24218,7 +24301,7 @@ type SetPair struct {
 
 func (x *SetPair) Reset() {
 	*x = SetPair{}
-	mi := &file_meta_proto_msgTypes[273]
+	mi := &file_meta_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24230,7 +24313,7 @@ func (x *SetPair) String() string {
 func (*SetPair) ProtoMessage() {}
 
 func (x *SetPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[273]
+	mi := &file_meta_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24243,7 +24326,7 @@ func (x *SetPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
 func (*SetPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{273}
+	return file_meta_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *SetPair) GetBucket() *BucketRef {
@@ -24308,7 +24391,7 @@ type SaveVersions struct {
 
 func (x *SaveVersions) Reset() {
 	*x = SaveVersions{}
-	mi := &file_meta_proto_msgTypes[274]
+	mi := &file_meta_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24320,7 +24403,7 @@ func (x *SaveVersions) String() string {
 func (*SaveVersions) ProtoMessage() {}
 
 func (x *SaveVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[274]
+	mi := &file_meta_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24333,7 +24416,7 @@ func (x *SaveVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
 func (*SaveVersions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{274}
+	return file_meta_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *SaveVersions) GetFrom() *BucketRef {
@@ -24367,7 +24450,7 @@ type VersionRef struct {
 
 func (x *VersionRef) Reset() {
 	*x = VersionRef{}
-	mi := &file_meta_proto_msgTypes[275]
+	mi := &file_meta_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24379,7 +24462,7 @@ func (x *VersionRef) String() string {
 func (*VersionRef) ProtoMessage() {}
 
 func (x *VersionRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[275]
+	mi := &file_meta_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24392,7 +24475,7 @@ func (x *VersionRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
 func (*VersionRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{275}
+	return file_meta_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *VersionRef) GetKey() string {
@@ -24421,7 +24504,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[276]
+	mi := &file_meta_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24433,7 +24516,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[276]
+	mi := &file_meta_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24446,7 +24529,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{276}
+	return file_meta_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -24481,7 +24564,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[277]
+	mi := &file_meta_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24493,7 +24576,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[277]
+	mi := &file_meta_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24506,7 +24589,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{277}
+	return file_meta_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -24528,7 +24611,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[278]
+	mi := &file_meta_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24540,7 +24623,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[278]
+	mi := &file_meta_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24553,7 +24636,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{278}
+	return file_meta_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -24589,7 +24672,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[279]
+	mi := &file_meta_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24601,7 +24684,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[279]
+	mi := &file_meta_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24614,7 +24697,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{279}
+	return file_meta_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -24643,7 +24726,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[280]
+	mi := &file_meta_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24655,7 +24738,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[280]
+	mi := &file_meta_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24668,7 +24751,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{280}
+	return file_meta_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -24707,7 +24790,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[281]
+	mi := &file_meta_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24719,7 +24802,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[281]
+	mi := &file_meta_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24732,7 +24815,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{281}
+	return file_meta_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -25220,7 +25303,7 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x04 \x01(\x03R\tstartedMs\"'\n" +
 	"\x0fMissingCountRow\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\"\x8a\x06\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\"\xdb\x06\n" +
 	"\n" +
 	"ClusterRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1d\n" +
@@ -25249,7 +25332,10 @@ const file_meta_proto_rawDesc = "" +
 	"keep_since\x18\x1f \x01(\v2\x16.minikv.meta.v1.MomentR\tkeepSince\x12;\n" +
 	"\rhistory_floor\x18  \x01(\v2\x16.minikv.meta.v1.MomentR\fhistoryFloor\x12=\n" +
 	"\x0esettings_since\x18! \x01(\v2\x16.minikv.meta.v1.MomentR\rsettingsSince\x12\"\n" +
-	"\fdefault_pool\x18\x98\x02 \x01(\rR\vdefaultPool\"l\n" +
+	"\fdefault_pool\x18\x98\x02 \x01(\rR\vdefaultPool\x12\x19\n" +
+	"\aloading\x18\xde\x02 \x01(\bR\aloading\x12\x17\n" +
+	"\x06loaded\x18\xdf\x02 \x01(\bR\x06loaded\x12\x1b\n" +
+	"\bisolated\x18\xe0\x02 \x01(\bR\bisolated\"l\n" +
 	"\n" +
 	"SessionRow\x12#\n" +
 	"\rrenewed_epoch\x18\x01 \x01(\x04R\frenewedEpoch\x12\x16\n" +
@@ -25257,7 +25343,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xc4(\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\x87)\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -25308,7 +25394,9 @@ const file_meta_proto_rawDesc = "" +
 	"expire_due\x187 \x01(\v2\x19.minikv.meta.v1.ExpireDueB\x04\x88\xb5\x18\bH\x00R\texpireDue\x12M\n" +
 	"\x0fset_bucket_lock\x180 \x01(\v2\x1d.minikv.meta.v1.SetBucketLockB\x04\x88\xb5\x18\bH\x00R\rsetBucketLock\x12:\n" +
 	"\bset_lock\x181 \x01(\v2\x17.minikv.meta.v1.SetLockB\x04\x88\xb5\x18\bH\x00R\asetLock\x12F\n" +
-	"\fdrop_unnamed\x183 \x01(\v2\x1b.minikv.meta.v1.DropUnnamedB\x04\x88\xb5\x18\bH\x00R\vdropUnnamed\x12D\n" +
+	"\fdrop_unnamed\x183 \x01(\v2\x1b.minikv.meta.v1.DropUnnamedB\x04\x88\xb5\x18\bH\x00R\vdropUnnamed\x12A\n" +
+	"\n" +
+	"begin_load\x18\xde\x02 \x01(\v2\x19.minikv.meta.v1.BeginLoadB\x04\x88\xb5\x18\x12H\x00R\tbeginLoad\x12D\n" +
 	"\fput_data_key\x189 \x01(\v2\x1a.minikv.meta.v1.PutDataKeyB\x04\x88\xb5\x18\tH\x00R\n" +
 	"putDataKey\x12I\n" +
 	"\x0fregister_volume\x18< \x01(\v2\x1e.minikv.meta.v1.RegisterVolumeH\x00R\x0eregisterVolume\x12J\n" +
@@ -25430,7 +25518,8 @@ const file_meta_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\tB\x04\x88\xb5\x18\bR\aversion\x12.\n" +
 	"\x04lock\x18\x04 \x01(\v2\x14.minikv.meta.v1.LockB\x04\x88\xb5\x18\bR\x04lock\x12\x1c\n" +
 	"\x06bypass\x18\x05 \x01(\bB\x04\x88\xb5\x18\bR\x06bypass\"\r\n" +
-	"\vDropUnnamed\"m\n" +
+	"\vDropUnnamed\"\v\n" +
+	"\tBeginLoad\"m\n" +
 	"\tBucketRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12 \n" +
@@ -26955,7 +27044,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 283)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 284)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -27028,237 +27117,238 @@ var file_meta_proto_goTypes = []any{
 	(*SetBucketLock)(nil),             // 68: minikv.meta.v1.SetBucketLock
 	(*SetLock)(nil),                   // 69: minikv.meta.v1.SetLock
 	(*DropUnnamed)(nil),               // 70: minikv.meta.v1.DropUnnamed
-	(*BucketRef)(nil),                 // 71: minikv.meta.v1.BucketRef
-	(*Written)(nil),                   // 72: minikv.meta.v1.Written
-	(*ShardWrite)(nil),                // 73: minikv.meta.v1.ShardWrite
-	(*Confirmation)(nil),              // 74: minikv.meta.v1.Confirmation
-	(*Conditions)(nil),                // 75: minikv.meta.v1.Conditions
-	(*OpenSession)(nil),               // 76: minikv.meta.v1.OpenSession
-	(*RenewSession)(nil),              // 77: minikv.meta.v1.RenewSession
-	(*CreateCluster)(nil),             // 78: minikv.meta.v1.CreateCluster
-	(*TickEpoch)(nil),                 // 79: minikv.meta.v1.TickEpoch
-	(*AcceptClock)(nil),               // 80: minikv.meta.v1.AcceptClock
-	(*CreateBucket)(nil),              // 81: minikv.meta.v1.CreateBucket
-	(*Document)(nil),                  // 82: minikv.meta.v1.Document
-	(*SetBucketConfig)(nil),           // 83: minikv.meta.v1.SetBucketConfig
-	(*DeleteBucket)(nil),              // 84: minikv.meta.v1.DeleteBucket
-	(*NewObject)(nil),                 // 85: minikv.meta.v1.NewObject
-	(*PutObject)(nil),                 // 86: minikv.meta.v1.PutObject
-	(*Brought)(nil),                   // 87: minikv.meta.v1.Brought
-	(*DeleteObjects)(nil),             // 88: minikv.meta.v1.DeleteObjects
-	(*DeleteKey)(nil),                 // 89: minikv.meta.v1.DeleteKey
-	(*Source)(nil),                    // 90: minikv.meta.v1.Source
-	(*CopyObject)(nil),                // 91: minikv.meta.v1.CopyObject
-	(*Move)(nil),                      // 92: minikv.meta.v1.Move
-	(*RenameObject)(nil),              // 93: minikv.meta.v1.RenameObject
-	(*PutTags)(nil),                   // 94: minikv.meta.v1.PutTags
-	(*PutAcl)(nil),                    // 95: minikv.meta.v1.PutAcl
-	(*CreateUpload)(nil),              // 96: minikv.meta.v1.CreateUpload
-	(*UploadRef)(nil),                 // 97: minikv.meta.v1.UploadRef
-	(*PutPart)(nil),                   // 98: minikv.meta.v1.PutPart
-	(*CopyPart)(nil),                  // 99: minikv.meta.v1.CopyPart
-	(*CompletePart)(nil),              // 100: minikv.meta.v1.CompletePart
-	(*CompleteUpload)(nil),            // 101: minikv.meta.v1.CompleteUpload
-	(*AbortUpload)(nil),               // 102: minikv.meta.v1.AbortUpload
-	(*Batch)(nil),                     // 103: minikv.meta.v1.Batch
-	(*BatchOp)(nil),                   // 104: minikv.meta.v1.BatchOp
-	(*BatchPut)(nil),                  // 105: minikv.meta.v1.BatchPut
-	(*ReleaseParts)(nil),              // 106: minikv.meta.v1.ReleaseParts
-	(*CollectRuns)(nil),               // 107: minikv.meta.v1.CollectRuns
-	(*ClearMissing)(nil),              // 108: minikv.meta.v1.ClearMissing
-	(*ReportMissing)(nil),             // 109: minikv.meta.v1.ReportMissing
-	(*PruneCompleted)(nil),            // 110: minikv.meta.v1.PruneCompleted
-	(*RegisterVolume)(nil),            // 111: minikv.meta.v1.RegisterVolume
-	(*SetVolumeState)(nil),            // 112: minikv.meta.v1.SetVolumeState
-	(*JoinShard)(nil),                 // 113: minikv.meta.v1.JoinShard
-	(*FlipShard)(nil),                 // 114: minikv.meta.v1.FlipShard
-	(*CancelJoin)(nil),                // 115: minikv.meta.v1.CancelJoin
-	(*ReleaseShard)(nil),              // 116: minikv.meta.v1.ReleaseShard
-	(*SetLoadSteps)(nil),              // 117: minikv.meta.v1.SetLoadSteps
-	(*SetRebalance)(nil),              // 118: minikv.meta.v1.SetRebalance
-	(*SetReplication)(nil),            // 119: minikv.meta.v1.SetReplication
-	(*SetVolumeWeight)(nil),           // 120: minikv.meta.v1.SetVolumeWeight
-	(*RaiseLevel)(nil),                // 121: minikv.meta.v1.RaiseLevel
-	(*ClaimWorker)(nil),               // 122: minikv.meta.v1.ClaimWorker
-	(*AdvanceWorker)(nil),             // 123: minikv.meta.v1.AdvanceWorker
-	(*MoveStaged)(nil),                // 124: minikv.meta.v1.MoveStaged
-	(*MoveItem)(nil),                  // 125: minikv.meta.v1.MoveItem
-	(*Result)(nil),                    // 126: minikv.meta.v1.Result
-	(*MoveResult)(nil),                // 127: minikv.meta.v1.MoveResult
-	(*PutResult)(nil),                 // 128: minikv.meta.v1.PutResult
-	(*DeleteResult)(nil),              // 129: minikv.meta.v1.DeleteResult
-	(*DeleteResults)(nil),             // 130: minikv.meta.v1.DeleteResults
-	(*BatchOpResult)(nil),             // 131: minikv.meta.v1.BatchOpResult
-	(*BatchResult)(nil),               // 132: minikv.meta.v1.BatchResult
-	(*ReleaseResult)(nil),             // 133: minikv.meta.v1.ReleaseResult
-	(*Query)(nil),                     // 134: minikv.meta.v1.Query
-	(*Asker)(nil),                     // 135: minikv.meta.v1.Asker
-	(*Answer)(nil),                    // 136: minikv.meta.v1.Answer
-	(*GetBucketQuery)(nil),            // 137: minikv.meta.v1.GetBucketQuery
-	(*GetConfigQuery)(nil),            // 138: minikv.meta.v1.GetConfigQuery
-	(*GetConfigAnswer)(nil),           // 139: minikv.meta.v1.GetConfigAnswer
-	(*CallerQuery)(nil),               // 140: minikv.meta.v1.CallerQuery
-	(*CallerAnswer)(nil),              // 141: minikv.meta.v1.CallerAnswer
-	(*IdentitiesQuery)(nil),           // 142: minikv.meta.v1.IdentitiesQuery
-	(*IdentitiesAnswer)(nil),          // 143: minikv.meta.v1.IdentitiesAnswer
-	(*UsageQuery)(nil),                // 144: minikv.meta.v1.UsageQuery
-	(*UsageAnswer)(nil),               // 145: minikv.meta.v1.UsageAnswer
-	(*BucketUsage)(nil),               // 146: minikv.meta.v1.BucketUsage
-	(*RingQuery)(nil),                 // 147: minikv.meta.v1.RingQuery
-	(*RingAnswer)(nil),                // 148: minikv.meta.v1.RingAnswer
-	(*DataKeysQuery)(nil),             // 149: minikv.meta.v1.DataKeysQuery
-	(*DataKeysAnswer)(nil),            // 150: minikv.meta.v1.DataKeysAnswer
-	(*ListBucketsQuery)(nil),          // 151: minikv.meta.v1.ListBucketsQuery
-	(*ListBucketsAnswer)(nil),         // 152: minikv.meta.v1.ListBucketsAnswer
-	(*GetObjectQuery)(nil),            // 153: minikv.meta.v1.GetObjectQuery
-	(*GetObjectAnswer)(nil),           // 154: minikv.meta.v1.GetObjectAnswer
-	(*InlineQuery)(nil),               // 155: minikv.meta.v1.InlineQuery
-	(*InlinesQuery)(nil),              // 156: minikv.meta.v1.InlinesQuery
-	(*InlinesAnswer)(nil),             // 157: minikv.meta.v1.InlinesAnswer
-	(*InlineBytes)(nil),               // 158: minikv.meta.v1.InlineBytes
-	(*GetObjectsAnswer)(nil),          // 159: minikv.meta.v1.GetObjectsAnswer
-	(*FoundObject)(nil),               // 160: minikv.meta.v1.FoundObject
-	(*WorkersQuery)(nil),              // 161: minikv.meta.v1.WorkersQuery
-	(*WorkersAnswer)(nil),             // 162: minikv.meta.v1.WorkersAnswer
-	(*StagedQuery)(nil),               // 163: minikv.meta.v1.StagedQuery
-	(*StagedAnswer)(nil),              // 164: minikv.meta.v1.StagedAnswer
-	(*StagedObject)(nil),              // 165: minikv.meta.v1.StagedObject
-	(*ListObjectsQuery)(nil),          // 166: minikv.meta.v1.ListObjectsQuery
-	(*ListObjectsAnswer)(nil),         // 167: minikv.meta.v1.ListObjectsAnswer
-	(*Gone)(nil),                      // 168: minikv.meta.v1.Gone
-	(*ListEntry)(nil),                 // 169: minikv.meta.v1.ListEntry
-	(*ListVersionsQuery)(nil),         // 170: minikv.meta.v1.ListVersionsQuery
-	(*ListVersionsAnswer)(nil),        // 171: minikv.meta.v1.ListVersionsAnswer
-	(*VersionEntry)(nil),              // 172: minikv.meta.v1.VersionEntry
-	(*GetUploadQuery)(nil),            // 173: minikv.meta.v1.GetUploadQuery
-	(*GetUploadAnswer)(nil),           // 174: minikv.meta.v1.GetUploadAnswer
-	(*ListPartsQuery)(nil),            // 175: minikv.meta.v1.ListPartsQuery
-	(*ListPartsAnswer)(nil),           // 176: minikv.meta.v1.ListPartsAnswer
-	(*ListUploadsQuery)(nil),          // 177: minikv.meta.v1.ListUploadsQuery
-	(*ListUploadsAnswer)(nil),         // 178: minikv.meta.v1.ListUploadsAnswer
-	(*UploadEntry)(nil),               // 179: minikv.meta.v1.UploadEntry
-	(*BodyPartsQuery)(nil),            // 180: minikv.meta.v1.BodyPartsQuery
-	(*BodyPartsAnswer)(nil),           // 181: minikv.meta.v1.BodyPartsAnswer
-	(*RunStatesQuery)(nil),            // 182: minikv.meta.v1.RunStatesQuery
-	(*RunState)(nil),                  // 183: minikv.meta.v1.RunState
-	(*RunStatesAnswer)(nil),           // 184: minikv.meta.v1.RunStatesAnswer
-	(*LayoutQuery)(nil),               // 185: minikv.meta.v1.LayoutQuery
-	(*Layout)(nil),                    // 186: minikv.meta.v1.Layout
-	(*QueueQuery)(nil),                // 187: minikv.meta.v1.QueueQuery
-	(*QueueEntry)(nil),                // 188: minikv.meta.v1.QueueEntry
-	(*QueueAnswer)(nil),               // 189: minikv.meta.v1.QueueAnswer
-	(*StatsQuery)(nil),                // 190: minikv.meta.v1.StatsQuery
-	(*Damage)(nil),                    // 191: minikv.meta.v1.Damage
-	(*PoolDamage)(nil),                // 192: minikv.meta.v1.PoolDamage
-	(*StatsAnswer)(nil),               // 193: minikv.meta.v1.StatsAnswer
-	(*MissingQuery)(nil),              // 194: minikv.meta.v1.MissingQuery
-	(*MissingAnswer)(nil),             // 195: minikv.meta.v1.MissingAnswer
-	(*RunsQuery)(nil),                 // 196: minikv.meta.v1.RunsQuery
-	(*RunsAnswer)(nil),                // 197: minikv.meta.v1.RunsAnswer
-	(*MissingCountsQuery)(nil),        // 198: minikv.meta.v1.MissingCountsQuery
-	(*MissingCount)(nil),              // 199: minikv.meta.v1.MissingCount
-	(*MissingCountsAnswer)(nil),       // 200: minikv.meta.v1.MissingCountsAnswer
-	(*AuditQuery)(nil),                // 201: minikv.meta.v1.AuditQuery
-	(*AuditAnswer)(nil),               // 202: minikv.meta.v1.AuditAnswer
-	(*Dangling)(nil),                  // 203: minikv.meta.v1.Dangling
-	(*WholeSum)(nil),                  // 204: minikv.meta.v1.WholeSum
-	(*Moment)(nil),                    // 205: minikv.meta.v1.Moment
-	(*PastRow)(nil),                   // 206: minikv.meta.v1.PastRow
-	(*Setting)(nil),                   // 207: minikv.meta.v1.Setting
-	(*PastSettingRow)(nil),            // 208: minikv.meta.v1.PastSettingRow
-	(*SharedRow)(nil),                 // 209: minikv.meta.v1.SharedRow
-	(*Hold)(nil),                      // 210: minikv.meta.v1.Hold
-	(*HistoryRow)(nil),                // 211: minikv.meta.v1.HistoryRow
-	(*SnapshotRow)(nil),               // 212: minikv.meta.v1.SnapshotRow
-	(*RestoreSpec)(nil),               // 213: minikv.meta.v1.RestoreSpec
-	(*RestoreFilter)(nil),             // 214: minikv.meta.v1.RestoreFilter
-	(*LossesQuery)(nil),               // 215: minikv.meta.v1.LossesQuery
-	(*LossesAnswer)(nil),              // 216: minikv.meta.v1.LossesAnswer
-	(*RestoreCounts)(nil),             // 217: minikv.meta.v1.RestoreCounts
-	(*RestoreRow)(nil),                // 218: minikv.meta.v1.RestoreRow
-	(*SetSoftDelete)(nil),             // 219: minikv.meta.v1.SetSoftDelete
-	(*TrimHistory)(nil),               // 220: minikv.meta.v1.TrimHistory
-	(*TrimResult)(nil),                // 221: minikv.meta.v1.TrimResult
-	(*PurgeHistory)(nil),              // 222: minikv.meta.v1.PurgeHistory
-	(*SetSnapshot)(nil),               // 223: minikv.meta.v1.SetSnapshot
-	(*StartRestore)(nil),              // 224: minikv.meta.v1.StartRestore
-	(*PastSettingRef)(nil),            // 225: minikv.meta.v1.PastSettingRef
-	(*PutBack)(nil),                   // 226: minikv.meta.v1.PutBack
-	(*PutBackItem)(nil),               // 227: minikv.meta.v1.PutBackItem
-	(*InterruptRestore)(nil),          // 228: minikv.meta.v1.InterruptRestore
-	(*HistoryQuery)(nil),              // 229: minikv.meta.v1.HistoryQuery
-	(*OlderQuery)(nil),                // 230: minikv.meta.v1.OlderQuery
-	(*OlderAnswer)(nil),               // 231: minikv.meta.v1.OlderAnswer
-	(*HistoryAnswer)(nil),             // 232: minikv.meta.v1.HistoryAnswer
-	(*BucketHistory)(nil),             // 233: minikv.meta.v1.BucketHistory
-	(*MomentQuery)(nil),               // 234: minikv.meta.v1.MomentQuery
-	(*MomentAnswer)(nil),              // 235: minikv.meta.v1.MomentAnswer
-	(*RestorePlanQuery)(nil),          // 236: minikv.meta.v1.RestorePlanQuery
-	(*RestorePlanAnswer)(nil),         // 237: minikv.meta.v1.RestorePlanAnswer
-	(*SettingChange)(nil),             // 238: minikv.meta.v1.SettingChange
-	(*Change)(nil),                    // 239: minikv.meta.v1.Change
-	(*RestoresQuery)(nil),             // 240: minikv.meta.v1.RestoresQuery
-	(*DeletedQuery)(nil),              // 241: minikv.meta.v1.DeletedQuery
-	(*RestoresAnswer)(nil),            // 242: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 243: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 244: minikv.meta.v1.DiffAnswer
-	(*FeedRow)(nil),                   // 245: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),                 // 246: minikv.meta.v1.ChangeRow
-	(*Client)(nil),                    // 247: minikv.meta.v1.Client
-	(*WorkerSet)(nil),                 // 248: minikv.meta.v1.WorkerSet
-	(*OpenFeed)(nil),                  // 249: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),                  // 250: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),              // 251: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),              // 252: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),             // 253: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),                // 254: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),               // 255: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),                 // 256: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),          // 257: minikv.meta.v1.ReplicationState
-	(*RuleStart)(nil),                 // 258: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),           // 259: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),                 // 260: minikv.meta.v1.ParkedRow
-	(*ReplicationRules)(nil),          // 261: minikv.meta.v1.ReplicationRules
-	(*RuleSelector)(nil),              // 262: minikv.meta.v1.RuleSelector
-	(*ReplicationProgress)(nil),       // 263: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),                // 264: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),         // 265: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),          // 266: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),         // 267: minikv.meta.v1.ReplicationAnswer
-	(*PairState)(nil),                 // 268: minikv.meta.v1.PairState
-	(*StandbyPair)(nil),               // 269: minikv.meta.v1.StandbyPair
-	(*LaneRow)(nil),                   // 270: minikv.meta.v1.LaneRow
-	(*Replica)(nil),                   // 271: minikv.meta.v1.Replica
-	(*ReplicaVersion)(nil),            // 272: minikv.meta.v1.ReplicaVersion
-	(*AmendReplica)(nil),              // 273: minikv.meta.v1.AmendReplica
-	(*LogPosition)(nil),               // 274: minikv.meta.v1.LogPosition
-	(*TimelineRow)(nil),               // 275: minikv.meta.v1.TimelineRow
-	(*PeerPosition)(nil),              // 276: minikv.meta.v1.PeerPosition
-	(*SetPair)(nil),                   // 277: minikv.meta.v1.SetPair
-	(*SaveVersions)(nil),              // 278: minikv.meta.v1.SaveVersions
-	(*VersionRef)(nil),                // 279: minikv.meta.v1.VersionRef
-	(*CreatePool)(nil),                // 280: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 281: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 282: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 283: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 284: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 285: minikv.meta.v1.SetStorage
-	nil,                               // 286: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	(*descriptorpb.FieldOptions)(nil), // 287: google.protobuf.FieldOptions
+	(*BeginLoad)(nil),                 // 71: minikv.meta.v1.BeginLoad
+	(*BucketRef)(nil),                 // 72: minikv.meta.v1.BucketRef
+	(*Written)(nil),                   // 73: minikv.meta.v1.Written
+	(*ShardWrite)(nil),                // 74: minikv.meta.v1.ShardWrite
+	(*Confirmation)(nil),              // 75: minikv.meta.v1.Confirmation
+	(*Conditions)(nil),                // 76: minikv.meta.v1.Conditions
+	(*OpenSession)(nil),               // 77: minikv.meta.v1.OpenSession
+	(*RenewSession)(nil),              // 78: minikv.meta.v1.RenewSession
+	(*CreateCluster)(nil),             // 79: minikv.meta.v1.CreateCluster
+	(*TickEpoch)(nil),                 // 80: minikv.meta.v1.TickEpoch
+	(*AcceptClock)(nil),               // 81: minikv.meta.v1.AcceptClock
+	(*CreateBucket)(nil),              // 82: minikv.meta.v1.CreateBucket
+	(*Document)(nil),                  // 83: minikv.meta.v1.Document
+	(*SetBucketConfig)(nil),           // 84: minikv.meta.v1.SetBucketConfig
+	(*DeleteBucket)(nil),              // 85: minikv.meta.v1.DeleteBucket
+	(*NewObject)(nil),                 // 86: minikv.meta.v1.NewObject
+	(*PutObject)(nil),                 // 87: minikv.meta.v1.PutObject
+	(*Brought)(nil),                   // 88: minikv.meta.v1.Brought
+	(*DeleteObjects)(nil),             // 89: minikv.meta.v1.DeleteObjects
+	(*DeleteKey)(nil),                 // 90: minikv.meta.v1.DeleteKey
+	(*Source)(nil),                    // 91: minikv.meta.v1.Source
+	(*CopyObject)(nil),                // 92: minikv.meta.v1.CopyObject
+	(*Move)(nil),                      // 93: minikv.meta.v1.Move
+	(*RenameObject)(nil),              // 94: minikv.meta.v1.RenameObject
+	(*PutTags)(nil),                   // 95: minikv.meta.v1.PutTags
+	(*PutAcl)(nil),                    // 96: minikv.meta.v1.PutAcl
+	(*CreateUpload)(nil),              // 97: minikv.meta.v1.CreateUpload
+	(*UploadRef)(nil),                 // 98: minikv.meta.v1.UploadRef
+	(*PutPart)(nil),                   // 99: minikv.meta.v1.PutPart
+	(*CopyPart)(nil),                  // 100: minikv.meta.v1.CopyPart
+	(*CompletePart)(nil),              // 101: minikv.meta.v1.CompletePart
+	(*CompleteUpload)(nil),            // 102: minikv.meta.v1.CompleteUpload
+	(*AbortUpload)(nil),               // 103: minikv.meta.v1.AbortUpload
+	(*Batch)(nil),                     // 104: minikv.meta.v1.Batch
+	(*BatchOp)(nil),                   // 105: minikv.meta.v1.BatchOp
+	(*BatchPut)(nil),                  // 106: minikv.meta.v1.BatchPut
+	(*ReleaseParts)(nil),              // 107: minikv.meta.v1.ReleaseParts
+	(*CollectRuns)(nil),               // 108: minikv.meta.v1.CollectRuns
+	(*ClearMissing)(nil),              // 109: minikv.meta.v1.ClearMissing
+	(*ReportMissing)(nil),             // 110: minikv.meta.v1.ReportMissing
+	(*PruneCompleted)(nil),            // 111: minikv.meta.v1.PruneCompleted
+	(*RegisterVolume)(nil),            // 112: minikv.meta.v1.RegisterVolume
+	(*SetVolumeState)(nil),            // 113: minikv.meta.v1.SetVolumeState
+	(*JoinShard)(nil),                 // 114: minikv.meta.v1.JoinShard
+	(*FlipShard)(nil),                 // 115: minikv.meta.v1.FlipShard
+	(*CancelJoin)(nil),                // 116: minikv.meta.v1.CancelJoin
+	(*ReleaseShard)(nil),              // 117: minikv.meta.v1.ReleaseShard
+	(*SetLoadSteps)(nil),              // 118: minikv.meta.v1.SetLoadSteps
+	(*SetRebalance)(nil),              // 119: minikv.meta.v1.SetRebalance
+	(*SetReplication)(nil),            // 120: minikv.meta.v1.SetReplication
+	(*SetVolumeWeight)(nil),           // 121: minikv.meta.v1.SetVolumeWeight
+	(*RaiseLevel)(nil),                // 122: minikv.meta.v1.RaiseLevel
+	(*ClaimWorker)(nil),               // 123: minikv.meta.v1.ClaimWorker
+	(*AdvanceWorker)(nil),             // 124: minikv.meta.v1.AdvanceWorker
+	(*MoveStaged)(nil),                // 125: minikv.meta.v1.MoveStaged
+	(*MoveItem)(nil),                  // 126: minikv.meta.v1.MoveItem
+	(*Result)(nil),                    // 127: minikv.meta.v1.Result
+	(*MoveResult)(nil),                // 128: minikv.meta.v1.MoveResult
+	(*PutResult)(nil),                 // 129: minikv.meta.v1.PutResult
+	(*DeleteResult)(nil),              // 130: minikv.meta.v1.DeleteResult
+	(*DeleteResults)(nil),             // 131: minikv.meta.v1.DeleteResults
+	(*BatchOpResult)(nil),             // 132: minikv.meta.v1.BatchOpResult
+	(*BatchResult)(nil),               // 133: minikv.meta.v1.BatchResult
+	(*ReleaseResult)(nil),             // 134: minikv.meta.v1.ReleaseResult
+	(*Query)(nil),                     // 135: minikv.meta.v1.Query
+	(*Asker)(nil),                     // 136: minikv.meta.v1.Asker
+	(*Answer)(nil),                    // 137: minikv.meta.v1.Answer
+	(*GetBucketQuery)(nil),            // 138: minikv.meta.v1.GetBucketQuery
+	(*GetConfigQuery)(nil),            // 139: minikv.meta.v1.GetConfigQuery
+	(*GetConfigAnswer)(nil),           // 140: minikv.meta.v1.GetConfigAnswer
+	(*CallerQuery)(nil),               // 141: minikv.meta.v1.CallerQuery
+	(*CallerAnswer)(nil),              // 142: minikv.meta.v1.CallerAnswer
+	(*IdentitiesQuery)(nil),           // 143: minikv.meta.v1.IdentitiesQuery
+	(*IdentitiesAnswer)(nil),          // 144: minikv.meta.v1.IdentitiesAnswer
+	(*UsageQuery)(nil),                // 145: minikv.meta.v1.UsageQuery
+	(*UsageAnswer)(nil),               // 146: minikv.meta.v1.UsageAnswer
+	(*BucketUsage)(nil),               // 147: minikv.meta.v1.BucketUsage
+	(*RingQuery)(nil),                 // 148: minikv.meta.v1.RingQuery
+	(*RingAnswer)(nil),                // 149: minikv.meta.v1.RingAnswer
+	(*DataKeysQuery)(nil),             // 150: minikv.meta.v1.DataKeysQuery
+	(*DataKeysAnswer)(nil),            // 151: minikv.meta.v1.DataKeysAnswer
+	(*ListBucketsQuery)(nil),          // 152: minikv.meta.v1.ListBucketsQuery
+	(*ListBucketsAnswer)(nil),         // 153: minikv.meta.v1.ListBucketsAnswer
+	(*GetObjectQuery)(nil),            // 154: minikv.meta.v1.GetObjectQuery
+	(*GetObjectAnswer)(nil),           // 155: minikv.meta.v1.GetObjectAnswer
+	(*InlineQuery)(nil),               // 156: minikv.meta.v1.InlineQuery
+	(*InlinesQuery)(nil),              // 157: minikv.meta.v1.InlinesQuery
+	(*InlinesAnswer)(nil),             // 158: minikv.meta.v1.InlinesAnswer
+	(*InlineBytes)(nil),               // 159: minikv.meta.v1.InlineBytes
+	(*GetObjectsAnswer)(nil),          // 160: minikv.meta.v1.GetObjectsAnswer
+	(*FoundObject)(nil),               // 161: minikv.meta.v1.FoundObject
+	(*WorkersQuery)(nil),              // 162: minikv.meta.v1.WorkersQuery
+	(*WorkersAnswer)(nil),             // 163: minikv.meta.v1.WorkersAnswer
+	(*StagedQuery)(nil),               // 164: minikv.meta.v1.StagedQuery
+	(*StagedAnswer)(nil),              // 165: minikv.meta.v1.StagedAnswer
+	(*StagedObject)(nil),              // 166: minikv.meta.v1.StagedObject
+	(*ListObjectsQuery)(nil),          // 167: minikv.meta.v1.ListObjectsQuery
+	(*ListObjectsAnswer)(nil),         // 168: minikv.meta.v1.ListObjectsAnswer
+	(*Gone)(nil),                      // 169: minikv.meta.v1.Gone
+	(*ListEntry)(nil),                 // 170: minikv.meta.v1.ListEntry
+	(*ListVersionsQuery)(nil),         // 171: minikv.meta.v1.ListVersionsQuery
+	(*ListVersionsAnswer)(nil),        // 172: minikv.meta.v1.ListVersionsAnswer
+	(*VersionEntry)(nil),              // 173: minikv.meta.v1.VersionEntry
+	(*GetUploadQuery)(nil),            // 174: minikv.meta.v1.GetUploadQuery
+	(*GetUploadAnswer)(nil),           // 175: minikv.meta.v1.GetUploadAnswer
+	(*ListPartsQuery)(nil),            // 176: minikv.meta.v1.ListPartsQuery
+	(*ListPartsAnswer)(nil),           // 177: minikv.meta.v1.ListPartsAnswer
+	(*ListUploadsQuery)(nil),          // 178: minikv.meta.v1.ListUploadsQuery
+	(*ListUploadsAnswer)(nil),         // 179: minikv.meta.v1.ListUploadsAnswer
+	(*UploadEntry)(nil),               // 180: minikv.meta.v1.UploadEntry
+	(*BodyPartsQuery)(nil),            // 181: minikv.meta.v1.BodyPartsQuery
+	(*BodyPartsAnswer)(nil),           // 182: minikv.meta.v1.BodyPartsAnswer
+	(*RunStatesQuery)(nil),            // 183: minikv.meta.v1.RunStatesQuery
+	(*RunState)(nil),                  // 184: minikv.meta.v1.RunState
+	(*RunStatesAnswer)(nil),           // 185: minikv.meta.v1.RunStatesAnswer
+	(*LayoutQuery)(nil),               // 186: minikv.meta.v1.LayoutQuery
+	(*Layout)(nil),                    // 187: minikv.meta.v1.Layout
+	(*QueueQuery)(nil),                // 188: minikv.meta.v1.QueueQuery
+	(*QueueEntry)(nil),                // 189: minikv.meta.v1.QueueEntry
+	(*QueueAnswer)(nil),               // 190: minikv.meta.v1.QueueAnswer
+	(*StatsQuery)(nil),                // 191: minikv.meta.v1.StatsQuery
+	(*Damage)(nil),                    // 192: minikv.meta.v1.Damage
+	(*PoolDamage)(nil),                // 193: minikv.meta.v1.PoolDamage
+	(*StatsAnswer)(nil),               // 194: minikv.meta.v1.StatsAnswer
+	(*MissingQuery)(nil),              // 195: minikv.meta.v1.MissingQuery
+	(*MissingAnswer)(nil),             // 196: minikv.meta.v1.MissingAnswer
+	(*RunsQuery)(nil),                 // 197: minikv.meta.v1.RunsQuery
+	(*RunsAnswer)(nil),                // 198: minikv.meta.v1.RunsAnswer
+	(*MissingCountsQuery)(nil),        // 199: minikv.meta.v1.MissingCountsQuery
+	(*MissingCount)(nil),              // 200: minikv.meta.v1.MissingCount
+	(*MissingCountsAnswer)(nil),       // 201: minikv.meta.v1.MissingCountsAnswer
+	(*AuditQuery)(nil),                // 202: minikv.meta.v1.AuditQuery
+	(*AuditAnswer)(nil),               // 203: minikv.meta.v1.AuditAnswer
+	(*Dangling)(nil),                  // 204: minikv.meta.v1.Dangling
+	(*WholeSum)(nil),                  // 205: minikv.meta.v1.WholeSum
+	(*Moment)(nil),                    // 206: minikv.meta.v1.Moment
+	(*PastRow)(nil),                   // 207: minikv.meta.v1.PastRow
+	(*Setting)(nil),                   // 208: minikv.meta.v1.Setting
+	(*PastSettingRow)(nil),            // 209: minikv.meta.v1.PastSettingRow
+	(*SharedRow)(nil),                 // 210: minikv.meta.v1.SharedRow
+	(*Hold)(nil),                      // 211: minikv.meta.v1.Hold
+	(*HistoryRow)(nil),                // 212: minikv.meta.v1.HistoryRow
+	(*SnapshotRow)(nil),               // 213: minikv.meta.v1.SnapshotRow
+	(*RestoreSpec)(nil),               // 214: minikv.meta.v1.RestoreSpec
+	(*RestoreFilter)(nil),             // 215: minikv.meta.v1.RestoreFilter
+	(*LossesQuery)(nil),               // 216: minikv.meta.v1.LossesQuery
+	(*LossesAnswer)(nil),              // 217: minikv.meta.v1.LossesAnswer
+	(*RestoreCounts)(nil),             // 218: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 219: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 220: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 221: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 222: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 223: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 224: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 225: minikv.meta.v1.StartRestore
+	(*PastSettingRef)(nil),            // 226: minikv.meta.v1.PastSettingRef
+	(*PutBack)(nil),                   // 227: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 228: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 229: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 230: minikv.meta.v1.HistoryQuery
+	(*OlderQuery)(nil),                // 231: minikv.meta.v1.OlderQuery
+	(*OlderAnswer)(nil),               // 232: minikv.meta.v1.OlderAnswer
+	(*HistoryAnswer)(nil),             // 233: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 234: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 235: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 236: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 237: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 238: minikv.meta.v1.RestorePlanAnswer
+	(*SettingChange)(nil),             // 239: minikv.meta.v1.SettingChange
+	(*Change)(nil),                    // 240: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 241: minikv.meta.v1.RestoresQuery
+	(*DeletedQuery)(nil),              // 242: minikv.meta.v1.DeletedQuery
+	(*RestoresAnswer)(nil),            // 243: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 244: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 245: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 246: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 247: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 248: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 249: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 250: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 251: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 252: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 253: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 254: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 255: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 256: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 257: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),          // 258: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 259: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 260: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 261: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 262: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 263: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 264: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 265: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 266: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 267: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 268: minikv.meta.v1.ReplicationAnswer
+	(*PairState)(nil),                 // 269: minikv.meta.v1.PairState
+	(*StandbyPair)(nil),               // 270: minikv.meta.v1.StandbyPair
+	(*LaneRow)(nil),                   // 271: minikv.meta.v1.LaneRow
+	(*Replica)(nil),                   // 272: minikv.meta.v1.Replica
+	(*ReplicaVersion)(nil),            // 273: minikv.meta.v1.ReplicaVersion
+	(*AmendReplica)(nil),              // 274: minikv.meta.v1.AmendReplica
+	(*LogPosition)(nil),               // 275: minikv.meta.v1.LogPosition
+	(*TimelineRow)(nil),               // 276: minikv.meta.v1.TimelineRow
+	(*PeerPosition)(nil),              // 277: minikv.meta.v1.PeerPosition
+	(*SetPair)(nil),                   // 278: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),              // 279: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),                // 280: minikv.meta.v1.VersionRef
+	(*CreatePool)(nil),                // 281: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 282: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 283: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 284: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 285: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 286: minikv.meta.v1.SetStorage
+	nil,                               // 287: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	(*descriptorpb.FieldOptions)(nil), // 288: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	6,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	283, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	284, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	5,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	5,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	9,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
 	13,  // 6: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	15,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
-	205, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	284, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
-	269, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	206, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
+	285, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	270, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
 	9,   // 12: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	10,  // 13: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
 	11,  // 14: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
@@ -27274,11 +27364,11 @@ var file_meta_proto_depIdxs = []int32{
 	18,  // 24: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	6,   // 25: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
 	5,   // 26: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	257, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
-	269, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
-	210, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
-	210, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
-	210, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
+	258, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	270, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	211, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
+	211, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
+	211, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
 	11,  // 32: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
 	9,   // 33: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
 	12,  // 34: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
@@ -27287,7 +27377,7 @@ var file_meta_proto_depIdxs = []int32{
 	30,  // 37: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
 	10,  // 38: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
 	7,   // 39: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	128, // 40: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	129, // 40: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
 	9,   // 41: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
 	9,   // 42: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
 	36,  // 43: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
@@ -27297,39 +27387,39 @@ var file_meta_proto_depIdxs = []int32{
 	9,   // 47: minikv.meta.v1.LdapEntry.groups:type_name -> minikv.meta.v1.Pair
 	41,  // 48: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
 	5,   // 49: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	210, // 50: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
+	211, // 50: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
 	5,   // 51: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	284, // 52: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
-	205, // 53: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
-	205, // 54: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
-	205, // 55: minikv.meta.v1.ClusterRow.settings_since:type_name -> minikv.meta.v1.Moment
+	285, // 52: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	206, // 53: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	206, // 54: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	206, // 55: minikv.meta.v1.ClusterRow.settings_since:type_name -> minikv.meta.v1.Moment
 	54,  // 56: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
 	55,  // 57: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	247, // 58: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	271, // 59: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
-	76,  // 60: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	77,  // 61: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	78,  // 62: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	79,  // 63: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	81,  // 64: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	84,  // 65: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	86,  // 66: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	88,  // 67: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	91,  // 68: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	94,  // 69: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	96,  // 70: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	98,  // 71: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	99,  // 72: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	101, // 73: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	102, // 74: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	103, // 75: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	106, // 76: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	107, // 77: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	108, // 78: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	110, // 79: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	83,  // 80: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	93,  // 81: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	95,  // 82: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	248, // 58: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	272, // 59: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
+	77,  // 60: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	78,  // 61: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	79,  // 62: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	80,  // 63: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	82,  // 64: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	85,  // 65: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	87,  // 66: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	89,  // 67: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	92,  // 68: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	95,  // 69: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	97,  // 70: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	99,  // 71: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	100, // 72: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	102, // 73: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	103, // 74: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	104, // 75: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	107, // 76: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	108, // 77: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	109, // 78: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	111, // 79: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	84,  // 80: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	94,  // 81: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	96,  // 82: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
 	56,  // 83: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
 	61,  // 84: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
 	62,  // 85: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
@@ -27341,410 +27431,411 @@ var file_meta_proto_depIdxs = []int32{
 	68,  // 91: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
 	69,  // 92: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
 	70,  // 93: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	59,  // 94: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	111, // 95: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	112, // 96: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	113, // 97: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	114, // 98: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	115, // 99: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	116, // 100: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	118, // 101: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	119, // 102: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	120, // 103: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	117, // 104: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	280, // 105: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	281, // 106: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	121, // 107: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	109, // 108: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	285, // 109: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
-	80,  // 110: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	122, // 111: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	123, // 112: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	124, // 113: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	249, // 114: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	250, // 115: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	251, // 116: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	219, // 117: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	220, // 118: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	222, // 119: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	223, // 120: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	224, // 121: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	226, // 122: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	228, // 123: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	264, // 124: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	265, // 125: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	277, // 126: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
-	273, // 127: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	278, // 128: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
-	33,  // 129: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	37,  // 130: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	60,  // 131: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	58,  // 132: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	41,  // 133: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	71,  // 134: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 135: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 136: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	71,  // 137: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	66,  // 138: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	21,  // 139: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	71,  // 140: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	15,  // 141: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	71,  // 142: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	14,  // 143: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 144: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	73,  // 145: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	24,  // 146: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	74,  // 147: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	47,  // 148: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	48,  // 149: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 150: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	280, // 151: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	82,  // 152: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	9,   // 153: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	71,  // 154: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 155: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	248, // 156: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	261, // 157: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
-	71,  // 158: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 159: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	11,  // 160: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 161: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 162: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 163: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 164: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	71,  // 165: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	75,  // 166: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	85,  // 167: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	72,  // 168: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	87,  // 169: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	71,  // 170: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	89,  // 171: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	75,  // 172: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	71,  // 173: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	75,  // 174: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	90,  // 175: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	71,  // 176: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	75,  // 177: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	11,  // 178: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 179: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 180: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	12,  // 181: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 182: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 183: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	72,  // 184: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	75,  // 185: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	71,  // 186: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	75,  // 187: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	92,  // 188: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	71,  // 189: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 190: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	71,  // 191: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 192: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 193: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	71,  // 194: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 195: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 196: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 197: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 198: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 199: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	30,  // 200: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	71,  // 201: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	97,  // 202: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	10,  // 203: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	72,  // 204: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	97,  // 205: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	90,  // 206: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	10,  // 207: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	72,  // 208: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	10,  // 209: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	97,  // 210: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	100, // 211: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	75,  // 212: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	10,  // 213: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	87,  // 214: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	97,  // 215: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	71,  // 216: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	104, // 217: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	75,  // 218: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	105, // 219: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	92,  // 220: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	85,  // 221: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	72,  // 222: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	46,  // 223: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	46,  // 224: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	263, // 225: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
-	123, // 226: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	125, // 227: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	72,  // 228: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	16,  // 229: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	128, // 230: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	130, // 231: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	29,  // 232: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	132, // 233: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	133, // 234: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	38,  // 235: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	40,  // 236: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	39,  // 237: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	51,  // 238: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	48,  // 239: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 240: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	49,  // 241: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	47,  // 242: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	27,  // 243: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	127, // 244: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	221, // 245: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	212, // 246: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	218, // 247: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	10,  // 248: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 249: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	8,   // 250: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	129, // 251: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 252: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	18,  // 253: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	128, // 254: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	131, // 255: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	137, // 256: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	151, // 257: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	153, // 258: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	166, // 259: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	173, // 260: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	175, // 261: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	177, // 262: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	180, // 263: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	182, // 264: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	185, // 265: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	187, // 266: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	190, // 267: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	194, // 268: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	198, // 269: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	196, // 270: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	201, // 271: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	155, // 272: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	138, // 273: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	140, // 274: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	142, // 275: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	147, // 276: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	144, // 277: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	170, // 278: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	149, // 279: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	161, // 280: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	252, // 281: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	254, // 282: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	163, // 283: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	156, // 284: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	103, // 285: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	229, // 286: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	234, // 287: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	236, // 288: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	240, // 289: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	243, // 290: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	266, // 291: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	241, // 292: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	215, // 293: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
-	135, // 294: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	55,  // 295: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	16,  // 296: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	152, // 297: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	154, // 298: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	167, // 299: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	174, // 300: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	176, // 301: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	178, // 302: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	181, // 303: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	184, // 304: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	186, // 305: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	189, // 306: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	193, // 307: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	195, // 308: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	200, // 309: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	197, // 310: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	202, // 311: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	24,  // 312: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	139, // 313: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	141, // 314: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	143, // 315: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	148, // 316: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	145, // 317: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	171, // 318: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	150, // 319: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	162, // 320: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	253, // 321: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	255, // 322: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	164, // 323: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	157, // 324: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	159, // 325: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	232, // 326: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	235, // 327: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	237, // 328: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	242, // 329: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	244, // 330: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	216, // 331: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
-	267, // 332: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	16,  // 333: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	82,  // 334: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	37,  // 335: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	33,  // 336: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 337: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 338: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 339: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 340: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	37,  // 341: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	146, // 342: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	39,  // 343: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	16,  // 344: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	39,  // 345: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	40,  // 346: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	37,  // 347: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	42,  // 348: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	16,  // 349: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	16,  // 350: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	18,  // 351: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	31,  // 352: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	24,  // 353: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	158, // 354: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	24,  // 355: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	5,   // 356: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	16,  // 357: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	160, // 358: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	126, // 359: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	18,  // 360: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	24,  // 361: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	27,  // 362: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	165, // 363: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	24,  // 364: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 365: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	169, // 366: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	168, // 367: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	24,  // 368: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 369: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	172, // 370: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	168, // 371: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	18,  // 372: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	16,  // 373: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 374: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	32,  // 375: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	16,  // 376: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 377: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	31,  // 378: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	16,  // 379: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	179, // 380: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	29,  // 381: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 382: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	31,  // 383: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	4,   // 384: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	183, // 385: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	51,  // 386: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	47,  // 387: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	45,  // 388: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	48,  // 389: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	49,  // 390: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	45,  // 391: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	44,  // 392: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	188, // 393: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	192, // 394: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
-	20,  // 395: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	27,  // 396: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	27,  // 397: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	282, // 398: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	191, // 399: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	16,  // 400: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
-	46,  // 401: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	46,  // 402: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	46,  // 403: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 404: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	199, // 405: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	203, // 406: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	204, // 407: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 408: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 409: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 410: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	9,   // 411: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
-	0,   // 412: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 413: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
-	284, // 414: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
-	207, // 415: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
-	248, // 416: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
-	210, // 417: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
-	205, // 418: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 419: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	205, // 420: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	39,  // 421: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	205, // 422: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	214, // 423: minikv.meta.v1.RestoreSpec.filter:type_name -> minikv.meta.v1.RestoreFilter
-	239, // 424: minikv.meta.v1.LossesAnswer.changes:type_name -> minikv.meta.v1.Change
-	213, // 425: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	217, // 426: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	213, // 427: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	225, // 428: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
-	227, // 429: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	230, // 430: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
-	233, // 431: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	231, // 432: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
-	16,  // 433: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	205, // 434: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	39,  // 435: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	212, // 436: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 437: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	205, // 438: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	82,  // 439: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	213, // 440: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	226, // 441: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	217, // 442: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	239, // 443: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	286, // 444: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	238, // 445: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
-	207, // 446: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
-	218, // 447: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	239, // 448: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 449: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 450: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 451: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	247, // 452: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	71,  // 453: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	245, // 454: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 455: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	246, // 456: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 457: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	82,  // 458: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	256, // 459: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	245, // 460: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	258, // 461: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	259, // 462: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	274, // 463: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
-	262, // 464: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	274, // 465: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
-	260, // 466: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	274, // 467: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
-	260, // 468: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	274, // 469: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
-	27,  // 470: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	260, // 471: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	274, // 472: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
-	2,   // 473: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	268, // 474: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	272, // 475: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	274, // 476: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
-	10,  // 477: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 478: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 479: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	71,  // 480: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	274, // 481: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
-	274, // 482: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
-	71,  // 483: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 484: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	268, // 485: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	276, // 486: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
-	71,  // 487: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	71,  // 488: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	279, // 489: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	284, // 490: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	287, // 491: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	287, // 492: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	493, // [493:493] is the sub-list for method output_type
-	493, // [493:493] is the sub-list for method input_type
-	493, // [493:493] is the sub-list for extension type_name
-	491, // [491:493] is the sub-list for extension extendee
-	0,   // [0:491] is the sub-list for field type_name
+	71,  // 94: minikv.meta.v1.Command.begin_load:type_name -> minikv.meta.v1.BeginLoad
+	59,  // 95: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	112, // 96: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	113, // 97: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	114, // 98: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	115, // 99: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	116, // 100: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	117, // 101: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	119, // 102: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	120, // 103: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	121, // 104: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	118, // 105: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	281, // 106: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	282, // 107: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	122, // 108: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	110, // 109: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	286, // 110: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	81,  // 111: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	123, // 112: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	124, // 113: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	125, // 114: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	250, // 115: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	251, // 116: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	252, // 117: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	220, // 118: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	221, // 119: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	223, // 120: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	224, // 121: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	225, // 122: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	227, // 123: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	229, // 124: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	265, // 125: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	266, // 126: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	278, // 127: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	274, // 128: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	279, // 129: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	33,  // 130: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 131: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	60,  // 132: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	58,  // 133: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	41,  // 134: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	72,  // 135: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	72,  // 136: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 137: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	72,  // 138: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	66,  // 139: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	21,  // 140: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	72,  // 141: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	15,  // 142: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	72,  // 143: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	14,  // 144: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 145: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	74,  // 146: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	24,  // 147: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	75,  // 148: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	47,  // 149: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	48,  // 150: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 151: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	281, // 152: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	83,  // 153: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	9,   // 154: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	72,  // 155: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 156: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	249, // 157: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	262, // 158: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	72,  // 159: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 160: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	11,  // 161: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 162: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 163: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 164: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 165: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	72,  // 166: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 167: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	86,  // 168: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	73,  // 169: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	88,  // 170: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	72,  // 171: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	90,  // 172: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	76,  // 173: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	72,  // 174: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 175: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	91,  // 176: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	72,  // 177: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 178: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	11,  // 179: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 180: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 181: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	12,  // 182: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 183: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 184: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	73,  // 185: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	76,  // 186: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	72,  // 187: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 188: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	93,  // 189: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	72,  // 190: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 191: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	72,  // 192: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 193: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 194: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	72,  // 195: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 196: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 197: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 198: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 199: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 200: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 201: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	72,  // 202: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	98,  // 203: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	10,  // 204: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	73,  // 205: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	98,  // 206: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	91,  // 207: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	10,  // 208: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	73,  // 209: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	10,  // 210: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	98,  // 211: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	101, // 212: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	76,  // 213: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	10,  // 214: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	88,  // 215: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	98,  // 216: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	72,  // 217: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	105, // 218: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	76,  // 219: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	106, // 220: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	93,  // 221: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	86,  // 222: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	73,  // 223: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	46,  // 224: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 225: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	264, // 226: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	124, // 227: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	126, // 228: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	73,  // 229: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	16,  // 230: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	129, // 231: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	131, // 232: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	29,  // 233: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	133, // 234: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	134, // 235: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	38,  // 236: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	40,  // 237: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	39,  // 238: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	51,  // 239: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	48,  // 240: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 241: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	49,  // 242: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	47,  // 243: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	27,  // 244: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	128, // 245: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	222, // 246: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	213, // 247: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	219, // 248: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	10,  // 249: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 250: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	8,   // 251: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	130, // 252: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 253: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	18,  // 254: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	129, // 255: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	132, // 256: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	138, // 257: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	152, // 258: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	154, // 259: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	167, // 260: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	174, // 261: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	176, // 262: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	178, // 263: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	181, // 264: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	183, // 265: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	186, // 266: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	188, // 267: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	191, // 268: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	195, // 269: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	199, // 270: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	197, // 271: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	202, // 272: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	156, // 273: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	139, // 274: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	141, // 275: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	143, // 276: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	148, // 277: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	145, // 278: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	171, // 279: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	150, // 280: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	162, // 281: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	253, // 282: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	255, // 283: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	164, // 284: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	157, // 285: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	104, // 286: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	230, // 287: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	235, // 288: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	237, // 289: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	241, // 290: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	244, // 291: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	267, // 292: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	242, // 293: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	216, // 294: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
+	136, // 295: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	55,  // 296: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	16,  // 297: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	153, // 298: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	155, // 299: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	168, // 300: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	175, // 301: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	177, // 302: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	179, // 303: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	182, // 304: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	185, // 305: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	187, // 306: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	190, // 307: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	194, // 308: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	196, // 309: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	201, // 310: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	198, // 311: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	203, // 312: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	24,  // 313: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	140, // 314: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	142, // 315: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	144, // 316: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	149, // 317: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	146, // 318: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	172, // 319: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	151, // 320: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	163, // 321: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	254, // 322: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	256, // 323: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	165, // 324: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	158, // 325: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	160, // 326: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	233, // 327: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	236, // 328: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	238, // 329: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	243, // 330: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	245, // 331: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	217, // 332: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
+	268, // 333: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	16,  // 334: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	83,  // 335: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	37,  // 336: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	33,  // 337: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 338: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 339: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 340: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 341: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 342: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	147, // 343: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	39,  // 344: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	16,  // 345: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	39,  // 346: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	40,  // 347: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	37,  // 348: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	42,  // 349: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	16,  // 350: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	16,  // 351: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	18,  // 352: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	31,  // 353: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	24,  // 354: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	159, // 355: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	24,  // 356: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	5,   // 357: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	16,  // 358: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	161, // 359: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	127, // 360: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	18,  // 361: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	24,  // 362: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	27,  // 363: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	166, // 364: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	24,  // 365: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 366: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	170, // 367: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	169, // 368: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	24,  // 369: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 370: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	173, // 371: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	169, // 372: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	18,  // 373: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	16,  // 374: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 375: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	32,  // 376: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	16,  // 377: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 378: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	31,  // 379: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	16,  // 380: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	180, // 381: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	29,  // 382: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 383: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	31,  // 384: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	4,   // 385: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	184, // 386: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	51,  // 387: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	47,  // 388: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	45,  // 389: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	48,  // 390: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	49,  // 391: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	45,  // 392: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	44,  // 393: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	189, // 394: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	193, // 395: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
+	20,  // 396: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 397: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 398: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	283, // 399: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	192, // 400: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	16,  // 401: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
+	46,  // 402: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	46,  // 403: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 404: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 405: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	200, // 406: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	204, // 407: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	205, // 408: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 409: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 410: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 411: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	9,   // 412: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
+	0,   // 413: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 414: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
+	285, // 415: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
+	208, // 416: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
+	249, // 417: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
+	211, // 418: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	206, // 419: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 420: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	206, // 421: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	39,  // 422: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	206, // 423: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	215, // 424: minikv.meta.v1.RestoreSpec.filter:type_name -> minikv.meta.v1.RestoreFilter
+	240, // 425: minikv.meta.v1.LossesAnswer.changes:type_name -> minikv.meta.v1.Change
+	214, // 426: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	218, // 427: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	214, // 428: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	226, // 429: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
+	228, // 430: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	231, // 431: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
+	234, // 432: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	232, // 433: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
+	16,  // 434: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	206, // 435: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	39,  // 436: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	213, // 437: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 438: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	206, // 439: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	83,  // 440: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	214, // 441: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	227, // 442: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	218, // 443: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	240, // 444: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	287, // 445: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	239, // 446: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
+	208, // 447: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
+	219, // 448: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	240, // 449: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 450: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 451: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 452: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	248, // 453: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	72,  // 454: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	246, // 455: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 456: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	247, // 457: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 458: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	83,  // 459: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	257, // 460: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	246, // 461: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	259, // 462: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	260, // 463: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	275, // 464: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
+	263, // 465: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	275, // 466: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
+	261, // 467: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	275, // 468: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
+	261, // 469: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	275, // 470: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
+	27,  // 471: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	261, // 472: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	275, // 473: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
+	2,   // 474: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	269, // 475: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	273, // 476: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	275, // 477: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
+	10,  // 478: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 479: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 480: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	72,  // 481: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	275, // 482: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
+	275, // 483: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
+	72,  // 484: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 485: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	269, // 486: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	277, // 487: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
+	72,  // 488: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	72,  // 489: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	280, // 490: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	285, // 491: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	288, // 492: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	288, // 493: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	494, // [494:494] is the sub-list for method output_type
+	494, // [494:494] is the sub-list for method input_type
+	494, // [494:494] is the sub-list for extension type_name
+	492, // [492:494] is the sub-list for extension extendee
+	0,   // [0:492] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -27790,6 +27881,7 @@ func file_meta_proto_init() {
 		(*Command_SetBucketLock)(nil),
 		(*Command_SetLock)(nil),
 		(*Command_DropUnnamed)(nil),
+		(*Command_BeginLoad)(nil),
 		(*Command_PutDataKey)(nil),
 		(*Command_RegisterVolume)(nil),
 		(*Command_SetVolumeState)(nil),
@@ -27826,18 +27918,18 @@ func file_meta_proto_init() {
 		(*Command_AmendReplica)(nil),
 		(*Command_SaveVersions)(nil),
 	}
-	file_meta_proto_msgTypes[71].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[97].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[100].OneofWrappers = []any{
+	file_meta_proto_msgTypes[72].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[98].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[101].OneofWrappers = []any{
 		(*BatchOp_Put)(nil),
 		(*BatchOp_Delete)(nil),
 		(*BatchOp_Get)(nil),
 		(*BatchOp_Move)(nil),
 	}
-	file_meta_proto_msgTypes[107].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[114].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[116].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[122].OneofWrappers = []any{
+	file_meta_proto_msgTypes[108].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[115].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[117].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[123].OneofWrappers = []any{
 		(*Result_Bucket)(nil),
 		(*Result_Put)(nil),
 		(*Result_Deletes)(nil),
@@ -27858,7 +27950,7 @@ func file_meta_proto_init() {
 		(*Result_Snapshot)(nil),
 		(*Result_Restore)(nil),
 	}
-	file_meta_proto_msgTypes[130].OneofWrappers = []any{
+	file_meta_proto_msgTypes[131].OneofWrappers = []any{
 		(*Query_GetBucket)(nil),
 		(*Query_ListBuckets)(nil),
 		(*Query_GetObject)(nil),
@@ -27898,7 +27990,7 @@ func file_meta_proto_init() {
 		(*Query_Deleted)(nil),
 		(*Query_Losses)(nil),
 	}
-	file_meta_proto_msgTypes[132].OneofWrappers = []any{
+	file_meta_proto_msgTypes[133].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
 		(*Answer_ListBuckets)(nil),
 		(*Answer_GetObject)(nil),
@@ -27937,18 +28029,18 @@ func file_meta_proto_init() {
 		(*Answer_Losses)(nil),
 		(*Answer_Replication)(nil),
 	}
-	file_meta_proto_msgTypes[138].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[203].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[215].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[248].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[280].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[139].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[204].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[216].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[249].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[281].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   283,
+			NumMessages:   284,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -119,6 +119,9 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_DropUnnamed:
 		s.needs(8)
 		s.inDropUnnamed(o.DropUnnamed)
+	case *Command_BeginLoad:
+		s.needs(18)
+		s.inBeginLoad(o.BeginLoad)
 	case *Command_PutDataKey:
 		s.needs(9)
 		s.inPutDataKey(o.PutDataKey)
@@ -893,6 +896,13 @@ func (s *Survey) inSetLock(x *SetLock) {
 }
 
 func (s *Survey) inDropUnnamed(x *DropUnnamed) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+}
+
+func (s *Survey) inBeginLoad(x *BeginLoad) {
 	if x == nil {
 		return
 	}

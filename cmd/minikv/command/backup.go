@@ -27,7 +27,7 @@ func newBackup(e *env) *cobra.Command {
 		Example: "  minikv backup /backup/minikv-$(date +%F)\n  minikv backup - | ssh elsewhere 'cat >minikv-backup'",
 		Long: "Back up the metadata of a running store: buckets, object records, uploads, users and the " +
 			"cluster layout. The data of small objects that are stored inline is included. " +
-			"All other object data stays on the volumes and is not part of the backup.\n\n" +
+			"All other object data stays on the volumes and is not part of the backup. For a backup of everything, see minikv repo.\n\n" +
 			"Writes continue during the backup, which contains every write that was acknowledged before " +
 			"it started. FILE is created only after the backup is complete and verified. Use - for " +
 			"standard output.\n\n" +
@@ -130,16 +130,21 @@ func backupTo(name string, fetch func(io.Writer) error) (h backup.Header, size u
 
 func newRestore(e *env) *cobra.Command {
 	var (
-		to   restoreTarget
-		from string
-		yes  bool
-		lost []uint
+		to    restoreTarget
+		from  string
+		yes   bool
+		lost  []uint
+		whole repoRestore
 	)
 	c := &cobra.Command{
-		Use: "restore FILE", Short: "Restore metadata from a backup or a surviving coordinator",
-		Example: "  minikv restore backup --data /var/lib/minikv\n" +
+		Use: "restore FILE", Short: "Restore a whole store from a repository, or its metadata",
+		Example: "  minikv restore --repo /mnt/backup --password-file passphrase --data /var/lib/minikv\n" +
+			"  minikv restore backup --data /var/lib/minikv\n" +
 			"  minikv restore --from-coordinator /var/lib/minikv --data /var/lib/minikv",
-		Long: "Restore a metadata backup into a data directory that has no coordinator: an empty " +
+		Long: "With --repo, restore a whole store from a backup repository into empty data directories. The original store " +
+			"may have had any number of disks and nodes. Repeat the command to continue after an interruption. It exits with 8 " +
+			"if the backup is incomplete or damaged. " + repoAccessHelp + " For a cluster, see minikv repo load.\n\n" +
+			"With FILE, restore a metadata backup into a data directory that has no coordinator: an empty " +
 			"directory, or one that contains only volumes. Use - as FILE for standard input. To " +
 			"bring back deleted objects, see minikv undelete and minikv undo restore instead.\n\n" +
 			"Stop every process of the old cluster first. After the restore, start this node. It " +
@@ -158,7 +163,10 @@ func newRestore(e *env) *cobra.Command {
 			"--lost-volumes to continue with the remaining replicas, from which new ones are created.",
 	}
 	c.Args = func(cmd *cobra.Command, args []string) error {
-		if from != "" {
+		if err := whole.checkFlags(cmd); err != nil {
+			return err
+		}
+		if from != "" || cmd.Flags().Changed("repo") {
 			return noArgs(cmd, args)
 		}
 		return oneArg("file")(cmd, args)
@@ -175,6 +183,7 @@ func newRestore(e *env) *cobra.Command {
 	c.Flags().UintSliceVar(&lost, "lost-volumes", nil, "comma-separated numbers of permanently lost volumes to continue without")
 	typeFlags(c, "path", "data", "from-coordinator", "config")
 	typeFlags(c, "list", "disks.lost")
+	whole.add(c)
 	c.Flags().BoolVar(&e.json, "json", false, "print JSON")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(to.paths) == 0 || slices.Contains(to.paths, "") {
@@ -189,6 +198,9 @@ func newRestore(e *env) *cobra.Command {
 		for _, path := range to.paths {
 			defer giveToOwner(e, path)
 		}
+		if cmd.Flags().Changed("repo") {
+			return whole.run(e, cmd)
+		}
 		if from != "" {
 			return restoreSurvivor(cmd.Context(), e, from, to, yes, volumeNumbers(lost), keys)
 		}
@@ -200,11 +212,11 @@ func newRestore(e *env) *cobra.Command {
 		e.interrupted = data + " must not be served until a restore succeeds"
 		line := e.progress()
 		defer line.End()
-		h, whole := peekHeader(contextReader{cmd.Context(), line.Reader(in, "restoring", size)})
+		h, stream := peekHeader(contextReader{cmd.Context(), line.Reader(in, "restoring", size)})
 		if err := keys.reportMissing(cmd.Context(), e, line, h); err != nil {
 			return err
 		}
-		r, err := restoreInto(to, whole, volumeNumbers(lost))
+		r, err := restoreInto(to, stream, volumeNumbers(lost))
 		if err != nil {
 			return err
 		}

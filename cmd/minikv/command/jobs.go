@@ -22,7 +22,7 @@ const jobExitHelp = "Exits with 0 if the job finished without problems, with 8 i
 
 func newJobs(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "job", Short: "Run verify, repair, compact and origin copy in the background",
+		Use: "job", Short: "Run verify, repair, compact, a backup or origin copy in the background",
 		Long: "A background job continues when its client disconnects. It runs on the leader, or, if it reads " +
 			"objects, on the gateway at --endpoint. That node keeps the progress, findings and result of " +
 			"its last 20 jobs. A job is interrupted when its node stops or loses leadership; start it " +
@@ -132,6 +132,9 @@ func newJobStart(e *env) *cobra.Command {
 	})
 	c.Flags().Float64Var(&compact.Dead, "dead", 0.2, "minimum fraction of deleted data for a segment to be rewritten, 0 to 1")
 	c.Flags().Uint32Var(&compact.Volume, "volume", 0, "compact only the volume with this number; 0 means all")
+
+	var backup ops.RepoBackupRequest
+	addBackupFlags(add("backup", "Back up the whole store to its repository", ops.RepoBackup.Spec, func([]string) (any, error) { return backup, nil }), &backup)
 
 	c = add("origin-copy BUCKET", "Copy the remaining objects from a bucket's origin", ops.OriginCopy.Spec, func(args []string) (any, error) {
 		return ops.OriginCopyRequest{Bucket: args[0]}, nil
@@ -243,6 +246,8 @@ func jobSummary(j *ops.JobInfo) string {
 			}
 			return fmt.Sprintf("%d volumes, %s freed", len(a.Volumes), bytesText(uint64(max(freed, 0))))
 		})
+	case ops.RepoBackup.Name:
+		return summarize(j, repoProgressText)
 	case ops.OriginCopy.Name:
 		return summarize(j, func(a *ops.OriginCopied) string {
 			text := fmt.Sprintf("%d objects, %s copied; %d failed", a.Objects, bytesText(a.Bytes), a.Failed)

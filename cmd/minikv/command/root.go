@@ -164,7 +164,7 @@ func newRoot(e *env) *cobra.Command {
 		newRebalance(e),
 		newRaft(e),
 		newVerify(e), newRepair(e), newCompact(e),
-		newBackup(e),
+		newRepo(e), newBackup(e),
 		newRestore(e), newResume(e), newClock(e),
 		newStorage(e),
 		newUndo(e), newUndelete(e), newSnapshot(e), newDiff(e),
@@ -298,12 +298,15 @@ func exitCode(err error) int {
 		differ differsError
 		object objectError
 		store  storeError
+		source repoError
 	)
 	switch {
 	case err == nil:
 		return ExitOK
 	case errors.As(err, &load):
 		return load.code
+	case errors.As(err, &source):
+		return source.code
 	case errors.As(err, &object) && object.exitCode() != 0:
 		return object.exitCode()
 	case errors.As(err, &usage):

@@ -43,6 +43,9 @@ func printVerdict(w io.Writer, st *ops.StatusAnswer, space string) {
 		fmt.Fprintf(w, "         %s\n", r)
 	}
 	fmt.Fprintf(w, "space    %s\nto do    %s\n", space, strings.Join(nextSteps(st), "\n         "))
+	if st.Backup != nil {
+		fmt.Fprintf(w, "backup   %s\n", backupStatusText(st.Backup))
+	}
 	for _, n := range st.Notes {
 		fmt.Fprintf(w, "note     %s\n", n)
 	}

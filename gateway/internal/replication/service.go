@@ -99,6 +99,9 @@ const clientsMax = 64
 // httpClient returns the HTTP client that trusts caCert in addition to the system's root
 // certificates.
 func (s *Service) httpClient(caCert string) (*http.Client, error) {
+	if s.meta.Layout().GetCluster().GetIsolated() {
+		return nil, errs.E("", errs.InvalidRequest, "the store was restored from a repository, and contacts no other site until you run minikv resume")
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.clients[caCert]; c != nil {

@@ -126,6 +126,10 @@ func (r *runner) poll(ctx context.Context) {
 	seen := map[string]bool{}
 	for _, task := range r.Tasks {
 		for _, row := range rowsOf(task, a.GetWorkers()) {
+			// The workers of buckets contact other servers.
+			if len(row.BucketId) > 0 && r.Meta.Layout().GetCluster().GetIsolated() {
+				continue
+			}
 			key := string(row.BucketId) + row.Name
 			seen[key] = true
 			if r.workers[key] == nil {

@@ -63,7 +63,7 @@ func New(p Parts) *ops.Dispatcher {
 		d.RefreshLayout = p.Layout.Refresh
 	}
 	moves := func(ctx context.Context) *ops.RebalanceAnswer { return askMoves(ctx, d) }
-	d.Add(statusOp(p, moves), startJobOp(p.Jobs, d))
+	d.Add(statusOp(p, d, moves), startJobOp(p.Jobs, d))
 	d.Add(diskOps(p.View, p.Disks, d, moves)...)
 	if c := p.Coordinator; c != nil {
 		d.Coordinator = c

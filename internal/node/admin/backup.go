@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"minikv/coordinator"
+	"minikv/internal/config"
+	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
 
@@ -22,6 +24,31 @@ func backupOps(c *coordinator.Coordinator) []ops.Handler {
 			}
 			return &ops.ResumeAnswer{CollectionPaused: c.LastLayout().GetCluster().GetKeep()}, err
 		}),
+	}
+}
+
+// askBackups returns the leader's state of the backups. It returns nil if none are configured.
+func askBackups(ctx context.Context, d *ops.Dispatcher, cfg *config.Config) *ops.RepoStatusAnswer {
+	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
+	defer cancel()
+	a, err := ops.Call(ctx, d.Once(), ops.RepoStatus, &ops.None{}, nil)
+	switch {
+	case err == nil && a.Repository != "":
+		return a
+	case !cfg.Backup.On():
+		return nil
+	}
+	r := new(report)
+	if err == nil || errs.Is(err, errs.Unsupported) {
+		r.add(ops.ProblemBackupFailing, "no backups are made, because the leader lacks the setting backup.to, or runs an older version")
+	}
+	return &ops.RepoStatusAnswer{Repository: cfg.Backup.To.String(), Problems: r.problems}
+}
+
+func describeBackups(a *ops.StatusAnswer, backups *ops.RepoStatusAnswer) {
+	if backups != nil {
+		a.Backup = backups
+		(&report{append(a.Problems, backups.Problems...)}).conclude(a)
 	}
 }
 

@@ -59,6 +59,9 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	if a.Searching {
 		r.add(ops.ProblemRestoreSearching, "the store was restored, and is searching its volumes for the data: some objects may be unreadable until it is done")
 	}
+	if l.GetCluster().GetLoading() {
+		r.add(ops.ProblemRestoreUnfinished, "the restore of a backup is not finished: nothing can be read or written")
+	}
 	judgeCoordinators(a, r)
 	judgeMetadataConsistency(a, r)
 	judgeMetadata(a, r)

@@ -47,9 +47,12 @@ func queryStats(ctx context.Context, v View, q *metapb.StatsQuery) (*metapb.Stat
 	return v.Stats(ctx)
 }
 
-func statusOp(p Parts, moves func(context.Context) *ops.RebalanceAnswer) ops.Handler {
+func statusOp(p Parts, d *ops.Dispatcher, moves func(context.Context) *ops.RebalanceAnswer) ops.Handler {
 	return ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
+		backups := make(chan *ops.RepoStatusAnswer, 1)
+		go func() { backups <- askBackups(ctx, d, p.Config) }()
 		a := collectStatus(ctx, p.View, p.Config, moves)
+		describeBackups(a, <-backups)
 		if p.Notes != nil {
 			p.Notes.AddStatusNotes(ctx, a)
 		}
@@ -110,7 +113,10 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 	addDiagnostics(a, v, cfg)
 	describeStaging(a, layout.GetCluster(), cfg)
 	describeCompression(a, cfg)
-	a.CollectionPaused = layout.GetCluster().GetKeep()
+	a.CollectionPaused = layout.GetCluster().GetKeep() && !layout.GetCluster().GetLoading()
+	if layout.GetCluster().GetIsolated() {
+		a.Notes = append(a.Notes, "the store was restored: it contacts no standby, remote or notification target until you run minikv resume")
+	}
 	a.Notes = append(a.Notes, expiryNotes(a, time.Now())...)
 	for _, r := range replies {
 		a.Searching = a.Searching || r.Searching && a.CollectionPaused

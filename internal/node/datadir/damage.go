@@ -3,7 +3,6 @@ package datadir
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -92,7 +91,7 @@ func (d *Dir) GiveUpCoordinator() (kept string, err error) {
 // nextOldCoordinatorPath returns the first unused path of the form coordinator.old-N.
 func (d *Dir) nextOldCoordinatorPath() (string, error) {
 	for i := 1; ; i++ {
-		old := fmt.Sprintf("%s.old-%d", d.Coordinator(), i)
+		old := d.oldCoordinatorPath(i)
 		if _, err := d.fs.Stat(old); vfs.IsNotExist(err) {
 			return old, nil
 		} else if err != nil {

@@ -704,6 +704,9 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 410:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_DropUnnamed{DropUnnamed: decodeOther(d, r.bytes(), new(metapb.DropUnnamed))}
+		case 2802:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_BeginLoad{BeginLoad: decodeOther(d, r.bytes(), new(metapb.BeginLoad))}
 		case 458:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_PutDataKey{PutDataKey: decodeOther(d, r.bytes(), new(metapb.PutDataKey))}

@@ -1,0 +1,251 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/client"
+	"minikv/cmd/minikv/progress"
+	"minikv/internal/node/backups"
+	"minikv/internal/ops"
+)
+
+func newRepo(e *env) *cobra.Command {
+	return parentCommand("repo", "Back up the whole store to a repository, and verify the backups",
+		"A repository holds encrypted, incremental backups of the whole store, in a directory or on an S3 server. Start "+
+			"the server with backup.to and backup.password-file, and run minikv repo init. The server then makes a "+
+			"backup every day.\n\nminikv restore --repo restores a backup on one machine, minikv repo load restores it "+
+			"into a cluster, and minikv repo serve gives access to single buckets and objects.",
+		newRepoInit(e), newRepoBackup(e), newRepoList(e), newRepoVerify(e), newRepoServe(e), newRepoLoad(e), newRepoAdopt(e))
+}
+
+func newRepoInit(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "init", Short: "Create the repository", Args: noArgs,
+		Long: "Create the repository in the server's backup.to, which must be empty. Nothing else creates a repository, so " +
+			"a backup never goes to an empty mount point. Requires root credentials.\n\n" +
+			"Exits with 8 if another coordinator cannot use the repository.",
+	}
+	var q ops.RepoInitRequest
+	c.Flags().BoolVar(&q.SingleWriter, "single-writer", false, "accept a target without If-None-Match or hard links, where two writers can destroy backups")
+	runClient(e, c, func(ctx context.Context, cl *client.Client, _ []string) error {
+		a, err := ops.Call(ctx, cl, ops.RepoInit, &q, nil)
+		if err != nil {
+			return err
+		}
+		schedule := "There is no schedule: run minikv repo backup."
+		if a.EverySeconds > 0 {
+			schedule = "The first backup starts now; minikv status shows it."
+		}
+		return cmp.Or(e.printResult(a, "created the repository %s\n%s\nKeep a copy of the passphrase elsewhere: nothing can be restored without it.\n",
+			a.Repository, schedule), problemsError(a.Problems))
+	})
+	return c
+}
+
+// printResult prints a as JSON, or else the formatted text.
+func (e *env) printResult(a any, format string, args ...any) error {
+	if e.json {
+		return printJSON(e.out, a)
+	}
+	_, err := fmt.Fprintf(e.out, format, args...)
+	return err
+}
+
+// problemsError returns an error with the exit code 8, or nil if there are no problems.
+func problemsError(problems []string) error {
+	if len(problems) == 0 {
+		return nil
+	}
+	return incompleteError(strings.Join(problems, "\nminikv: "))
+}
+
+// lacksOf returns a message for each thing that a backup lacks.
+func lacksOf(b *ops.RepoBackupInfo) (problems []string) {
+	for _, what := range b.Lacks {
+		problems = append(problems, "the backup "+b.ID+" is incomplete: it lacks "+what)
+	}
+	return problems
+}
+
+func backupText(b *ops.RepoBackupInfo) string {
+	return fmt.Sprintf("backup %s of %s: %d objects in %d buckets, %s", b.ID, timeText(b.Time), b.Objects, b.Buckets, bytesText(b.Bytes))
+}
+
+// repoEvents shows the events of a backup or a restore.
+type repoEvents struct {
+	*progress.Line
+	e *env
+}
+
+func (r repoEvents) show(event ops.RepoEvent) error {
+	if p := event.Progress; p != nil {
+		r.Show(progress.State{What: p.Step, Done: p.DoneBytes, Total: p.TotalBytes})
+		return nil
+	}
+	return r.Print(r.e.err, "lost: %s\n", event.Lost)
+}
+
+func (r repoEvents) decode(raw json.RawMessage) error {
+	var event ops.RepoEvent
+	if err := json.Unmarshal(raw, &event); err != nil {
+		return err
+	}
+	return r.show(event)
+}
+
+func addBackupFlags(c *cobra.Command, q *ops.RepoBackupRequest) {
+	c.Flags().BoolVar(&q.Check, "check", false, "read back all the data that the backup reuses, and copy again what is damaged")
+	c.Flags().BoolVar(&q.DropDamaged, "drop-damaged", false, "if the new backup is complete, delete the older ones that are damaged")
+}
+
+func newRepoBackup(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "backup", Short: "Make a backup now", Args: noArgs,
+		Long: "Back up the whole store while it serves, and delete the backups that backup.keep no longer retains. The backup " +
+			"has every write that was acknowledged before the command. It stops with the command; minikv job start backup " +
+			"runs it in the background. Requires root credentials.\n\n" +
+			"Exits with 8 if the backup lacks something, or the repository has a problem.",
+	}
+	var q ops.RepoBackupRequest
+	addBackupFlags(c, &q)
+	runClient(e, c, func(ctx context.Context, cl *client.Client, _ []string) error {
+		e.interrupted = "the backup was stopped; earlier backups are not affected"
+		events := repoEvents{e.progress(), e}
+		a, err := ops.Call(ctx, cl, ops.RepoBackup, &q, events.decode)
+		events.End()
+		if err != nil {
+			return err
+		}
+		return cmp.Or(e.printResult(a, "%s; wrote %s\n", backupText(&a.Backup), bytesText(uint64(a.WrittenBytes))),
+			problemsError(append(lacksOf(&a.Backup), a.Problems...)))
+	})
+	return c
+}
+
+func newRepoList(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "list", Short: "List the backups", Args: noArgs,
+		Example: "  minikv repo list\n  minikv repo list --repo /mnt/backup --password-file passphrase",
+		Long: "List the backups, oldest first. With --repo, the command reads the repository itself and needs no server. " +
+			"The state shows only the damage that backups have found; minikv repo verify looks for more.\n\n" + repoAccessHelp,
+	}
+	var (
+		conn  connection
+		where repoFlags
+		q     ops.RepoListRequest
+	)
+	conn.add(c, e)
+	where.add(c)
+	c.Flags().BoolVar(&q.All, "all", false, "also list backups that have expired, or that an intruder has hidden, if their files still exist")
+	list := func(ctx context.Context) (*ops.RepoListAnswer, error) {
+		if where == (repoFlags{}) {
+			cl, err := conn.open()
+			if err != nil {
+				return nil, err
+			}
+			return ops.Call(ctx, cl, ops.RepoList, &q, nil)
+		}
+		r, _, err := where.open(ctx, e, c.Flags())
+		if err != nil {
+			return nil, err
+		}
+		defer r.Close()
+		a, err := backups.List(ctx, r, q.All)
+		return a, asRepoError(err)
+	}
+	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		a, err := list(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if e.json {
+			err = printJSON(e.out, a)
+		} else {
+			err = printBackups(e.out, a)
+		}
+		if err == nil && a.Damage != "" {
+			err = incompleteError("the list was rebuilt from the manifests, because " + a.Damage)
+		}
+		return err
+	}
+	return c
+}
+
+func printBackups(w io.Writer, a *ops.RepoListAnswer) error {
+	var rows [][]string
+	for _, b := range a.Backups {
+		state, locked := "complete", "-"
+		if len(b.Lacks) > 0 {
+			state = "lacks " + strings.Join(b.Lacks, "; ")
+		}
+		if b.Damaged {
+			state = "damaged"
+		}
+		if b.LockedUntil != nil && b.LockedUntil.After(time.Now()) {
+			locked = timeText(*b.LockedUntil)
+		}
+		rows = append(rows, []string{b.ID, backupTime(&b), fmt.Sprint(b.Objects), bytesText(b.Bytes), locked, state})
+	}
+	if err := table(w, "ID TIME OBJECTS SIZE LOCKED-UNTIL STATE", rows); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "%d backups take %s in %s\n", len(rows), bytesText(uint64(a.Bytes)), a.Repository)
+	return err
+}
+
+// backupTime returns "-" for a backup whose manifest cannot be read.
+func backupTime(b *ops.RepoBackupInfo) string {
+	if b.Time.IsZero() {
+		return "-"
+	}
+	return timeText(b.Time)
+}
+
+func newRepoAdopt(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "adopt", Short: "Let this store write the backups, after a restore", Args: noArgs,
+		Long: "Make this store the one that writes to the repository. A store that was restored or rolled back makes no backups " +
+			"until then, because they would replace the existing ones over time. The store that wrote them stops making " +
+			"backups, so do not run this after a test restore.\n\n" +
+			"The command also rebuilds a damaged list of backups. It deletes nothing. Requires root credentials.",
+	}
+	var q ops.RepoAdoptRequest
+	c.Flags().BoolVar(&q.Force, "force", false, "adopt the backups of an unrelated store, which then expire")
+	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (*ops.RepoListAnswer, error) {
+		return ops.Call(ctx, cl, ops.RepoAdopt, &q, nil)
+	}, func(a *ops.RepoListAnswer) error {
+		_, err := fmt.Fprintf(e.out, "this store writes to %s, which has %d backups\n", a.Repository, len(a.Backups))
+		return err
+	})
+	return c
+}
+
+// backupStatusText describes the backups in minikv status.
+func backupStatusText(a *ops.RepoStatusAnswer) string {
+	text := "no complete backup in " + a.Repository
+	switch {
+	case !a.Read:
+		text = "unknown, because " + a.Repository + " has not been read"
+	case a.LastGood != nil:
+		text = fmt.Sprintf("the last good one is %s of %s, in %s", a.LastGood.ID, timeText(a.LastGood.Time), a.Repository)
+	}
+	switch {
+	case a.Running != nil:
+		return text + "\n         running: " + repoProgressText(a.Running)
+	case a.Next != nil:
+		return text + "; the next is due " + timeText(*a.Next)
+	}
+	return text
+}
+
+func repoProgressText(p *ops.RepoProgress) string {
+	return fmt.Sprintf("%s, %s of %s; %s copied", p.Step, bytesText(uint64(p.DoneBytes)), bytesText(uint64(p.TotalBytes)), bytesText(uint64(p.CopiedBytes)))
+}

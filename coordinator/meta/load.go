@@ -1,0 +1,70 @@
+package meta
+
+import (
+	"cmp"
+
+	"minikv/internal/errs"
+	"minikv/proto/metapb"
+)
+
+// A backup from a repository is restored by loading its blobs onto the volumes of a new store, and
+// then replacing that store's metadata; see Transplant. In between, no row refers to the blobs.
+
+// beginLoad marks an empty store as the target of a load.
+func (t *txn) beginLoad() error {
+	if t.m.cluster.Loading {
+		return nil
+	}
+	for _, table := range []byte{tableObjects, tableVersions, tableUploads, tablePast} {
+		err := scanTable(t.b, []byte{table}, func(_, _ []byte) (bool, error) {
+			return false, refuse(errs.Conflict, "the store has objects, uploads or soft-deleted objects: a backup is restored only into a new store")
+		})
+		if err != nil {
+			return err
+		}
+	}
+	err := scanTable(t.b, []byte{tableShards}, func(_, value []byte) (bool, error) {
+		row := new(metapb.ShardRow)
+		if err := decodeRow(value, row); err != nil || len(row.Joining) == 0 {
+			return true, err
+		}
+		return false, refuse(errs.Conflict, "shards are moving: wait until minikv rebalance status shows no moves")
+	})
+	if err != nil {
+		return err
+	}
+	c := t.clusterForUpdate()
+	c.Loading, c.Keep = true, true
+	return cmp.Or(t.announceLevel(), t.layoutChanged())
+}
+
+// refuseWhileLoading has the kind Locked, which clients get as 503 at once and with its message.
+func refuseWhileLoading() error {
+	return refuse(errs.Locked, "the restore of a backup into this store is not finished: continue it with minikv restore --repo or minikv repo load")
+}
+
+// disturbsLoad reports whether a command would be lost with the replaced metadata, or would move or
+// delete the loaded blobs.
+func (t *txn) disturbsLoad() bool {
+	switch op := t.c.Op.(type) {
+	case *metapb.Command_CreateBucket: // a gateway that restarts expects to hear that its buckets exist
+		_, exists, err := t.Get(nil, bucketKey(op.CreateBucket.GetName()))
+		return !exists && err == nil
+	case *metapb.Command_OpenSession, *metapb.Command_RenewSession, *metapb.Command_ClaimWorker, *metapb.Command_AdvanceWorker:
+		return false
+	case *metapb.Command_DropUnnamed, *metapb.Command_JoinShard, *metapb.Command_SetReplication, *metapb.Command_CreatePool,
+		*metapb.Command_DropPool, *metapb.Command_SetStorage:
+		return true
+	}
+	return len(t.c.Session) > 0
+}
+
+// readsObjects reports whether a query could make a client believe that its objects are gone.
+func readsObjects(q *metapb.Query) bool {
+	switch q.GetQ().(type) {
+	case *metapb.Query_GetObject, *metapb.Query_GetObjects, *metapb.Query_ListObjects, *metapb.Query_ListVersions,
+		*metapb.Query_GetUpload, *metapb.Query_ListParts, *metapb.Query_ListUploads:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,183 @@
+package meta
+
+import (
+	"cmp"
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Destination describes the store onto whose volumes the blobs of a backup were loaded, each in the
+// pool that layout.Recode gives it for the store's default code.
+type Destination struct {
+	Layout *metapb.Layout
+	Ring   []*metapb.RingRow // the backup's keys, wrapped with the store's secrets
+	Lost   []object.BlobID   // the blobs that could not be loaded, with their new pools
+}
+
+// transplantBatchBytes is the size at which Transplant commits a batch.
+const transplantBatchBytes = 1 << 20
+
+// transplanter is the state of Transplant.
+type transplanter struct {
+	ctx  context.Context
+	db   *kv.DB
+	b    *kv.Batch
+	code object.Code
+	// counts holds the store's statistics, so that stripes are counted as Apply counts them.
+	counts Machine
+}
+
+// Transplant changes the database of a backup so that it describes the data on the volumes of
+// another store. The result is restored like any metadata backup; see Rebase. After an error, the
+// database is unusable.
+func Transplant(ctx context.Context, db *kv.DB, to Destination) error {
+	t := &transplanter{ctx: ctx, db: db, b: db.NewBatch(), code: object.Code(to.Layout.Cluster.DefaultPool)}
+	stats := &t.counts.stats
+	_, err := load(db, statsKey, stats)
+	stats.Pools, stats.Missing = nil, 0
+	for _, table := range []byte{tableObjects, tableVersions, tablePast, tableParts, tableRuns, tableQueue} {
+		if err == nil {
+			err = scanTable(db, []byte{table}, t.rewrite)
+		}
+	}
+	// Table f only serves reads that were in flight.
+	for _, table := range []byte{tableMoved, tableMissing, tableMissingCounts, tableRebalance, tablePools, tableVolumes, tableShards} {
+		err = cmp.Or(err, t.b.DeleteRange([]byte{table}, []byte{table + 1}))
+	}
+	for _, row := range to.Ring {
+		err = cmp.Or(err, putRow(t.b, ringKey(row.Number), row))
+	}
+	if err == nil {
+		err = cmp.Or(t.takeLayout(to.Layout), t.recordLost(to), putRow(t.b, statsKey, stats))
+	}
+	if err != nil {
+		t.b.Close()
+		return errs.Wrap("meta.Transplant", err)
+	}
+	return errs.Wrap("meta.Transplant", cmp.Or(t.b.Commit(), db.Flush()))
+}
+
+// rewrite gives the runs in a row their new pools. It drops the rows of unreferenced runs, whose
+// blobs are not in a backup.
+func (t *transplanter) rewrite(key, value []byte) (bool, error) {
+	var row proto.Message
+	switch key[0] {
+	case tablePast:
+		row = new(metapb.PastRow)
+	case tableParts:
+		row = new(metapb.PartRow)
+	case tableRuns:
+		row = new(metapb.RunRow)
+	case tableQueue:
+		row = new(metapb.QueueRow)
+	default:
+		row = new(metapb.ObjectRow)
+	}
+	if err := cmp.Or(decodeRow(value, row), t.commitIfLarge()); err != nil {
+		return false, err
+	}
+	changed := false
+	recode := func(run *metapb.Run) {
+		if ranges, differs := layout.Recode(run, t.code); differs {
+			run.Ranges, changed = ranges, true
+		}
+	}
+	switch row := row.(type) {
+	case *metapb.ObjectRow:
+		recode(object.RunOf(row))
+	case *metapb.PastRow:
+		recode(object.RunOf(row.Was))
+	case *metapb.PartRow:
+		for _, s := range row.Slices {
+			recode(object.RunOfSlice(s))
+		}
+	case *metapb.RunRow:
+		if row.References == 0 {
+			return true, t.b.Delete(key)
+		}
+		recode(row.Run)
+		t.counts.txn.stripes = t.counts.txn.stripes[:0]
+		t.counts.txn.countStripes(row.Run, 1)
+		t.counts.absorbStripes(t.counts.txn.stripes)
+	case *metapb.QueueRow:
+		if row.Run != nil || len(row.Moved) > 0 {
+			t.counts.stats.Queued--
+			return true, t.b.Delete(key)
+		}
+	}
+	if !changed {
+		return true, nil
+	}
+	return true, putRow(t.b, key, row)
+}
+
+func (t *transplanter) commitIfLarge() (err error) {
+	if t.b.Len() >= transplantBatchBytes {
+		err = t.b.Commit()
+		t.b = t.db.NewBatch()
+	}
+	return cmp.Or(err, t.ctx.Err())
+}
+
+// takeLayout stores the volumes, shards and pools of l. The trusted time, the soft delete period
+// and the storage rules stay those of the backup.
+func (t *transplanter) takeLayout(l *metapb.Layout) error {
+	c, to := new(metapb.ClusterRow), l.Cluster
+	_, err := load(t.db, clusterKey, c)
+	c.Level, c.Epoch, c.Loaded = max(c.Level, to.Level), max(c.Epoch, to.Epoch), true
+	c.Horizon, c.Fsync, c.LastVolume, c.DefaultPool = to.Horizon, to.Fsync, to.LastVolume, to.DefaultPool
+	for _, row := range l.Pools {
+		err = cmp.Or(err, putRow(t.b, poolKey(row.Pool), row))
+	}
+	for _, row := range l.Volumes {
+		err = cmp.Or(err, putRow(t.b, volumeKey(row.Number), row))
+	}
+	for _, row := range layout.All(l) {
+		err = cmp.Or(err, putRow(t.b, shardKey(layout.PoolOf(row.Shard), row.Shard), row))
+	}
+	return cmp.Or(err, putRow(t.b, clusterKey, c))
+}
+
+// recordLost adds missing rows for the blobs that no volume has, so that the status reports them.
+func (t *transplanter) recordLost(to Destination) (err error) {
+	counts := map[string]uint64{}
+	for _, blob := range to.Lost {
+		for slot := range max(1, blob.Code().Pieces()) {
+			id := blob.Sibling(slot)
+			shard := layout.Of(to.Layout, id)
+			for _, volume := range shard.GetMembers() {
+				t.counts.stats.Missing++
+				counts[string(missingCountKey(shard.Shard, volume))]++
+				row := &metapb.MissingRow{Blob: id[:], Volume: volume, SinceMs: to.Layout.Cluster.CreatedMs, Reason: MissingLost}
+				err = cmp.Or(err, putRow(t.b, missingKey(id[:], volume), row), t.commitIfLarge())
+			}
+		}
+	}
+	for key, n := range counts {
+		err = cmp.Or(err, putRow(t.b, []byte(key), &metapb.MissingCountRow{Count: n}))
+	}
+	return err
+}
+
+// DropOrigins makes the buckets in the database of a backup show only the objects that it has.
+func DropOrigins(db *kv.DB) error {
+	b := db.NewBatch()
+	err := scanTable(db, []byte{tableBuckets}, func(key, value []byte) (bool, error) {
+		row := new(metapb.BucketRow)
+		err := decodeRow(value, row)
+		row.Origin = 0
+		return true, cmp.Or(err, putRow(b, key, row))
+	})
+	if err != nil {
+		b.Close()
+		return err
+	}
+	return b.Commit()
+}

@@ -1,0 +1,85 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"minikv/gateway/keyring"
+	"minikv/gateway/payload"
+	"minikv/internal/errs"
+	"minikv/internal/node/backups"
+	"minikv/internal/object"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+)
+
+// openBackups creates the backup service of a node with a coordinator.
+func (b *backend) openBackups() {
+	own := keyring.New(nil, b.ringSlots...) // for a node without a gateway
+	o := backups.Options{
+		Config: b.cfg, Coordinator: b.coord, Volumes: backupVolumes{b.volumes}, Access: b.cfg.Backup.Access(),
+		Reads:     payload.Options{Distance: b.distance, Slow: b.slow, Away: b.away, OnBadReplica: b.badReplica},
+		Ring:      func() *keyring.Ring { return cmp.Or(b.info.ring.Load(), own) },
+		DataPaths: b.dataPaths, ProbeOthers: b.probeRepositoryAtOthers, Now: b.opt.Now, Log: b.nodeLog.Named("backup"),
+	}
+	o.Access.FS, o.Access.Dial = b.opt.FS, b.opt.DialOutside
+	if b.opt.AdjustBackups != nil {
+		b.opt.AdjustBackups(&o)
+	}
+	b.backups = backups.New(o)
+	b.operations.Add(b.backups.Handlers()...)
+}
+
+// dataPaths returns the data directories, including disks that were added since the start.
+func (b *backend) dataPaths() []string {
+	paths := []string{b.dir.Path}
+	if b.diskSet != nil {
+		for _, disk := range b.diskSet.InUse() {
+			paths = append(paths, disk.Path)
+		}
+	}
+	return paths
+}
+
+// backupVolumes implements backups.Volumes.
+type backupVolumes struct{ all *volumes }
+
+func (v backupVolumes) Layout() *metapb.Layout                  { return v.all.Known() }
+func (v backupVolumes) RefreshLayout(ctx context.Context) error { return v.all.Refresh(ctx) }
+func (v backupVolumes) Volume(n uint32) (payload.Volume, bool)  { return v.all.Volume(n) }
+
+func (v backupVolumes) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (object.Checked, error) {
+	return v.all.repairVolumes().Check(ctx, at, q)
+}
+
+// probeCall is the name of the call with which the leader makes another coordinator open the
+// backup repository.
+const probeCall = "repo/probe"
+
+// wrapProbeHandler is like wrapScrubHandler, for probeCall.
+func (b *backend) wrapProbeHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
+	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
+		if name != probeCall || b.backups == nil {
+			return next(ctx, name, request)
+		}
+		return nil, b.backups.Probe(ctx)
+	}
+}
+
+// probeRepositoryAtOthers describes the coordinators that could not make backups as the leader.
+func (b *backend) probeRepositoryAtOthers(ctx context.Context) (problems []string) {
+	members, err := b.coord.Members()
+	if err != nil {
+		return []string{"cannot list the coordinators: " + errs.Plain(err)}
+	}
+	for _, m := range members {
+		if m.ID == b.coord.ID() || b.alone() {
+			continue
+		}
+		if _, err := b.pool.AskNode(ctx, m.At(), &coordpb.NodeCall{Name: probeCall}); err != nil {
+			problems = append(problems, fmt.Sprintf("the coordinator at %s cannot use the repository: %s", m.At(), errs.Plain(err)))
+		}
+	}
+	return problems
+}

@@ -1,0 +1,337 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator"
+	"minikv/coordinator/consensus"
+	"minikv/coordinator/kv"
+	"minikv/coordinator/meta"
+	"minikv/gateway/payload"
+	"minikv/internal/buildinfo"
+	"minikv/internal/config"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+	"minikv/internal/repo"
+)
+
+// A backup consists of passes, each with a new checkpoint. A pass that runs out of time or lacks a
+// blob commits only what it has copied. That limits what a crash loses, and how long deleted data
+// is held. The first pass that has everything is the backup.
+const (
+	passTimeFirst, passTimeMax = 5 * time.Minute, time.Hour
+	// readPasses is the number of passes that try to read a blob before the backup does without it.
+	readPasses     = 3
+	readRetryPause = 2 * time.Second
+	// disturbedMax is the number of passes that may lose their checkpoint or its data.
+	disturbedMax = 20
+	// outagesMax is the number of reads in a row that may find no volume of a shard. The pass then skips
+	// that shard, because each such read can take the whole timeout.
+	outagesMax = 3
+	// checkPercent is the share of the packs that each backup reads back.
+	checkPercent = 1
+)
+
+// job is the state of one backup.
+type job struct {
+	*Service
+	*activity
+	repository *repo.Repository
+	store      *payload.Store
+	options    repo.WriteOptions
+	check      int // the percentage of the packs that the next pass reads back
+	passTime   time.Duration
+
+	unreadable, disturbed int // how many passes have ended for these reasons
+	result                *repo.Manifest
+}
+
+func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress ops.Progress) (answer *ops.RepoBackupAnswer, err error) {
+	err = s.perform(ctx, progress, func(ctx context.Context, a *activity) error {
+		r, err := s.open(ctx)
+		if err != nil {
+			if ctx.Err() == nil {
+				s.noteUsable(err)
+			}
+			return err
+		}
+		defer r.Close()
+		j := &job{Service: s, activity: a, repository: r, store: payload.NewStore(s.Volumes, s.Reads), check: checkPercent,
+			passTime: cmp.Or(s.PassTime, passTimeFirst), options: repo.WriteOptions{
+				Keep: s.settings.Keep, Lock: s.settings.Lock, DropDamaged: q.DropDamaged, Now: s.Now,
+				Limit: pace.New(nil, s.settings.Limit), PackBytes: s.PackBytes, Counts: &a.Counts,
+			}}
+		defer j.store.Close()
+		if q.Check {
+			j.check = 100
+		}
+		for first := true; err == nil && j.result == nil; first = false {
+			err = j.runPass(ctx, first)
+		}
+		answer = j.conclude(ctx, err)
+		return err
+	})
+	return answer, err
+}
+
+// conclude records and logs the outcome of the backup.
+func (j *job) conclude(ctx context.Context, err error) *ops.RepoBackupAnswer {
+	switch {
+	case err == nil:
+	case ctx.Err() != nil:
+		j.Log.Info("the backup was interrupted")
+		return nil
+	case errors.As(err, new(adoptionError)):
+		j.noteUsable(err)
+		return nil
+	default:
+		j.Log.Error("the backup has failed", zap.Error(err))
+		j.learn(func(k *knowledge) { k.unusable, k.failure = nil, err; k.postpone() })
+		return nil
+	}
+	j.step.Store("done")
+	j.total.Store(0)
+	a := &ops.RepoBackupAnswer{RepoProgress: *j.progress(), Backup: describe(&j.result.Backup)}
+	j.learn(func(k *knowledge) {
+		k.unusable, k.failure, k.pause, k.retryAt = nil, nil, 0, time.Time{}
+		for _, p := range k.repositoryProblems() {
+			a.Problems = append(a.Problems, p.Message)
+		}
+	})
+	log := j.Log.With(zap.String("backup", a.Backup.ID), zap.Uint64("objects", a.Backup.Objects), zap.Int64("written", a.WrittenBytes))
+	if len(a.Backup.Lacks)+len(a.Problems) > 0 {
+		log.Warn("made a backup, with problems", zap.Strings("lacks", a.Backup.Lacks), zap.Strings("problems", a.Problems))
+	} else {
+		log.Info("made a backup")
+	}
+	return a
+}
+
+func (j *job) runPass(ctx context.Context, first bool) error {
+	state, owner, err := j.ownedState(ctx, j.repository)
+	if err == nil && first {
+		err = j.checkOutside(ctx, j.repository.Target())
+	}
+	if err != nil {
+		return err
+	}
+	w, err := j.repository.NewWriter(ctx, state, j.options)
+	if err != nil {
+		return err
+	}
+	defer w.Close(ctx)
+	if first && state.NeedsPruning(j.options.Keep) {
+		return j.committed(w.Prune(ctx, owner))
+	}
+	j.step.Store("checking earlier backups")
+	if err := w.CheckPacks(ctx, j.check); err != nil {
+		return err
+	}
+	j.check = 0
+	p := &pass{job: j, writer: w, outages: map[uint32]int{}}
+	err = j.Coordinator.WithCheckpoint(ctx, func(c *coordinator.Checkpoint) error { return p.copy(ctx, c) })
+	j.step.Store("committing")
+	if err == nil {
+		if err = j.committed(w.Commit(ctx, p.manifest)); err == nil {
+			j.result = p.manifest
+		}
+		return err
+	}
+	return j.prepareNextPass(ctx, p, owner, err)
+}
+
+// errRepeat ends a pass that lacks blobs which the next one may read, or may no longer need.
+var errRepeat = errors.New("data was deleted before it was copied, because a disk is full")
+
+// prepareNextPass saves the progress of a pass that has ended early, unless cause is a failure.
+func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position, cause error) error {
+	switch cause {
+	case repo.ErrPaused:
+		j.passTime = min(2*j.passTime, passTimeMax)
+	case errRepeat, consensus.ErrReleased:
+		j.disturbed++
+	default:
+		return cause
+	}
+	if p.manifest != nil { // otherwise, the pass has no catalog
+		if err := j.committed(p.writer.CommitProgress(ctx, owner)); err != nil {
+			return err
+		}
+	}
+	if j.disturbed == disturbedMax {
+		return errs.E("", errs.Unavailable, "gave up after %d attempts: %s", disturbedMax, errs.Plain(cause))
+	}
+	if len(p.lost) == 0 {
+		return nil
+	}
+	return pace.Sleep(ctx, readRetryPause)
+}
+
+// committed records the result of a new head.
+func (j *job) committed(c *repo.Committed, err error) error {
+	if err == nil {
+		j.learn(func(k *knowledge) { k.backups, k.bytes, k.upkeep = describeAll(c.Backups), c.Bytes, c.Upkeep })
+	}
+	return err
+}
+
+// pass is the copy of one checkpoint.
+type pass struct {
+	*job
+	writer   *repo.Writer
+	manifest *repo.Manifest
+	lost     []object.BlobID
+	cause    error // why the first of them could not be read
+
+	mu      sync.Mutex
+	outages map[uint32]int // by shard
+}
+
+// copy adds a checkpoint and its blobs to the pass's writer, and describes them in its manifest.
+func (p *pass) copy(ctx context.Context, c *coordinator.Checkpoint) error {
+	var summary *meta.Summary
+	err := c.Read(func(db *kv.DB) (err error) {
+		summary, err = meta.Summarize(db)
+		return err
+	})
+	if err = cmp.Or(err, p.Volumes.RefreshLayout(ctx)); err != nil {
+		return err
+	}
+	p.manifest = p.newManifest(c, summary)
+	p.total.Store(int64(summary.Stats.Bytes - summary.Stats.InlineBytes + summary.Stats.KeptBytes))
+	p.step.Store("copying data")
+	if err := p.copyBlobs(ctx, c); err != nil {
+		return err
+	}
+	if err := p.accountForLost(ctx, c); err != nil {
+		return err
+	}
+	p.step.Store("copying metadata")
+	return c.Files(ctx, func(name string, size int64, content io.ReaderAt) error {
+		return p.writer.AddFile(ctx, name, size, content)
+	})
+}
+
+func (p *pass) copyBlobs(ctx context.Context, c *coordinator.Checkpoint) error {
+	var released error
+	began, copied := time.Now(), p.CopiedBlobs.Load()
+	err := p.writer.CopyBlobs(ctx, repo.Source{
+		Blobs: func(yield func(repo.Blob, error) bool) {
+			for blob, err := range database(c.Read).blobs(ctx, nil) {
+				if err == consensus.ErrReleased {
+					released, err = err, repo.ErrPaused
+				}
+				if err == nil && p.CopiedBlobs.Load() > copied && time.Since(began) > p.passTime {
+					err = repo.ErrPaused
+				}
+				if !yield(blob, err) {
+					return
+				}
+			}
+		},
+		Read:       p.read,
+		Unreadable: func(b repo.Blob, err error) { p.lost, p.cause = append(p.lost, b.ID), cmp.Or(p.cause, err) },
+	})
+	if err == repo.ErrPaused {
+		return cmp.Or(released, err)
+	}
+	return err
+}
+
+func (p *pass) read(ctx context.Context, b repo.Blob, dst []byte) error {
+	shard := b.ID.Shard(p.Volumes.Layout().Pools[0].Shards)
+	p.mu.Lock()
+	skip := p.outages[shard] >= outagesMax
+	p.mu.Unlock()
+	if skip {
+		return errs.E("", errs.Unavailable, "its volumes do not answer")
+	}
+	began := time.Now()
+	err := p.store.ReadStored(ctx, b.ID, dst)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if errs.Is(err, errs.Unavailable) && time.Since(began) > time.Second {
+		p.outages[shard]++
+	} else {
+		delete(p.outages, shard)
+	}
+	return err
+}
+
+// accountForLost returns errRepeat if another pass may do better, and otherwise names the objects
+// that the backup lacks.
+func (p *pass) accountForLost(ctx context.Context, c *coordinator.Checkpoint) error {
+	if len(p.lost) == 0 {
+		return nil
+	}
+	const runsPerQuery = 10_000
+	for runs := range slices.Chunk(runsOf(p.lost), runsPerQuery) {
+		a, err := p.Coordinator.RunStates(ctx, runs)
+		if err != nil {
+			return err
+		}
+		for _, state := range a.States {
+			if object.RunLife(state.State) != object.RunAlive {
+				return errRepeat
+			}
+		}
+	}
+	if p.unreadable++; p.unreadable < readPasses {
+		return errRepeat
+	}
+	objects, err := database(c.Read).affected(ctx, p.lost, func(name string) error { return p.send(ops.RepoEvent{Lost: name}) })
+	if objects > 0 {
+		p.manifest.Lacks = append(p.manifest.Lacks, fmt.Sprintf("data of %d objects that the store could not read (%s)", objects, errs.Message(p.cause)))
+	}
+	return err
+}
+
+func (p *pass) newManifest(c *coordinator.Checkpoint, s *meta.Summary) *repo.Manifest {
+	m := &repo.Manifest{
+		Backup: repo.Backup{
+			Position: positionOf(s.Cluster, s.Position), Time: c.Time, Trusted: c.Trusted,
+			Buckets: s.Stats.Buckets, Objects: s.Stats.Objects, Bytes: s.Stats.Bytes,
+		},
+		Level: s.Cluster.Level, StoreFormat: kv.Format, RingKeys: p.Ring().ExportKeys(s.Outer.Ring),
+		Settings: settingsOf(p.Config), Users: usersOf(p.Config),
+	}
+	m.Version, _ = buildinfo.Get()
+	if locked := len(s.Outer.Ring) - len(m.RingKeys); locked > 0 {
+		m.Lacks = append(m.Lacks, fmt.Sprintf("%d keys of the key ring, which the leader cannot unlock", locked))
+	}
+	if s.Origins.Count > 0 {
+		m.Lacks = append(m.Lacks, fmt.Sprintf("the objects that are still at the origins of %d buckets (%s)", s.Origins.Count, strings.Join(s.Origins.First, ", ")))
+	}
+	return m
+}
+
+// settingsOf returns the settings that are not defaults. Their values have no secrets.
+func settingsOf(c *config.Config) map[string]string {
+	settings := map[string]string{}
+	for _, s := range c.Effective() {
+		if s.Source != "default" {
+			settings[s.Key] = s.Value
+		}
+	}
+	return settings
+}
+
+// usersOf describes the accounts in the configuration file, with the ids that own their buckets.
+func usersOf(c *config.Config) (users []string) {
+	for _, u := range c.Users {
+		users = append(users, fmt.Sprintf("%s (canonical_id %s, account_id %s)", u.DisplayName, u.CanonicalID, u.AccountID))
+	}
+	return users
+}

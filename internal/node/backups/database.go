@@ -1,0 +1,169 @@
+package backups
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+
+	"minikv/coordinator/kv"
+	"minikv/coordinator/meta"
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/internal/repo"
+	"minikv/internal/vfs"
+	"minikv/proto/metapb"
+)
+
+// database calls a function with the metadata of a checkpoint or of a backup.
+type database func(read func(*kv.DB) error) error
+
+func databaseOf(db *kv.DB) database {
+	return func(read func(*kv.DB) error) error { return read(db) }
+}
+
+// pages yields the items of a paged scan.
+func pages[T any](ctx context.Context, d database, page func(db *kv.DB, cursor []byte) ([]T, []byte, error)) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var items []T
+		var cursor []byte
+		for more := true; more; more = len(cursor) > 0 {
+			err := d(func(db *kv.DB) (err error) {
+				items, cursor, err = page(db, cursor)
+				return cmp.Or(err, ctx.Err())
+			})
+			if err != nil {
+				yield(*new(T), err)
+				return
+			}
+			for _, item := range items {
+				if !yield(item, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// blobs yields the referenced blobs in the order of their keys. If code is not nil, their ids are
+// those that they get in a store with that default code.
+func (d database) blobs(ctx context.Context, code *object.Code) iter.Seq2[repo.Blob, error] {
+	return func(yield func(repo.Blob, error) bool) {
+		var blobs []repo.Blob
+		for run, err := range pages(ctx, d, meta.LiveRuns) {
+			if err != nil {
+				yield(repo.Blob{}, err)
+				return
+			}
+			if code != nil {
+				run.Ranges, _ = layout.Recode(run, *code)
+			}
+			blobs = sortedBlobs(blobs[:0], run)
+			for _, b := range blobs {
+				if !yield(b, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// sortedBlobs appends the blobs of a run, and sorts them. A blob whose write was retried has a
+// higher counter than the blobs that follow it.
+func sortedBlobs(blobs []repo.Blob, run *metapb.Run) []repo.Blob {
+	for id, length := range layout.Blobs(run) {
+		blobs = append(blobs, repo.Blob{ID: id, Len: length, Opaque: run.Cipher != nil || run.Frames != nil})
+	}
+	slices.SortFunc(blobs, func(a, b repo.Blob) int { return cmp.Compare(a.ID.Counter(), b.ID.Counter()) })
+	return blobs
+}
+
+// runsOf returns the runs of blobs, sorted.
+func runsOf(blobs []object.BlobID) []object.RunBase {
+	runs := make([]object.RunBase, len(blobs))
+	for i, id := range blobs {
+		runs[i] = id.Run()
+	}
+	slices.SortFunc(runs, func(a, b object.RunBase) int { return bytes.Compare(a[:], b[:]) })
+	return slices.Compact(runs)
+}
+
+// affected calls report for each object that needs one of the lost blobs, and returns their number.
+func (d database) affected(ctx context.Context, lost []object.BlobID, report func(object string) error) (count int64, err error) {
+	if len(lost) == 0 {
+		return 0, nil
+	}
+	runs := runsOf(lost)
+	isLost := func(base []byte) bool {
+		_, found := slices.BinarySearchFunc(runs, base, func(run object.RunBase, base []byte) int { return bytes.Compare(run[:], base) })
+		return found
+	}
+	page := func(db *kv.DB, cursor []byte) ([]string, []byte, error) { return meta.ObjectsUsing(db, isLost, cursor) }
+	for name, err := range pages(ctx, d, page) {
+		if err == nil {
+			err = report(name)
+		}
+		if err != nil {
+			return 0, err
+		}
+		count++
+	}
+	return count, nil
+}
+
+// Select reads the manifest of the backup with an ID, or of the newest backup if id is empty.
+func Select(ctx context.Context, r *repo.Repository, id string) (*repo.Manifest, error) {
+	state, err := r.State(ctx)
+	if errs.Is(err, errs.Unsupported) && id != "" { // an intruder may have written the highest head
+		state, err = r.StateOfManifests(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	file, err := state.Find(id)
+	if err != nil {
+		return nil, err
+	}
+	m, err := r.Manifest(ctx, file)
+	if err != nil {
+		return nil, unrestorable(&repo.Backup{Manifest: file}, err)
+	}
+	return m, checkVersion(m)
+}
+
+// CheckMetadata returns an error if the metadata of a backup cannot be read.
+func CheckMetadata(ctx context.Context, r *repo.Repository, m *repo.Manifest) error {
+	return unrestorable(&m.Backup, r.CheckDatabase(ctx, m))
+}
+
+func checkVersion(m *repo.Manifest) error {
+	if m.Level > meta.Level || m.StoreFormat > kv.Format {
+		return errs.E("", errs.Unsupported, "the backup %s was made by minikv %s and needs at least that version: use a newer minikv", m.ID(), m.Version)
+	}
+	return nil
+}
+
+func unrestorable(b *repo.Backup, err error) error {
+	if !errs.Is(err, errs.Corrupt) {
+		return err
+	}
+	return errs.E("", errs.Corrupt, "the backup %s cannot be restored, because %s: choose another one from minikv repo list with --backup", b.ID(), errs.Plain(err))
+}
+
+// scratchOptions suit a database that is scanned once.
+var scratchOptions = kv.Options{CacheBytes: 8 << 20, MemTableBytes: 16 << 20}
+
+// extract replaces dir with the database of a backup, and opens it.
+func extract(ctx context.Context, r *repo.Repository, m *repo.Manifest, fs vfs.FS, dir string) (*kv.DB, error) {
+	if err := cmp.Or(checkVersion(m), fs.RemoveAll(dir)); err != nil {
+		return nil, err
+	}
+	if err := r.ExtractDatabase(ctx, m, fs, dir); err != nil {
+		return nil, unrestorable(&m.Backup, err)
+	}
+	o := scratchOptions
+	o.Stop = ctx.Done()
+	return kv.Open(fs, dir, o)
+}

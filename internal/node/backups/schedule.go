@@ -1,0 +1,92 @@
+package backups
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+)
+
+// tickEvery is how often the Service checks whether it leads, and whether a backup is due.
+const tickEvery = 250 * time.Millisecond
+
+// retryPause is the pause after a backup has failed, or the repository could not be read.
+var retryPause = pace.Backoff{First: 5 * time.Second, Max: 15 * time.Minute}
+
+// Run makes the scheduled backups whenever this node leads, until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	for s.settings.On() && ctx.Err() == nil {
+		if leading, cancel, err := s.Coordinator.WhileLeading(ctx); err == nil {
+			s.lead(leading)
+			cancel()
+			s.learn(func(k *knowledge) { *k = knowledge{} }) // other leaders may change the repository
+		}
+		_ = pace.Sleep(ctx, tickEvery) // the loop checks ctx
+	}
+}
+
+func (s *Service) lead(ctx context.Context) {
+	for ; ctx.Err() == nil; _ = pace.Sleep(ctx, tickEvery) {
+		k, running := s.snapshot()
+		next, scheduled := s.next(&k)
+		switch {
+		case running != nil || s.Coordinator.Ready() != nil || time.Now().Before(k.retryAt):
+		case !k.read || k.unusable != nil:
+			s.refresh(ctx)
+		case scheduled && !next.After(s.Now()):
+			// The result is logged, and shown by the status.
+			_, _ = s.backup(ctx, new(ops.RepoBackupRequest), func(any) error { return nil })
+		}
+	}
+}
+
+// next returns when the next backup is due, and reports whether there is a schedule.
+func (s *Service) next(k *knowledge) (due time.Time, scheduled bool) {
+	// If the last backup is far in the future, a clock was wrong, and its age is unknown.
+	const clockSkewMax = 15 * time.Minute
+	due = s.Now()
+	if last := k.last(); last != nil && k.failure == nil && !last.Damaged && last.Time.Before(due.Add(min(clockSkewMax, s.settings.Every))) {
+		due = last.Time.Add(s.settings.Every)
+	}
+	return due, s.settings.Every > 0
+}
+
+// refresh reads the list of backups, and finds out whether this store can write the next one.
+func (s *Service) refresh(ctx context.Context) {
+	if s.lock(ctx) != nil {
+		return
+	}
+	defer s.unlock()
+	r, err := s.open(ctx)
+	if err == nil {
+		_, _, err = s.ownedState(ctx, r)
+		r.Close()
+	}
+	if ctx.Err() == nil {
+		s.noteUsable(err)
+	}
+}
+
+// noteUsable records why the repository cannot be written to, or nil.
+func (s *Service) noteUsable(err error) {
+	s.learn(func(k *knowledge) {
+		switch {
+		case err != nil:
+			if k.unusable == nil || k.unusable.Error() != err.Error() {
+				s.Log.Warn("cannot use the backup repository", zap.Error(err))
+			}
+			k.postpone()
+		case k.unusable != nil:
+			k.pause, k.retryAt = 0, time.Time{}
+		}
+		k.unusable = err
+	})
+}
+
+func (k *knowledge) postpone() {
+	k.pause = retryPause.Next(k.pause)
+	k.retryAt = time.Now().Add(k.pause)
+}

@@ -1,0 +1,265 @@
+package repo
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"minikv/internal/errs"
+	"minikv/internal/repo/target"
+)
+
+// requestsMax is the number of files that are locked or deleted at once.
+const requestsMax = 16
+
+// Committed is the result of a new head.
+type Committed struct {
+	Backups []Backup // the retained backups, oldest first
+	Bytes   int64    // total size of their files
+	// Upkeep explains why expired files were not deleted, or a key file was not repaired.
+	Upkeep error
+}
+
+// Commit completes m with the Writer's catalog and database, and makes it the newest backup. It then
+// deletes the backups that have expired.
+func (w *Writer) Commit(ctx context.Context, m *Manifest) (*Committed, error) {
+	m.Database = w.database
+	if err := w.writeManifest(ctx, manifestsFolder, m); err != nil {
+		return nil, err
+	}
+	h := &head{Position: m.Position, Backups: append(w.state.Backups, m.Backup)}
+	return w.commit(ctx, h, w.o.DropDamaged && m.Complete())
+}
+
+// CommitProgress records the Writer's catalog, so that the next Writer need not copy its blobs.
+func (w *Writer) CommitProgress(ctx context.Context, owner Position) (*Committed, error) {
+	m := new(Manifest)
+	if err := w.writeManifest(ctx, progressFolder, m); err != nil {
+		return nil, err
+	}
+	return w.commit(ctx, &head{Position: owner, Backups: w.state.Backups, Progress: &m.Manifest}, false)
+}
+
+// NeedsPruning reports whether a failed writer has left files, or keep retains fewer backups than
+// there are. Their space may be needed for the next backup.
+func (s *State) NeedsPruning(keep Retention) bool {
+	for name := range s.files {
+		if numberOf(name) == s.number+1 {
+			return true
+		}
+	}
+	return len(keep.apply(s.Backups)) < len(s.Backups)
+}
+
+// Prune commits a head without new data, and deletes what that does not reach.
+func (w *Writer) Prune(ctx context.Context, owner Position) (*Committed, error) {
+	h := &head{Position: owner, Backups: w.state.Backups}
+	if len(h.Backups) == len(w.state.head.Backups) { // otherwise, the unfinished backup was finished
+		h.Progress = w.state.head.Progress
+	}
+	return w.commit(ctx, h, false)
+}
+
+// Adopt gives the repository to another store, or replaces a damaged head. It deletes nothing.
+func (r *Repository) Adopt(ctx context.Context, s *State, owner Position, now time.Time) error {
+	h := &head{Position: owner, Since: now, Backups: s.Backups, Progress: s.head.Progress, Damaged: s.head.Damaged}
+	for _, f := range s.unreadable { // retaining them keeps their files until an operator decides
+		if numberOf(f.Name) <= s.number+1 {
+			h.Backups = append(h.Backups, Backup{Manifest: f, Damaged: true})
+		}
+	}
+	return r.writeHead(ctx, s.number+1, h)
+}
+
+func (w *Writer) writeManifest(ctx context.Context, folder string, m *Manifest) error {
+	m.Catalog = w.catalog
+	if err := w.lockFiles(ctx, m); err != nil {
+		return err
+	}
+	plain, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	if len(plain) > fileBytesMax {
+		return errs.E("", errs.LimitExceeded, "the store is too large for one repository: its manifest has %d bytes", len(plain))
+	}
+	name := newName(folder, w.number)
+	stored := w.r.encode(name, plain)
+	m.Manifest = File{Name: name, Size: int64(len(stored))}
+	w.note(m.Manifest)
+	w.private = nil // even if the write seems to fail, another writer may find the manifest and retain it
+	if err := w.r.target.Create(ctx, name, stored); err != nil {
+		return err
+	}
+	return w.lock(ctx, name)
+}
+
+// lockFiles protects the files of m for at least the lock period. A file gets twice that period, so
+// that most backups need not extend it.
+func (w *Writer) lockFiles(ctx context.Context, m *Manifest) error {
+	if w.o.Lock == 0 {
+		return nil
+	}
+	now := w.o.Now()
+	needed, extended := now.Add(w.o.Lock).Unix(), now.Add(2*w.o.Lock).Unix()
+	first := extended
+	var names []string
+	for f := range m.files() {
+		if f.LockedUntil <= needed {
+			f.LockedUntil, names = extended, append(names, f.Name)
+		}
+		first = min(first, f.LockedUntil)
+	}
+	m.LockedUntil = time.Unix(first, 0).UTC()
+	slices.Sort(names)
+	return w.lock(ctx, slices.Compact(names)...)
+}
+
+func (w *Writer) lock(ctx context.Context, names ...string) error {
+	if w.o.Lock == 0 {
+		return nil
+	}
+	return forEach(ctx, names, func(ctx context.Context, name string) error {
+		return w.r.target.Lock(ctx, name, w.o.Now().Add(2*w.o.Lock+time.Second).Truncate(time.Second))
+	})
+}
+
+// commit applies the retention to h, writes it, and prunes the repository.
+func (w *Writer) commit(ctx context.Context, h *head, dropDamaged bool) (*Committed, error) {
+	h.Since, h.Backups = w.state.head.Since, w.o.Keep.apply(h.Backups)
+	reached, unreadable, err := w.reach(ctx, h, dropDamaged)
+	if err != nil {
+		return nil, err
+	}
+	done := &Committed{Backups: h.Backups, Upkeep: w.r.repairKeyFiles(ctx, w.state.files)}
+	for name := range reached {
+		done.Bytes += w.state.files[name]
+		if w.damaged[name] {
+			h.Damaged = append(h.Damaged, name)
+		}
+	}
+	if err := w.lock(ctx, keyNames[:]...); err != nil {
+		return nil, err
+	}
+	if err := w.r.writeHead(ctx, w.number, h); err != nil {
+		return nil, err
+	}
+	if err := w.lock(ctx, headName(w.number)); err != nil {
+		return nil, err
+	}
+	if unreadable != "" {
+		done.Upkeep = errs.E("", errs.Corrupt, "no expired file is deleted, because %s is missing or damaged", unreadable)
+	} else {
+		done.Upkeep = cmp.Or(w.prune(ctx, reached), done.Upkeep)
+	}
+	return done, nil
+}
+
+// reach returns the files that h reaches, and marks or drops its damaged backups. If unreadable
+// names a manifest, the result is incomplete.
+func (w *Writer) reach(ctx context.Context, h *head, dropDamaged bool) (reached map[string]bool, unreadable string, err error) {
+	reached = map[string]bool{headName(w.number): true}
+	visit := func(manifest File) (damaged bool, err error) {
+		files := []*File{&manifest}
+		m, err := w.r.Manifest(ctx, manifest)
+		if err == nil {
+			files = slices.AppendSeq(files, m.files())
+		} else if !errs.Is(err, errs.Corrupt) || numberOf(manifest.Name) == w.number {
+			return false, err
+		}
+		if damaged = m == nil || slices.ContainsFunc(files, w.isDamaged); damaged && dropDamaged {
+			return true, nil
+		}
+		if m == nil {
+			unreadable = manifest.Name
+		}
+		for _, f := range files {
+			reached[f.Name] = true
+		}
+		return damaged, nil
+	}
+	for i := range h.Backups {
+		if h.Backups[i].Damaged, err = visit(h.Backups[i].Manifest); err != nil {
+			return nil, "", err
+		}
+	}
+	h.Backups = slices.DeleteFunc(h.Backups, func(b Backup) bool { return b.Damaged && dropDamaged })
+	if h.Progress != nil {
+		_, err = visit(*h.Progress)
+	}
+	return reached, unreadable, err
+}
+
+// writeHead creates a head, and returns nil only if it counts (R4).
+func (r *Repository) writeHead(ctx context.Context, number uint64, h *head) error {
+	h.Format = Format
+	plain, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	name := headName(number)
+	stored := r.encode(name, plain)
+	// The file that exists may be this one, if a response was lost and the request was repeated.
+	if err := r.createOnce(ctx, name, stored); err != nil && !errors.Is(err, target.ErrExists) {
+		return err
+	}
+	top, err := r.highestHead(ctx)
+	if err != nil {
+		return err
+	}
+	if top.Name == name && top.Size == int64(len(stored)) {
+		if found, err := r.readStored(ctx, name, 0, top.Size); err != nil || bytes.Equal(found, stored) {
+			return err
+		}
+	}
+	return errs.E("", errs.Conflict, "another writer has changed the repository %s in the meantime", r)
+}
+
+// prune deletes the files that the Writer's head does not reach (R5). Heads and manifests go first,
+// so that an interruption leaves none that refers to deleted files.
+func (w *Writer) prune(ctx context.Context, reached map[string]bool) error {
+	var heads, manifests, others []string
+	for name := range w.state.files {
+		switch number := numberOf(name); {
+		case number == 0 || number > w.number || reached[name]:
+		case isIn(headsFolder, name):
+			heads = append(heads, name)
+		case isIn(manifestsFolder, name):
+			manifests = append(manifests, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	for _, names := range [][]string{heads, manifests, others} {
+		if err := w.r.deleteAll(ctx, names); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteAll deletes files, and leaves those that are locked to a later backup.
+func (r *Repository) deleteAll(ctx context.Context, names []string) error {
+	return forEach(ctx, names, func(ctx context.Context, name string) error {
+		if err := r.target.Delete(ctx, name); !errors.Is(err, target.ErrLocked) {
+			return err
+		}
+		return nil
+	})
+}
+
+// forEach calls f concurrently for all names, and returns the first error.
+func forEach(ctx context.Context, names []string, f func(ctx context.Context, name string) error) error {
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(requestsMax)
+	for _, name := range names {
+		calls.Go(func() error { return f(ctx, name) })
+	}
+	return calls.Wait()
+}

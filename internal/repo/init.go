@@ -1,0 +1,150 @@
+package repo
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"minikv/internal/errs"
+	"minikv/internal/repo/target"
+)
+
+// InitOptions configure a new repository.
+type InitOptions struct {
+	Passphrase string
+	Owner      Position
+	Now        time.Time
+	// SingleWriter accepts a target that cannot create a file exclusively.
+	SingleWriter bool
+	// Lock requires a target with object lock.
+	Lock bool
+	// KeyMemory is the memory in KiB that the derivation of the key needs. Only tests set it.
+	KeyMemory uint32
+}
+
+// Init creates a repository in t, which must be empty, or finishes an interrupted Init.
+func Init(ctx context.Context, t target.Target, o InitOptions) error {
+	if utf8.RuneCountInString(o.Passphrase) < passphraseMin {
+		return errs.E("", errs.Invalid, "the passphrase must have at least %d characters", passphraseMin)
+	}
+	r, err := Open(ctx, t, o.Passphrase)
+	if errors.Is(err, ErrNoRepository) {
+		r, err = createKey(ctx, t, o)
+	}
+	if err != nil {
+		return err
+	}
+	defer r.decoder.Close()
+	files, err := t.List(ctx, "")
+	if err != nil {
+		return err
+	}
+	for name := range files {
+		if numberOf(name) > 0 && !isLeftByInit(name) {
+			return errs.E("", errs.Conflict, "%s is a repository already", t)
+		}
+	}
+	if err := r.repairKeyFiles(ctx, files); err != nil {
+		return err
+	}
+	return r.writeHead(ctx, 1, &head{Position: o.Owner, Since: o.Now})
+}
+
+// isLeftByInit reports whether an Init that has failed may have left a file.
+func isLeftByInit(name string) bool {
+	temporary := strings.HasSuffix(name, ".tmp") && (strings.HasPrefix(name, keysFolder+"/") || strings.HasPrefix(name, headName(1)))
+	return temporary || strings.HasPrefix(name, probesFolder+"/") && numberOf(name) > 0
+}
+
+// createKey tests the target, and writes the first key file.
+func createKey(ctx context.Context, t target.Target, o InitOptions) (*Repository, error) {
+	if err := Probe(ctx, t, func(name string) error { return checkFeatures(ctx, t, name, o) }); err != nil {
+		return nil, err
+	}
+	var flags byte
+	if o.SingleWriter {
+		flags = flagSingleWriter
+	}
+	key := make([]byte, keyLen)
+	rand.Read(key) // never fails
+	r, err := newRepository(t, key, newKeyFile(key, o.Passphrase, flags, cmp.Or(o.KeyMemory, keyMemory)))
+	if err != nil {
+		return nil, err
+	}
+	return r, r.createOnce(ctx, keyNames[0], r.keyFile)
+}
+
+// Probe creates a small file with a random name, calls f, and deletes the file.
+func Probe(ctx context.Context, t target.Target, f func(name string) error) error {
+	name := newName(probesFolder, 1)
+	if err := t.Create(ctx, name, []byte(name)); err != nil {
+		return err
+	}
+	defer t.Delete(ctx, name) // if this fails, a later backup deletes the file
+	return f(name)
+}
+
+// checkFeatures uses an existing file to test exclusive creation and object lock.
+func checkFeatures(ctx context.Context, t target.Target, name string, o InitOptions) error {
+	if !o.SingleWriter {
+		// The first call shows that the target can create a file in this way at all.
+		other := newName(probesFolder, 1)
+		err := t.CreateExclusive(ctx, other, []byte(other))
+		defer t.Delete(ctx, other) // as in Probe
+		if err == nil {
+			err = t.CreateExclusive(ctx, name, []byte(name))
+		}
+		if err == nil || errs.Is(err, errs.Unsupported) {
+			return errs.E("", errs.InvalidRequest, "%s supports neither If-None-Match nor hard links, so two servers that write to it at once "+
+				"could destroy backups. If that cannot happen, run minikv repo init --single-writer", t)
+		}
+		if !errors.Is(err, target.ErrExists) {
+			return err
+		}
+	}
+	if !o.Lock {
+		return nil
+	}
+	// The period exceeds the 15 minutes by which S3 lets the clocks differ.
+	err := t.Lock(ctx, name, o.Now.Add(20*time.Minute))
+	if err == nil {
+		if err = t.Delete(ctx, name); errors.Is(err, target.ErrLocked) {
+			return nil
+		}
+	}
+	err = cmp.Or(err, errors.New("the server has deleted a locked file"))
+	return errs.E("", errs.InvalidRequest, "backup.lock needs a bucket with object lock: %s", errs.Plain(err))
+}
+
+// createOnce creates a file whose name another writer may choose too.
+func (r *Repository) createOnce(ctx context.Context, name string, data []byte) error {
+	if r.keyFile.singleWriter() {
+		return r.target.Create(ctx, name, data)
+	}
+	return r.target.CreateExclusive(ctx, name, data)
+}
+
+// repairKeyFiles writes the key files that are missing or damaged. One that is intact stays, even
+// if it differs, because it may be the last key of other data.
+func (r *Repository) repairKeyFiles(ctx context.Context, sizes map[string]int64) error {
+	for _, name := range keyNames {
+		_, err := readKeyFile(ctx, r.target, name, sizes)
+		if errs.Is(err, errs.Corrupt) {
+			err = nil
+			if _, exists := sizes[name]; exists {
+				err = r.target.Delete(ctx, name)
+			}
+			if err == nil {
+				err = r.target.Create(ctx, name, r.keyFile)
+			}
+		}
+		if err != nil {
+			return errs.E("", errs.KindOf(err), "cannot write the key file %s: %s", name, errs.Plain(err))
+		}
+	}
+	return nil
+}
