@@ -63,6 +63,13 @@ export interface Operations {
   "replicate/unpair": { request: UnpairRequest; response: PairAnswer };
   "replicate/verify": { request: ReplicateVerifyRequest; response: ReplicaReport };
   "replicate/wait": { request: ReplicateWaitRequest; response: ReplicationAnswer };
+  "repo/adopt": { request: RepoAdoptRequest; response: RepoListAnswer };
+  "repo/backup": { request: RepoBackupRequest; response: RepoBackupAnswer };
+  "repo/init": { request: RepoInitRequest; response: RepoInitAnswer };
+  "repo/list": { request: RepoListRequest; response: RepoListAnswer };
+  "repo/load": { request: RepoLoadRequest; response: RepoLoadAnswer };
+  "repo/loaded": { request: RepoLoadRequest; response: None };
+  "repo/status": { request: None; response: RepoStatusAnswer };
   "resume": { request: ResumeRequest; response: ResumeAnswer };
   "settings": { request: None; response: SettingsAnswer };
   "snapshot/add": { request: SnapshotRequest; response: Snapshot };
@@ -1087,6 +1094,103 @@ export type ReplicationScope = {
   remote?: string;
 };
 
+export type RepoAdoptRequest = {
+  force?: boolean;
+};
+
+export type RepoBackupAnswer = {
+  step: string;
+  done_bytes: number;
+  total_bytes: number;
+  copied_blobs: number;
+  copied_bytes: number;
+  written_bytes: number;
+  backup: RepoBackupInfo;
+  problems?: Array<string>;
+};
+
+export type RepoBackupInfo = {
+  id: string;
+  time: string;
+  cluster: string;
+  buckets: number;
+  objects: number;
+  bytes: number;
+  lacks?: Array<string>;
+  damaged?: boolean;
+  locked_until?: string;
+};
+
+export type RepoBackupRequest = {
+  check?: boolean;
+  drop_damaged?: boolean;
+};
+
+export type RepoEvent = {
+  progress?: RepoProgress;
+  lost?: string;
+};
+
+export type RepoInitAnswer = {
+  repository: string;
+  every_seconds: number;
+  problems?: Array<string>;
+};
+
+export type RepoInitRequest = {
+  single_writer?: boolean;
+};
+
+export type RepoListAnswer = {
+  repository: string;
+  bytes: number;
+  backups: Array<RepoBackupInfo>;
+  damage?: string;
+};
+
+export type RepoListRequest = {
+  all?: boolean;
+};
+
+export type RepoLoadAnswer = {
+  step: string;
+  done_bytes: number;
+  total_bytes: number;
+  copied_blobs: number;
+  copied_bytes: number;
+  written_bytes: number;
+  backup: RepoBackupInfo;
+  lost: number;
+  notes?: Array<string>;
+  settings?: Record<string, string>;
+};
+
+export type RepoLoadRequest = {
+  backup?: string;
+};
+
+export type RepoProgress = {
+  step: string;
+  done_bytes: number;
+  total_bytes: number;
+  copied_blobs: number;
+  copied_bytes: number;
+  written_bytes: number;
+};
+
+export type RepoStatusAnswer = {
+  repository: string;
+  every_seconds: number;
+  read: boolean;
+  backups: number;
+  bytes: number;
+  last?: RepoBackupInfo;
+  last_good?: RepoBackupInfo;
+  next?: string;
+  running?: RepoProgress;
+  problems?: Array<Problem>;
+};
+
 export type RestoreCounts = {
   examined: number;
   undeleted: number;
@@ -1236,6 +1340,7 @@ export type StatusAnswer = {
   replication: number;
   blob_size: number;
   pools?: Array<StatusPool>;
+  backup?: RepoStatusAnswer;
   expiry_paused?: boolean;
   collection_paused?: boolean;
   searching?: boolean;
