@@ -33,10 +33,10 @@ func grow(ctx context.Context, of spec, dir, marks string) error {
 			return fmt.Errorf("-grow: %q is not allowed; allowed: rising multiples of 1,000", text)
 		}
 		window := min(max(mark/10/batchSize*batchSize, growWindow), mark-done)
-		if _, err := s.putBatches(ctx, mark-window-done); err != nil {
+		if _, err := s.putBatches(ctx, mark-window-done, "1000"); err != nil {
 			return err
 		}
-		t, err := s.putBatches(ctx, window)
+		t, err := s.putBatches(ctx, window, "1000")
 		if err != nil {
 			return err
 		}
@@ -57,11 +57,11 @@ func grow(ctx context.Context, of spec, dir, marks string) error {
 	return nil
 }
 
-func (s *store) putBatches(ctx context.Context, objects int) (turn, error) {
+func (s *store) putBatches(ctx context.Context, objects int, size string) (turn, error) {
 	if objects == 0 {
 		return turn{}, nil
 	}
-	session, err := s.session(ctx, row{op: bench.BatchPut, size: "1000", clients: 4}, 0)
+	session, err := s.session(ctx, row{op: bench.BatchPut, size: size, clients: 4}, 0)
 	if err != nil {
 		return turn{}, err
 	}

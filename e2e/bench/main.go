@@ -40,6 +40,7 @@ type options struct {
 	rounds         int
 	counts         bool
 	limits, disks  bool
+	backup         bool
 	profiles       string
 }
 
@@ -61,6 +62,7 @@ func main() {
 	flag.StringVar(&o.memory, "memory", "", "only fill one process with `OBJECTS:SIZE`, read, list and restart it, and report its peak memory")
 	flag.StringVar(&o.replication, "replication", "", "only measure the lag of bucket replication, for objects of these `SIZES`, such as 1KiB,1MiB")
 	flag.DurationVar(&o.replicationFor, "replication-for", 20*time.Second, "how long clients write with -replication")
+	flag.BoolVar(&o.backup, "backup", false, "only measure backups and restores, beside restic from PATH")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -140,10 +142,13 @@ func (o *options) run(ctx context.Context) error {
 		}
 		return o.compareDisks(ctx)
 	}
-	if o.replication != "" {
+	if o.replication != "" || o.backup {
 		of := append(o.stores, spec{name: newStore, bin: o.bin})[0]
 		if err := of.locate(); err != nil {
 			return err
+		}
+		if o.backup {
+			return measureBackups(ctx, of, o.dir)
 		}
 		return replicationLag(ctx, of, o.dir, o.replication, o.replicationFor)
 	}

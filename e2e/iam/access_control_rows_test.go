@@ -90,6 +90,7 @@ var adminRows = map[string][]adminRow{
 	"storage/show": {{request: victimBucket}}, "storage/usage": {{request: victimBucket}}, "storage/stat": {{request: `{"bucket":"bkt","key":"k"}`}},
 	"storage/set":     {{request: `{"bucket":"bkt","compress":"on"}`}},
 	"rebalance/start": {{}}, "rebalance/pause": {{}}, "rebalance/resume": {{}}, "rebalance/limit": {{}}, "rebalance/status": {{}}, "rebalance/plan": {{}},
+	"repo/init": {{}}, "repo/backup": {{}}, "repo/status": {{}}, "repo/list": {{}}, "repo/adopt": {{}}, "repo/load": {{}}, "repo/loaded": {{}},
 	"raft/list": {{}}, "raft/add": {{}}, "raft/remove": {{}}, "raft/transfer": {{}},
 	"verify": {{}}, "verify/contents": {{}}, "repair": {{}}, "compact": {{}}, "clock/show": {{}}, "clock/accept": {{}},
 	"job/start": {{request: `{"operation":"verify"}`}}, "job/list": {{}}, "job/cancel": {{}},

@@ -138,7 +138,7 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 		}
 	}
 	launchAll()
-	// restore follows the section "Recover from one coordinator" in docs/guides/backup.md.
+	// restore follows the section "Recover from one coordinator" in docs/guides/recovery.md.
 	restore := func() {
 		for _, n := range nodes {
 			n.Kill()

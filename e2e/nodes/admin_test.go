@@ -19,7 +19,8 @@ var twoDisks = []string{"--data=/d1", "--data=/d2", "--disks.shared"}
 
 // adminSuite is the state that the steps of TestEveryAdminOperation share.
 type adminSuite struct {
-	*site // a follower, whose admin operations are recorded
+	network *memnet.Network
+	*site   // a follower, whose admin operations are recorded
 
 	cluster *inproc.Cluster
 	client  *http.Client
@@ -62,7 +63,7 @@ func (x *adminSuite) useFollower(t *testing.T) {
 func TestEveryAdminOperation(t *testing.T) {
 	t.Parallel()
 	network := new(memnet.Network)
-	x := &adminSuite{client: network.NewHost().Client()}
+	x := &adminSuite{network: network, client: network.NewHost().Client()}
 	flags := []string{"--rebalance.auto=false", "--changes.limit=64KiB", "--queue.delay=0s", "--collect.interval=200ms"}
 	x.cluster = inproc.NewCluster(t, network, 3, append(flags, twoDisks...)...)
 	x.hook = startWebhook(t, network, x.cluster)
@@ -107,6 +108,7 @@ func TestEveryAdminOperation(t *testing.T) {
 		{"nodes", x.nodes},
 		{"raft", x.raft},
 		{"backup", x.backup},
+		{"repository", x.repository},
 		{"clock", x.clock},
 	} {
 		x.useFollower(t)

@@ -22,7 +22,7 @@ func (n *Node) explainError(err error) error {
 	}
 	if unusable, ok := errors.AsType[*integrity.UnusableError](err); ok {
 		return fmt.Errorf("%w. Nothing was changed. To see what is lost, run %s; add --yes to accept the loss. "+
-			"See \"Damaged metadata\" in docs/guides/backup.md", unusable, salvageCommand(unusable, n.dir))
+			"See \"Damaged metadata\" in docs/guides/recovery.md", unusable, salvageCommand(unusable, n.dir))
 	}
 	switch denied := (*fs.PathError)(nil); {
 	case err == nil:

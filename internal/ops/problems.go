@@ -40,7 +40,7 @@ var (
 	ProblemClusterUninitialized = newProblem("cluster-uninitialized", Unavailable,
 		"The coordinators have a leader, but have not created the store yet.", "Start all nodes of the cluster.")
 	ProblemNoLeader = newProblem("no-leader", Unavailable,
-		"No coordinator is the leader.", "Start a majority of the coordinators. If they are lost, [restore the metadata](../guides/backup.md).")
+		"No coordinator is the leader.", "Start a majority of the coordinators. If they are lost, [restore the metadata](../guides/recovery.md).")
 	ProblemLeaderUnreachable = newProblem("leader-unreachable", Unavailable,
 		"The leader does not answer this node.", "Check the network between the two nodes.")
 	ProblemLeaderFull = newProblem("leader-full", Unavailable,
@@ -60,15 +60,15 @@ var (
 		"The disk of a follower is full.", "Free space.")
 	ProblemCoordinatorHalted = newProblem("coordinator-halted", Degraded,
 		"A coordinator has halted to preserve acknowledged writes that the others have lost.",
-		"See [Acknowledged writes that were lost](../guides/backup.md#acknowledged-writes-that-were-lost).")
+		"See [Acknowledged writes that were lost](../guides/recovery.md#acknowledged-writes-that-were-lost).")
 	ProblemWritesLost = newProblem("writes-lost", Degraded,
-		"The coordinators have lost acknowledged writes.", "See [Acknowledged writes that were lost](../guides/backup.md#acknowledged-writes-that-were-lost).")
+		"The coordinators have lost acknowledged writes.", "See [Acknowledged writes that were lost](../guides/recovery.md#acknowledged-writes-that-were-lost).")
 	ProblemMetadataDiffers = newProblem("metadata-differs", Degraded,
 		"The metadata of a coordinator differs from that of the others.", "Follow the steps in the message.")
 	ProblemMetadataDamaged = newProblem("metadata-damaged", Degraded,
 		"A file of a coordinator is damaged.", "The remedy is `minikv verify --deep --repair`.")
 	ProblemMetadataUnrepairable = newProblem("metadata-unrepairable", Degraded,
-		"A file of a coordinator is damaged, and its repair has failed.", "See [Damaged metadata](../guides/backup.md#damaged-metadata).")
+		"A file of a coordinator is damaged, and its repair has failed.", "See [Damaged metadata](../guides/recovery.md#damaged-metadata).")
 	ProblemMetadataCopiesMissing = newProblem("metadata-copies-missing", Degraded,
 		"A node has its metadata on fewer disks than it should.", "Free space on a disk, or add one.")
 
@@ -111,7 +111,7 @@ var (
 		"A volume accepts no new blobs, because its disk is full.", "Free space, delete objects, or add a node.")
 	ProblemVolumeDamaged = newProblem("volume-damaged", Degraded,
 		"Parts of a volume's files cannot be read.",
-		"The remedy, `minikv verify --deep --repair`, finds out what they held. Repeat it when that is repaired, to [end the report](../guides/backup.md#repair-corrupted-data).")
+		"The remedy, `minikv verify --deep --repair`, finds out what they held. Repeat it when that is repaired, to [end the report](../guides/recovery.md#repair-corrupted-data).")
 	ProblemSpacePending = newProblem("space-pending", Degraded,
 		"A disk is full, and deleted data is about to be removed from it.", "The message says when the space is free.")
 
@@ -120,9 +120,9 @@ var (
 	ProblemShardsUnderReplicated = newProblem("shards-under-replicated", Degraded,
 		"Some shards have fewer volumes than the replication factor.", "`minikv rebalance status` shows the progress, or what blocks it.")
 	ProblemShardsReadOnly = newProblem("shards-read-only", Degraded,
-		"Some shards have no write quorum. New data goes to the others.", "Start or [replace](../guides/backup.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
+		"Some shards have no write quorum. New data goes to the others.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
 	ProblemNoWritableShard = newProblem("no-writable-shard", Unavailable,
-		"No shard has a write quorum.", "Start or [replace](../guides/backup.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
+		"No shard has a write quorum.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
 	ProblemPoolUnreadable = newProblem("pool-unreadable", Unavailable,
 		"Some groups of an erasure-coded pool have too few reachable volumes to be read.", "Start the volumes that are down.")
 	ProblemPoolDegraded = newProblem("pool-degraded", Degraded,

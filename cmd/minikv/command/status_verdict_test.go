@@ -15,7 +15,7 @@ func TestRemediesFollowTheirPreconditions(t *testing.T) {
 		{Code: ops.ProblemNoLeader.Code},
 		{Code: ops.ProblemDiskFailed.Code, Remedy: "minikv disk add /b --replace"},
 	}}
-	require.Regexp(t, `^no-leader: .* restore the metadata \(docs/guides/backup.md\).\n`+
+	require.Regexp(t, `^no-leader: .* restore the metadata \(docs/guides/recovery.md\).\n`+
 		`disk-failed: Mount an empty disk.*\n  remedy: .*/a --replace\n  remedy: .*/b --replace$`, strings.Join(nextSteps(st), "\n"))
 
 	st.Searching = true

@@ -379,11 +379,11 @@ func judgeMetadataConsistency(a *ops.StatusAnswer, r *report) {
 	for _, c := range a.Coordinators {
 		if c.KeptFrom > 0 {
 			r.add(ops.ProblemCoordinatorHalted, "coordinator %s has acknowledged writes that the others have lost, and has halted to preserve them: "+
-				"see \"Acknowledged writes that were lost\" in docs/guides/backup.md", c.Node)
+				"see \"Acknowledged writes that were lost\" in docs/guides/recovery.md", c.Node)
 		}
 		if c.LostEntries > 0 {
 			r.add(ops.ProblemWritesLost, "the coordinators have lost acknowledged writes, at least %d entries of the Raft log: start the coordinators that are down, "+
-				"and see \"Acknowledged writes that were lost\" in docs/guides/backup.md", c.LostEntries)
+				"and see \"Acknowledged writes that were lost\" in docs/guides/recovery.md", c.LostEntries)
 		}
 		if c.Metadata == "differs" {
 			r.add(ops.ProblemMetadataDiffers, "the metadata of coordinator %s differs from that of %s: %s", c.Node, strings.Join(same, ", "), c.Remedy)

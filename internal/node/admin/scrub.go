@@ -115,7 +115,7 @@ func judgeMetadata(a *ops.StatusAnswer, r *report) {
 				"the metadata of %s is damaged (%s): repair it with minikv verify --deep --repair", c.Node, c.Damage)
 		default:
 			r.add(ops.ProblemMetadataUnrepairable, "the metadata of %s is damaged, and could not be repaired (%s): "+
-				"see \"Damaged metadata\" in docs/guides/backup.md before you stop the server", c.Node, c.Damage)
+				"see \"Damaged metadata\" in docs/guides/recovery.md before you stop the server", c.Node, c.Damage)
 		}
 	}
 }
