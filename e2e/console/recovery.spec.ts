@@ -48,6 +48,7 @@ test("the timeline opens the moment before a group, and reverts only that group"
   const command = await shownCommand(dialog(page));
   expect(await store.run(command.replace(" --yes", ""))).toContain("2 undeleted, 1 reverted, 0 deleted");
   expect(await store.run("minikv undo changes s3://shop")).toContain(/--group (\S+)/.exec(command)?.[1]);
+  await expect(dialog(page)).toContainText("already back, or have changed since");
   await restore(page, "Revert", "2 undeleted, 1 reverted");
   expect(await keysOf(store, "shop")).toEqual(["a", "c", "d", "new"]);
   expect(await store.s3("GET", "shop", "c")).toBe("text of c");
@@ -362,7 +363,7 @@ test("Undo of an upload brings back what it replaced, and keeps new objects", as
   await expect(row(page, "a")).toBeVisible();
   await drop(page, [`${store.dir}/a`, `${store.dir}/trip`]);
   await button(page, "Replace existing").click();
-  await undo(page, "Replaced");
+  await undo(page, "Undo restores every replaced object.");
   await expect(toast(page, "Restored 2 objects")).toBeVisible();
   expect(await store.s3("GET", "shop", "a")).toBe("text of a");
   for (const key of ["trip/b", "trip/other"]) expect(await store.s3("GET", "shop", key)).toBe("during");

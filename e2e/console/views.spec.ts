@@ -7,6 +7,7 @@ import { Store } from "./harness/store";
 import { expect, full, signIn, test, watch } from "./harness/test";
 import { Webhook } from "./harness/webhook";
 import { access } from "./views/access";
+import { backups } from "./views/backups";
 import { buckets } from "./views/buckets";
 import { cluster } from "./views/cluster";
 import { consequences } from "./views/consequences";
@@ -72,7 +73,17 @@ const overflowing = () =>
       .map((e) => `${e.localName}.${e.className}`),
   );
 
-for (const { seed, views } of [buckets, objects, access, signInViews, live, protection, consequences, cluster]) {
+for (const { seed, views } of [
+  buckets,
+  objects,
+  access,
+  signInViews,
+  live,
+  protection,
+  consequences,
+  backups,
+  cluster,
+]) {
   let seeded: Promise<unknown> | undefined;
   for (const view of views.filter(({ extra }) => !extra || full || pictures)) {
     test(view.name, async () => {

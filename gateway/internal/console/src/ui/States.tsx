@@ -45,7 +45,8 @@ function Outage() {
   const cause = status.problems?.find((problem) => problem.health === "unavailable");
   return cause ? (
     <p>
-      The store is unavailable: {cause.message}. Go to <a href="#/nodes">Nodes</a>.
+      The store is unavailable: {cause.message}. Go to{" "}
+      {cause.code === "restore-unfinished" ? <a href="#/backups">Backups</a> : <a href="#/nodes">Nodes</a>}.
     </p>
   ) : null;
 }

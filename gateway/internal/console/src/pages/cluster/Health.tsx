@@ -30,6 +30,7 @@ function remedies({ nodes, volumes, coordinators, counts, differences }: StatusA
 
 /** The pages that resolve problems, by status code. The first match applies. */
 const pages: [codes: RegExp, path: string, label: string][] = [
+  [/^(backup-|restore-unfinished)/, "backups", "Backups"],
   [/^(metadata-damaged|volume-damaged|replicas-|data-(lost|unreadable)|objects-|space-)/, "maintenance", "Maintenance"],
   [/^(rebuild-|failure-domain|shards-under)/, "rebalance", "Rebalancing"],
   [/^(disk-|pool-|volume-(?!unreachable)|metadata-copies)|-full$/, "disks", "Disks and pools"],
@@ -51,6 +52,7 @@ function pageOf({ code = "", message }: Warning): [path: string[], label: string
   }
   const page = pages.find(([codes]) => codes.test(code));
   if (page) return [[page[1]], page[2]];
+  if (message.includes("minikv repo ")) return [["backups"], "Backups"];
   if (/minikv (disk|pool|storage) /.test(message)) return [["disks"], "Disks and pools"];
   return /minikv (resume|clock|verify) ?/.test(message) ? [["maintenance"], "Maintenance"] : undefined;
 }

@@ -10,6 +10,8 @@ import type {
   JobInfo,
   OriginCopied,
   RepairAnswer,
+  RepoBackupAnswer,
+  RepoProgress,
   VerifyAnswer,
 } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
@@ -28,6 +30,7 @@ const titles: Record<string, string> = {
   repair: "Repair",
   compact: "Compaction",
   "origin/copy": "Copy from origin",
+  "repo/backup": "Backup",
 };
 
 /** Returns a job's figures so far. The first two summarize it. */
@@ -73,6 +76,17 @@ function figures({ operation, result, progress }: JobInfo): [string, string][] {
       ["Volumes", count(volumes.length)],
     ];
   }
+  if (operation === "repo/backup") {
+    const b = data as RepoProgress & Partial<RepoBackupAnswer>;
+    const rows: [string, string][] = [
+      b.backup ? ["Backup ID", b.backup.id] : ["Step", b.step],
+      ["Data copied", bytes(b.copied_bytes)],
+      ["Written to the repository", bytes(b.written_bytes)],
+    ];
+    if (b.backup?.lacks) rows.push(["Lacks", visible(b.backup.lacks.join("; "))]);
+    if (b.problems) rows.push(["Problems", b.problems.join("; ")]);
+    return rows;
+  }
   const o = data as OriginCopied;
   return [
     ["Objects copied", count(o.objects)],
@@ -92,11 +106,12 @@ function JobState({ job: { state, problems } }: { job: JobInfo }) {
 /** How far a job has come, if its total is known. */
 function Progress({ job }: { job: JobInfo }) {
   const status = useStatus().data;
-  const p = (job.progress ?? {}) as Partial<VerifyAnswer & RepairAnswer>;
+  const p = (job.progress ?? {}) as Partial<VerifyAnswer & RepairAnswer & RepoProgress>;
   const blobs = status?.volumes.reduce((sum, v) => sum + v.blobs, 0) ?? 0;
   const shares: Record<string, [number, number]> = {
     verify: [(p.objects ?? 0) + (p.replicas ?? 0), (status?.counts?.objects ?? 0) + blobs],
     "verify/contents": [p.objects ?? 0, status?.counts?.objects ?? 0],
+    "repo/backup": [p.done_bytes ?? 0, p.total_bytes ?? 0],
     repair: [p.copied ?? 0, (p.copied ?? 0) + (p.missing ?? 0)],
   };
   const share = shares[job.operation];
@@ -159,9 +174,11 @@ export function JobDrawer({ id }: { id: string }) {
   const query = useQuery(async (signal) => (await op("job/list", { id }, signal)).jobs[0], [id], { poll: 1000 });
   const finding = (f: unknown) =>
     visible(
-      Object.entries(f as object)
-        .map(([name, value]) => `${name}=${value}`)
-        .join(" "),
+      typeof f === "string"
+        ? f
+        : Object.entries(f as object)
+            .map(([name, value]) => `${name}=${value}`)
+            .join(" "),
     );
   return (
     <Drawer

@@ -153,8 +153,8 @@ const tasks: { title: string; text: string; icon: IconNode; button: string; dial
     ),
   },
   {
-    title: "Back up",
-    text: "Download a backup of the metadata.",
+    title: "Save metadata",
+    text: "Download a backup of the metadata only.",
     icon: Archive,
     button: "Download backup",
     dialog: <Backup />,

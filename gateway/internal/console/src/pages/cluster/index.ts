@@ -1,4 +1,4 @@
-import { ChartLine, ClipboardList, HardDrive, Scale, Send, Server, SlidersHorizontal, Wrench } from "lucide";
+import { Archive, ChartLine, ClipboardList, HardDrive, Scale, Send, Server, SlidersHorizontal, Wrench } from "lucide";
 import type { Area } from "../../lib/area";
 import { canRebalance, serverInfo as needs } from "../../lib/health";
 
@@ -8,6 +8,7 @@ export const cluster: Area = {
     disks: async () => (await import("../storage/Disks")).Disks,
     deliveries: async () => (await import("../delivery/Workers")).Workers,
     rebalance: async () => (await import("./Rebalance")).Rebalance,
+    backups: async () => (await import("./Backups")).Backups,
     maintenance: async () => (await import("./Maintenance")).Maintenance,
     settings: async () => (await import("./Settings")).Settings,
     metrics: async () => (await import("./Metrics")).Metrics,
@@ -24,12 +25,13 @@ export const cluster: Area = {
       needs,
     },
     { section: "Cluster", label: "Rebalancing", icon: Scale, path: "rebalance", needs, when: canRebalance },
+    { section: "Cluster", label: "Backups", icon: Archive, path: "backups", keywords: "repository disaster", needs },
     {
       section: "Cluster",
       label: "Maintenance",
       icon: Wrench,
       path: "maintenance",
-      keywords: "backup verify repair heal scrub compact jobs",
+      keywords: "metadata backup verify repair heal scrub compact jobs",
       needs,
     },
     {

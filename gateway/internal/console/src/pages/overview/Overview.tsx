@@ -1,4 +1,4 @@
-import { Boxes, Database, HardDrive, KeyRound, Plug, Server, Upload } from "lucide";
+import { Archive, Boxes, Database, HardDrive, KeyRound, Plug, Server, Upload } from "lucide";
 import { op } from "../../lib/admin";
 import { type Bucket, listBuckets } from "../../lib/buckets";
 import { aws, minikv } from "../../lib/command";
@@ -15,6 +15,7 @@ import { Icon } from "../../ui/Icon";
 import { Card, Page } from "../../ui/Page";
 import { Loaded } from "../../ui/States";
 import { Badge, Copyable, Facts, Meter, Size, Stat } from "../../ui/Values";
+import { BackupProgress, isRestoring, LastGood } from "../cluster/BackupProgress";
 import { Charts, MissingNodes, useHistory } from "../cluster/Charts";
 import { Health } from "../cluster/Health";
 import { JobTable } from "../cluster/Jobs";
@@ -34,7 +35,7 @@ function secondsUntilFull({ times, total, incomplete }: HistoryAnswer): number |
   return (last.free * (last.time - first.time)) / (last.used - first.used);
 }
 
-function Totals({ status: { counts, volumes, nodes, leader, replication, pools } }: { status: StatusAnswer }) {
+function Totals({ status: { counts, volumes, nodes, leader, replication, pools, backup } }: { status: StatusAnswer }) {
   const day = useQuery((signal) => op("metrics/history", { seconds: 86400, points: 288 }, signal), []);
   const left = day.data && secondsUntilFull(day.data);
   const up = volumes.filter((v) => v.up);
@@ -60,6 +61,11 @@ function Totals({ status: { counts, volumes, nodes, leader, replication, pools }
       <Stat label="Nodes up" icon={Server} value={`${nodes.filter((n) => n.up).length} of ${nodes.length}`}>
         {nodes.length === 1 ? "One process" : leader ? `${leader} is the leader` : "No leader"}
       </Stat>
+      {backup?.repository && (
+        <Stat label="Last good backup" icon={Archive} value={<LastGood repo={backup} />}>
+          <a href={href(["backups"])}>All backups</a>
+        </Stat>
+      )}
     </div>
   );
 }
@@ -134,6 +140,7 @@ export function Overview() {
   const jobs = useQuery((signal) => op("job/list", {}, signal), [], { poll: 5000 });
   const running = jobs.data?.jobs.filter((job) => job.state === "running") ?? [];
   const moves = status.data?.rebalance;
+  const copying = status.data?.backup?.running;
   const health = healthOf(status);
   const { s3_url, region } = session();
   return (
@@ -154,6 +161,11 @@ export function Overview() {
       {moves && moves.moving + moves.planned > 0 && (
         <Card title="Moving data" actions={<LinkButton href={href(["rebalance"])}>Details</LinkButton>}>
           <MoveProgress moves={moves} />
+        </Card>
+      )}
+      {copying && (
+        <Card title="Backup" actions={<LinkButton href={href(["backups"])}>Details</LinkButton>}>
+          <BackupProgress progress={copying} restoring={isRestoring(status.data)} />
         </Card>
       )}
       {running.length > 0 && (

@@ -1,6 +1,6 @@
 // Undo for the objects that an upload replaces. New objects stay.
 
-import { visible } from "../../../lib/format";
+import { plural, visible } from "../../../lib/format";
 import { toast } from "../../../ui/Toast";
 import { undoOf } from "../bulk/JobDialog";
 import { beginUndo, Changes, changedMax } from "../bulk/undo";
@@ -28,7 +28,10 @@ export async function beginReplacing({ bucket, folder, names }: BatchRecord): Pr
     async offerUndo() {
       const { size } = changes.keys;
       const action = first && size <= changedMax && (await undoOf({ undo }));
-      if (action) toast(`Replaced ${visible(first)}${size > 1 ? " and any others that existed" : ""}`, "good", action);
+      // Uploads after the decision are unconditional, so it is unknown which of them replaced an object.
+      const others =
+        size > 1 ? ` and uploaded ${plural(size - 1, "more file")}. Undo restores every replaced object.` : "";
+      if (action) toast(`Replaced ${visible(first)}${others}`, "good", action);
     },
   };
 }

@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-JSXTYB7W.js";import"./chunk-5U4MOYFQ.js";import"./chunk-TEI3RKOH.js";import"./chunk-ZGGDWDDA.js";import"./chunk-7NW27AIF.js";import"./chunk-CYBA2YE7.js";import"./chunk-SVH4734P.js";import"./chunk-MARG6PNW.js";import"./chunk-JSYTUG2K.js";import"./chunk-XLOW53OD.js";import"./chunk-AQ2QBO5A.js";import"./chunk-YUSOADPC.js";export{a as HowToGrow,b as Nodes};

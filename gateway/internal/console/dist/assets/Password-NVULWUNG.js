@@ -1,1 +1,0 @@
-import{a,b,c}from"./chunk-5QQOJXFL.js";import"./chunk-5RH34TFK.js";import"./chunk-SVH4734P.js";import"./chunk-7QXDGT37.js";import"./chunk-MARG6PNW.js";import"./chunk-JSYTUG2K.js";import"./chunk-XLOW53OD.js";import"./chunk-AQ2QBO5A.js";import"./chunk-YUSOADPC.js";export{c as PasswordCard,b as changePassword,a as useLoginProfile};
