@@ -295,6 +295,32 @@ groups:
           summary: A point-in-time restore has not ended within an hour.
           remedy: >-
             Run "minikv undo jobs". A job waits while a quota or a full disk refuses its writes.
+      - alert: MinikvBackupTooOld
+        # Only a leader that has read the repository reports the last success, so a missing value
+        # counts as too old. The ranges bridge a change of leader. The last clause allows for a long
+        # first backup, until the leader itself reports it as overdue.
+        expr: >-
+          max by (job) (max_over_time(minikv_backup_interval_seconds{job=~".*minikv.*"}[15m])) > 0
+          unless (
+          time() - max by (job) (
+          max_over_time(minikv_backup_last_success_timestamp_seconds{job=~".*minikv.*"}[15m]))
+          <= 2 * max by (job) (
+          max_over_time(minikv_backup_interval_seconds{job=~".*minikv.*"}[15m])))
+          unless (
+          max by (job) (max_over_time(minikv_backup_running{job=~".*minikv.*"}[15m])) == 1
+          and max by (job) (max_over_time(minikv_backup_problems{job=~".*minikv.*"}[15m])) == 0)
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: There has been no complete backup for twice backup.every, or none is known.
+          remedy: Resolve the cause that "minikv status" names, and run "minikv repo backup".
+      - alert: MinikvBackupProblems
+        expr: max by (job) (max_over_time(minikv_backup_problems{job=~".*minikv.*"}[5m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Backups fail, or are incomplete, damaged or overdue.
+          remedy: Run "minikv status", which names the problem.
       - alert: MinikvAuditRecordsLost
         expr: increase(minikv_audit_lines_total{job=~".*minikv.*",result!="written"}[10m]) > 0
         labels: {severity: warning}

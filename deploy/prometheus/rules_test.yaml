@@ -602,6 +602,69 @@ tests:
               summary: A point-in-time restore has not ended within an hour.
               remedy: >-
                 Run "minikv undo jobs". A job waits while a quota or a full disk refuses its writes.
+  - name: MinikvBackupTooOld
+    interval: 1m
+    input_series:
+      # The leader changes while the alert fires.
+      - series: 'minikv_backup_interval_seconds{job="minikv-old",instance="n1"}'
+        values: 3600x200
+      - series: 'minikv_backup_last_success_timestamp_seconds{job="minikv-old",instance="n1"}'
+        values: 0x175 stale
+      - series: 'minikv_backup_last_success_timestamp_seconds{job="minikv-old",instance="n2"}'
+        values: _x183 0x17
+      # No leader can read the repository.
+      - series: 'minikv_backup_interval_seconds{job="minikv-unread",instance="n1"}'
+        values: 86400x200
+      # The first backup is still running, and is overdue after two hours.
+      - series: 'minikv_backup_interval_seconds{job="minikv-first",instance="n1"}'
+        values: 3600x200
+      - series: 'minikv_backup_running{job="minikv-first",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_backup_problems{job="minikv-first",instance="n1"}'
+        values: 0x120 1x80
+      # A new leader needs half an hour to read the repository.
+      - series: 'minikv_backup_interval_seconds{job="minikv-healthy",instance="n1"}'
+        values: 86400x200
+      - series: 'minikv_backup_last_success_timestamp_seconds{job="minikv-healthy",instance="n1"}'
+        values: 0x147 stale
+      - series: 'minikv_backup_last_success_timestamp_seconds{job="minikv-healthy",instance="n2"}'
+        values: _x182 0x18
+      # Without a schedule, neither an old backup nor a missing one counts.
+      - series: 'minikv_backup_interval_seconds{job="minikv-manual",instance="n1"}'
+        values: 0x200
+      - series: 'minikv_backup_last_success_timestamp_seconds{job="minikv-manual",instance="n1"}'
+        values: 0x60 stale
+    alert_rule_test:
+      - eval_time: 2h
+        alertname: MinikvBackupTooOld
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv-unread}
+            exp_annotations: &too-old
+              summary: There has been no complete backup for twice backup.every, or none is known.
+              remedy: Resolve the cause that "minikv status" names, and run "minikv repo backup".
+      - eval_time: 3h
+        alertname: MinikvBackupTooOld
+        exp_alerts:
+          - {exp_labels: {severity: critical, job: minikv-old}, exp_annotations: *too-old}
+          - {exp_labels: {severity: critical, job: minikv-unread}, exp_annotations: *too-old}
+          - {exp_labels: {severity: critical, job: minikv-first}, exp_annotations: *too-old}
+  - name: MinikvBackupProblems
+    interval: 1m
+    input_series:
+      - series: 'minikv_backup_problems{job="minikv-failing",instance="n1"}'
+        values: 1x163 stale
+      - series: 'minikv_backup_problems{job="minikv-failing",instance="n2"}'
+        values: _x167 1x33
+      - series: 'minikv_backup_problems{job="minikv-healthy",instance="n1"}'
+        values: 0x170 1x10 0x20
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvBackupProblems
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv-failing}
+            exp_annotations:
+              summary: Backups fail, or are incomplete, damaged or overdue.
+              remedy: Run "minikv status", which names the problem.
   - name: MinikvAuditRecordsLost
     interval: 1m
     input_series:

@@ -40,13 +40,30 @@ var realDelay = flag.Bool("alerts.real-delay", false, "wait the 2 minutes of Min
 func TestPrometheus(t *testing.T) {
 	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(collector.Close)
+	repository, passphrase := t.TempDir(), filepath.Join(t.TempDir(), "passphrase")
+	require.NoError(t, os.WriteFile(passphrase, []byte("a passphrase for this test"), 0o600))
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Change: func(name string, o *harness.Options) {
+		o.Env["MINIKV_BACKUP_TO"], o.Env["MINIKV_BACKUP_PASSWORD_FILE"] = repository, passphrase
 		if name == "n1" { // with tracing on, n1 serves OpenMetrics; the others serve text
 			o.Env["OTEL_EXPORTER_OTLP_ENDPOINT"] = collector.URL
 		}
 	}})
 	p := startPrometheus(t, f.Gateways())
 	stop := load(t, f.Nodes["n1"])
+
+	awaitAlerts := func(names string, want int) {
+		harness.Eventually(t, time.Minute, fmt.Sprint(want, " alerts ", names), func() error {
+			alerts, err := p.query(`ALERTS{alertname=~"` + names + `"}`)
+			if err == nil && len(alerts) != want {
+				err = fmt.Errorf("%v", alerts)
+			}
+			return err
+		})
+	}
+	awaitAlerts("MinikvBackupTooOld|MinikvBackupProblems", 2) // both are pending without a repository
+	created := f.Nodes["n1"].CLI(t, "repo", "init")
+	require.Zero(t, created.Code, "%+v", created)
+	awaitAlerts("MinikvBackupTooOld", 0)
 
 	variables := strings.NewReplacer("$job", "minikv", "$node", ".*", "$__rate_interval", "1m")
 	for name, expr := range panelQueries(t) {
