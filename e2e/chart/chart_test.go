@@ -25,6 +25,7 @@ setup: {buckets: [{name: photos, versioned: true}]}
 storage: {size: 1Ti, className: fast, disks: 3, code: 4+2}
 settings: {region: eu-west-1, domain: [s3.example.com, s3.example.org], body.budget: 1073741824}
 tls: {issuer: {name: letsencrypt, kind: ClusterIssuer}, hosts: [s3.example.com]}
+backup: {existingClaim: backups, passphraseSecret: words}
 clusterTLS: {secretName: minikv-nodes}
 service: {type: LoadBalancer, annotations: {a: b}}
 ingress: {enabled: true, className: nginx, annotations: {a: b}, hosts: [s3.example.com], consoleHost: console.example.com, tlsSecretName: web}
@@ -92,6 +93,16 @@ func TestInvalidValuesAreRefused(t *testing.T) {
 		"{storage: {size: much}}":                "size",
 		"{serviceMonitor: {interval: seldom}}":   "interval",
 		"{antiAffinity: yes, service: {type: }}": "antiAffinity",
+
+		"{settings: {backup.secret-key: secret}}":                   "'backup.secret-key'",
+		"backup: {every: daily}":                                    "every",
+		"backup: {keep: [hourly=3]}":                                "keep",
+		"backup: {url: 'https://key:secret@h/b'}":                   "url",
+		"backup: {passphraseSecret: p}":                             "there is no repository",
+		"backup: {existingClaim: c}":                                "backup.passphraseSecret",
+		"backup: {existingClaim: c, url: 'https://h/b'}":            "one repository",
+		"backup: {url: 'https://h/b', passphraseSecret: p}":         "backup.credentialsSecret",
+		"backup: {existingClaim: c, passphraseSecret: p, lock: 7d}": "no object lock",
 	} {
 		_, err := render(values, nil)
 		require.ErrorContains(t, err, says, values)

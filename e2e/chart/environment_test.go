@@ -27,7 +27,9 @@ func environment(t *testing.T, of metav1.ObjectMeta, spec corev1.PodSpec, secret
 	}
 	for _, e := range spec.Containers[0].Env {
 		value := envReference.ReplaceAllStringFunc(e.Value, func(r string) string { return env[r[2:len(r)-1]] })
-		if e.ValueFrom != nil {
+		if from := e.ValueFrom; from != nil && from.SecretKeyRef != nil {
+			value = string(secret(from.SecretKeyRef.Name).Data[from.SecretKeyRef.Key])
+		} else if from != nil {
 			switch path := e.ValueFrom.FieldRef.FieldPath; path {
 			case "metadata.name":
 				value = of.Name

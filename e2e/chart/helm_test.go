@@ -42,6 +42,7 @@ func TestHelmInstallUpgradeAndRollback(t *testing.T) {
 		"{settings: {region: eu-west-1, domain: [s3.example.com]}, setup: {buckets: [photos]}}",
 		"{tls: {secretName: web}, clusterTLS: {secretName: nodes}}",
 		"{ingress: {enabled: true, className: nginx, hosts: [s3.example.com], tlsSecretName: web}}",
+		"{backup: {url: 'https://vault.example.com/b', passphraseSecret: a, credentialsSecret: b, caSecret: c}}",
 		"{service: {type: LoadBalancer, annotations: {a: b}}}",
 		"{podLabels: {team: web}, podAnnotations: {a: b}, resources: {limits: {memory: 1Gi}}}",
 		"{antiAffinity: hard, minReadySeconds: 60, nodeSelector: {disk: nvme}, tolerations: [{key: storage, operator: Exists}]}",

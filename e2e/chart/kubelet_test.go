@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -141,14 +143,24 @@ func (k *kubelet) syncPod(ctx context.Context, o *corev1.Pod) {
 // caller must hold k.mu.
 func (k *kubelet) startPod(o *corev1.Pod) {
 	p := &managedPod{pod: &pod{name: o.Name, address: k.connect(o.Name), ended: make(chan struct{})}}
-	p.env = environment(k.t, o.ObjectMeta, o.Spec, func(name string) *corev1.Secret {
+	secret := func(name string) *corev1.Secret {
 		s, err := k.api.CoreV1().Secrets(namespace).Get(context.Background(), name, metav1.GetOptions{})
 		require.NoError(k.t, err)
 		return s
-	})
+	}
+	p.env = environment(k.t, o.ObjectMeta, o.Spec, secret)
 	for _, m := range o.Spec.Containers[0].VolumeMounts {
-		if m.SubPath != "" {
+		switch v := mountedAt(k.t, o.Spec, m.MountPath); {
+		case m.SubPath != "":
 			k.mountClaim(o.Name, m.MountPath)
+		case v.Name == "backup":
+			k.mountShared(o.Name, m.MountPath, v.PersistentVolumeClaim.ClaimName)
+		case v.Secret != nil:
+			dir := k.rootDir(o.Name) + m.MountPath
+			require.NoError(k.t, os.MkdirAll(dir, 0o755))
+			for _, item := range v.Secret.Items {
+				require.NoError(k.t, os.WriteFile(dir+"/"+item.Path, secret(v.Secret.SecretName).Data[item.Key], 0o644))
+			}
 		}
 	}
 	k.pods[o.Name] = p
@@ -161,6 +173,10 @@ func (k *kubelet) startPod(o *corev1.Pod) {
 		k.logs[o.Name] = &syncBuffer{}
 	}
 	p.cmd = k.command(p.pod, o.Spec.Containers[0].Args...)
+	if c := o.Spec.Containers[0].Command; len(c) > 0 { // the pod's root directory has no shell
+		p.cmd = exec.Command(c[0], c[1:]...)
+		p.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID} // its children end with it
+	}
 	p.cmd.Stdout, p.cmd.Stderr = k.logs[o.Name], k.logs[o.Name]
 	require.NoError(k.t, k.start(o.Name, p.cmd))
 	go func() {
@@ -174,6 +190,10 @@ var prober = &http.Client{Timeout: time.Second, Transport: &http.Transport{Disab
 // probe runs the pod's readiness probe if the probe's period has elapsed.
 func (k *kubelet) probe(o *corev1.Pod, p *managedPod) {
 	probe := o.Spec.Containers[0].ReadinessProbe
+	if probe == nil {
+		p.ready = true
+		return
+	}
 	if time.Since(p.lastProbe) < time.Duration(probe.PeriodSeconds)*time.Second {
 		return
 	}

@@ -114,6 +114,17 @@ func (l *lab) mountClaim(pod, path string) {
 	l.claims = append(l.claims, dir)
 }
 
+// mountShared mounts a claim that all pods share at path in a pod's root directory.
+func (l *lab) mountShared(pod, path, claim string) {
+	dir := l.rootDir(pod) + path
+	if _, err := os.Stat(dir); err == nil {
+		return
+	}
+	require.NoError(l.t, os.Mkdir(dir, 0o755))
+	l.run("mount --bind " + l.rootDir(claim) + "/data " + dir)
+	l.claims = append(l.claims, dir)
+}
+
 // connect creates a pod's network namespace and interface, and returns the pod's address. Addresses
 // are never reused.
 func (l *lab) connect(name string) (address string) {

@@ -36,6 +36,23 @@ storage:
   # docs/guides/erasure-coding.md.
   code: ""
 
+# Backups of the whole store. Set url or existingClaim, and then run minikv repo init in a pod. See
+# "Backups" in docs/guides/kubernetes.md.
+backup:
+  url: ""                 # https://HOST/BUCKET/PREFIX on another S3 server
+  existingClaim: ""       # a claim for a directory; ReadWriteMany unless replicas is 1
+  passphraseSecret: ""    # name of a Secret with the key passphrase
+  credentialsSecret: ""   # for url: name of a Secret with the keys accessKey and secretKey
+  caSecret: ""            # for url, optional: name of a Secret with the key ca.crt
+  every: ""               # time between backups, or off; empty: 24h
+  keep: []                # empty: [last=7, daily=7, weekly=4, monthly=6]
+  lock: ""                # for url: how long object lock protects each backup, such as 14d
+  limit: ""               # bytes per second, such as 50MiB; empty: no limit
+
+# For a restore: an image with a shell and minikv, such as minikv-minio. The pods then run no
+# server, and wait for kubectl exec with their usual volumes and settings.
+maintenanceImage: ""
+
 # Settings of minikv, by their names in docs/reference/settings.md. Values may be lists. Put secrets
 # into extraEnv.
 settings:

@@ -96,6 +96,8 @@ that more nodes leave those that run alone.
 {{- $own = merge $own (dict "console.address" "0.0.0.0:9001" "console.url" (printf "%s://%s/" $scheme .Values.ingress.consoleHost)) }}
 {{- $own = merge $own (dict "s3-url" (printf "%s://%s" $scheme (first .Values.ingress.hosts))) }}
 {{- end }}
+{{- $backup := include "minikv.backup" . | fromYaml }}
+{{- $own = merge $own ($backup.settings | default dict) }}
 {{- if .Values.serviceMonitor.enabled }}
 {{- $own = merge $own (dict "public-metrics" true) }}
 {{- end -}}
@@ -106,6 +108,9 @@ that more nodes leave those that run alone.
 {{- range $key, $value := merge (deepCopy .Values.settings) $own }}
 - name: MINIKV_{{ $key | upper | replace "-" "_" | replace "." "_" }}
   value: {{ include "minikv.text" $value | quote }}
+{{- end }}
+{{- with $backup.env }}
+{{ toYaml . }}
 {{- end }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}

@@ -1,5 +1,6 @@
 {{- $name := include "minikv.name" . }}
 {{- $tls := include "minikv.tls" . }}
+{{- $backup := include "minikv.backup" . | fromYaml }}
 {{- $claims := splitList " " (include "minikv.claims" .) }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $before := $running.spec | default dict }}
@@ -99,9 +100,13 @@ spec:
         {{- end }}
       containers:
         - name: minikv
-          image: {{ include "minikv.image" . }}
+          image: {{ .Values.maintenanceImage | default (include "minikv.image" .) }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- if .Values.maintenanceImage }}
+          command: [sh, -c, "trap 'kill $!' TERM; sleep 2147483647 & wait"]
+          {{- else }}
           args: [serve]
+          {{- end }}
           envFrom:
             - secretRef: {name: {{ include "minikv.secret" . }}}
             {{- if .Values.setup }}
@@ -119,6 +124,7 @@ spec:
             {{- end }}
             - {name: rpc, containerPort: 5001}
             - {name: raft, containerPort: 5002}
+          {{- if not .Values.maintenanceImage }}
           readinessProbe:
             httpGet: {path: /health/ready, port: rest, scheme: {{ ternary "HTTPS" "HTTP" (ne $tls "") }}}
             periodSeconds: 2
@@ -127,6 +133,7 @@ spec:
             httpGet: {path: /health/live, port: rest, scheme: {{ ternary "HTTPS" "HTTP" (ne $tls "") }}}
             periodSeconds: 10
             failureThreshold: 6
+          {{- end }}
           {{- with .Values.resources }}
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
@@ -148,16 +155,22 @@ spec:
             {{- if .Values.clusterTLS.secretName }}
             - {name: cluster-tls, mountPath: /cluster-tls, readOnly: true}
             {{- end }}
+            {{- with $backup.mounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-      {{- if or $tls .Values.clusterTLS.secretName .Values.extraVolumes }}
+      {{- if or $tls .Values.clusterTLS.secretName $backup.volumes .Values.extraVolumes }}
       volumes:
         {{- if $tls }}
         - {name: tls, secret: {secretName: {{ $tls }}}}
         {{- end }}
         {{- with .Values.clusterTLS.secretName }}
         - {name: cluster-tls, secret: {secretName: {{ . }}}}
+        {{- end }}
+        {{- with $backup.volumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
