@@ -62,8 +62,8 @@ func withView(db *kv.DB, f func(*view) error) error {
 	return cmp.Or(f(&view{s: s, level: Level}), s.Close())
 }
 
-// LiveRuns returns a page of the referenced runs, in the order of their bases. The first page has no
-// cursor, and the last one returns none.
+// LiveRuns returns a page of the referenced runs, in the order of their bases. The first page has
+// no cursor, and the last one returns none.
 func LiveRuns(db *kv.DB, cursor []byte) (runs []*metapb.Run, next []byte, err error) {
 	rows := 0
 	err = scan(db, runKey(cursor), []byte{tableRuns + 1}, func(key, value []byte) (bool, error) {

@@ -124,7 +124,8 @@ func (b *backupBench) compareWithRestic() {
 	first := b.newBytes(seen)
 	b.upload("changed", 100)
 	b.run(b.bin, "repo", "backup")
-	if second := b.newBytes(seen); b.err == nil {
+	second := b.newBytes(seen)
+	if b.err == nil {
 		printHeader(os.Stdout, "Backup of 2,000 objects of 1 MiB", "", "Backup", "Restore")
 		printRow(os.Stdout, "minikv", medianSeconds(backups), medianSeconds(restores))
 		printRow(os.Stdout, "restic", medianSeconds(resticBackups), medianSeconds(resticRestores))

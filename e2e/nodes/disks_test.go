@@ -40,11 +40,17 @@ func TestDiskIsReplacedAfterAKill(t *testing.T) {
 	require.ErrorContains(t, first.Open(), "only 1 of 2 disks are available")
 	first.Args = append(first.Args, "--disks.lost", old.ID)
 	require.NoError(t, first.Open())
-	await(t, s, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool { return diskAt(t, a, first.Name, lost).Health == ops.DiskMissing })
+	// A new leader lists the disks of a node only after its first heartbeat.
+	listed := func(a *ops.DiskListAnswer) bool {
+		return slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.Node == first.Name && d.Path == lost })
+	}
+	await(t, s, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool {
+		return listed(a) && diskAt(t, a, first.Name, lost).Health == ops.DiskMissing
+	})
 
 	doOnce(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: lost, Replace: old.Number})
 	disks := await(t, s, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool {
-		return !slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.ID == old.ID })
+		return listed(a) && !slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.ID == old.ID })
 	})
 	require.NotZero(t, diskAt(t, disks, first.Name, lost).Shards)
 	awaitStatus(t, second, "a healthy store", healthy)

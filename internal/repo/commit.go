@@ -26,8 +26,8 @@ type Committed struct {
 	Upkeep error
 }
 
-// Commit completes m with the Writer's catalog and database, and makes it the newest backup. It then
-// deletes the backups that have expired.
+// Commit completes m with the Writer's catalog and database, and makes it the newest backup. It
+// then deletes the backups that have expired.
 func (w *Writer) Commit(ctx context.Context, m *Manifest) (*Committed, error) {
 	m.Database = w.database
 	if err := w.writeManifest(ctx, manifestsFolder, m); err != nil {

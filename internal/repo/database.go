@@ -34,8 +34,8 @@ func (w *Writer) AddFile(ctx context.Context, name string, size int64, content i
 	return nil
 }
 
-// ExtractDatabase writes the metadata database of a backup to the new directory dir, without syncing
-// it. It returns errs.Corrupt if a piece is missing or damaged.
+// ExtractDatabase writes the metadata database of a backup to the new directory dir, without
+// syncing it. It returns errs.Corrupt if a piece is missing or damaged.
 func (r *Repository) ExtractDatabase(ctx context.Context, m *Manifest, fs vfs.FS, dir string) error {
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return err

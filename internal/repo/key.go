@@ -43,9 +43,9 @@ const (
 // The limits of a passphrase, in characters and in bytes.
 const passphraseMin, passphraseBytesMax = 12, 4 << 10
 
-// ReadPassphrase returns the passphrase in a file. The file's encoding and line endings, white space
-// around the text, and the Unicode normal form do not matter, so that a passphrase that is typed
-// again on another system is the same.
+// ReadPassphrase returns the passphrase in a file. The file's encoding and line endings, white
+// space around the text, and the Unicode normal form do not matter, so that a passphrase that is
+// typed again on another system is the same.
 func ReadPassphrase(file string) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {

@@ -271,7 +271,8 @@ func TestAWriterThatWasFrozenDestroysNothing(t *testing.T) {
 			})
 			_, err := frozen.tryBackup(40, 50)
 			require.True(t, err == nil || errs.Is(err, errs.Conflict) || errs.Is(err, errs.Corrupt) || vfs.IsNotExist(err), "%v", err)
-			if retained := other.intact(); calls >= freezeAt {
+			retained := other.intact()
+			if calls >= freezeAt {
 				require.Contains(t, retained, uint64(16))
 			}
 		}

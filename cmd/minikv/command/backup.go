@@ -138,7 +138,7 @@ func newRestore(e *env) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use: "restore FILE", Short: "Restore a whole store from a repository, or its metadata",
-		Example: "  minikv restore --repo /mnt/backup --password-file passphrase --data /var/lib/minikv\n" +
+		Example: "  minikv restore --repo /mnt/backup --password-file passphrase --data data\n" +
 			"  minikv restore backup --data /var/lib/minikv\n" +
 			"  minikv restore --from-coordinator /var/lib/minikv --data /var/lib/minikv",
 		Long: "With --repo, restore a whole store from a backup repository into empty data directories. The original store " +

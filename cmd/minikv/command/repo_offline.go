@@ -254,7 +254,8 @@ func serveUntilDone(ctx context.Context, l net.Listener, h http.Handler) error {
 	defer open.Lock() // for good, because the caller closes h
 	defer server.Close()
 	defer context.AfterFunc(ctx, func() { server.Close() })()
-	if err := server.Serve(l); ctx.Err() == nil {
+	err := server.Serve(l)
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil

@@ -104,10 +104,10 @@ func lossOf(a *ops.RepoLoadAnswer) error {
 
 func newRepoLoad(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "load FILE", Short: "Restore a backup into a new cluster", Args: oneArg("file"),
+		Use: "load NEWFILE", Short: "Restore a backup into a new cluster", Args: oneArg("file"),
 		Example: "  minikv repo load loaded.backup --backup 12",
-		Long: "Copy the data of a backup from the cluster's backup.to onto its volumes, and write the matching metadata to FILE. " +
-			"The cluster must be new and empty, with all nodes running. It refuses clients until you have restored FILE " +
+		Long: "Copy the data of a backup from the cluster's backup.to onto its volumes, and write the matching metadata to NEWFILE. " +
+			"The cluster must be new and empty, with all nodes running. It refuses clients until you have restored that file " +
 			"with minikv restore. After an interruption, repeat the command; it skips what the volumes have. Requires " +
 			"root credentials.\n\nExits with 8 if the backup is incomplete or damaged.",
 	}

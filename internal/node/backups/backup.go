@@ -37,8 +37,8 @@ const (
 	readRetryPause = 2 * time.Second
 	// disturbedMax is the number of passes that may lose their checkpoint or its data.
 	disturbedMax = 20
-	// outagesMax is the number of reads in a row that may find no volume of a shard. The pass then skips
-	// that shard, because each such read can take the whole timeout.
+	// outagesMax is the number of reads in a row that may find no volume of a shard. The pass then
+	// skips that shard, because each such read can take the whole timeout.
 	outagesMax = 3
 	// checkPercent is the share of the packs that each backup reads back.
 	checkPercent = 1

@@ -14,7 +14,6 @@ import (
 	"minikv/internal/object"
 	"minikv/internal/repo"
 	"minikv/internal/vfs"
-	"minikv/proto/metapb"
 )
 
 // database calls a function with the metadata of a checkpoint or of a backup.
@@ -51,7 +50,6 @@ func pages[T any](ctx context.Context, d database, page func(db *kv.DB, cursor [
 // those that they get in a store with that default code.
 func (d database) blobs(ctx context.Context, code *object.Code) iter.Seq2[repo.Blob, error] {
 	return func(yield func(repo.Blob, error) bool) {
-		var blobs []repo.Blob
 		for run, err := range pages(ctx, d, meta.LiveRuns) {
 			if err != nil {
 				yield(repo.Blob{}, err)
@@ -60,24 +58,13 @@ func (d database) blobs(ctx context.Context, code *object.Code) iter.Seq2[repo.B
 			if code != nil {
 				run.Ranges, _ = layout.Recode(run, *code)
 			}
-			blobs = sortedBlobs(blobs[:0], run)
-			for _, b := range blobs {
-				if !yield(b, nil) {
+			for id, length := range layout.Blobs(run) {
+				if !yield(repo.Blob{ID: id, Len: length, Opaque: run.Cipher != nil || run.Frames != nil}, nil) {
 					return
 				}
 			}
 		}
 	}
-}
-
-// sortedBlobs appends the blobs of a run, and sorts them. A blob whose write was retried has a
-// higher counter than the blobs that follow it.
-func sortedBlobs(blobs []repo.Blob, run *metapb.Run) []repo.Blob {
-	for id, length := range layout.Blobs(run) {
-		blobs = append(blobs, repo.Blob{ID: id, Len: length, Opaque: run.Cipher != nil || run.Frames != nil})
-	}
-	slices.SortFunc(blobs, func(a, b repo.Blob) int { return cmp.Compare(a.ID.Counter(), b.ID.Counter()) })
-	return blobs
 }
 
 // runsOf returns the runs of blobs, sorted.

@@ -1,13 +1,13 @@
 // Package backups backs up a running store to a repository, and restores it. Package internal/repo
 // has the repository's format.
 //
-// Every node with a coordinator has a [Service], which acts while that coordinator leads. Begin with
-// backup.go, which makes a backup in passes, and load.go, which copies one to a new store. [Verify]
-// and [OpenView] read a repository without any store.
+// Every node with a coordinator has a [Service], which acts while that coordinator leads. Begin
+// with backup.go, which makes a backup in passes, and load.go, which copies one to a new store.
+// [Verify] and [OpenView] read a repository without any store.
 //
-// A complete backup has the metadata at one log index, and every blob that it refers to (I35). Blobs
-// never change, so it does not matter when they are copied. If one is deleted too early, the pass
-// notices that it lacks the blob, and another pass follows.
+// A complete backup has the metadata at one log index, and every blob that it refers to (I35).
+// Blobs never change, so it does not matter when they are copied. If one is deleted too early, the
+// pass notices that it lacks the blob, and another pass follows.
 package backups
 
 import (

@@ -136,8 +136,8 @@ func (*readOnlyMetadata) Do(context.Context, *metapb.Command) (*metapb.Result, e
 func (m *readOnlyMetadata) Layout() *metapb.Layout            { return m.layout }
 func (*readOnlyMetadata) RefreshLayout(context.Context) error { return nil }
 
-// cachedBlobs is the number of blobs that a repositoryVolume keeps. A gateway reads a blob in parts,
-// but it can only be decrypted as a whole. minikv import reads 32 objects at once.
+// cachedBlobs is the number of blobs that a repositoryVolume keeps. A gateway reads a blob in
+// parts, but it can only be decrypted as a whole. minikv import reads 32 objects at once.
 const cachedBlobs = 64
 
 // repositoryVolume implements objects.Volumes, and its only volume.

@@ -7,7 +7,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Loaded returns the path at which a restore from a repository prepares the coordinator's directory.
+// Loaded returns the path at which a restore from a repository prepares the coordinator's
+// directory.
 func (d *Dir) Loaded() string { return d.Coordinator() + ".loaded" }
 
 // UseLoaded replaces the coordinator's directory with Loaded. If keep is set, it returns the new

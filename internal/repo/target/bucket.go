@@ -177,7 +177,8 @@ func (b *bucket) List(ctx context.Context, folder string) (map[string]int64, err
 	return files, b.explain("list", folder, err)
 }
 
-// collect reads a listing, in which the versions of a key are newest first, and remembers their ids.
+// collect reads a listing, in which the versions of a key are newest first, and remembers their
+// ids.
 func (b *bucket) collect(ctx context.Context, listing *s3client.Listing) (map[string]int64, error) {
 	files, versions := map[string]int64{}, map[string][]string{}
 	for e, err := range listing.All(ctx) {
