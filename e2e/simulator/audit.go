@@ -79,6 +79,10 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 		s.auditPeople()
 	}
 	s.auditReports()
+	s.noteStages(false)
+	if s.plan.has(repoBackups) {
+		s.home.repository.audit()
+	}
 	s.count("total: audits")
 	s.excused, s.dataWasDestroyed, s.changesWereLost = excuses{}, false, false
 	s.spaceRanOut.Store(false)

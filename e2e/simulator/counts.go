@@ -27,13 +27,38 @@ var recoveries = map[string]string{
 	"a lost volume is rebuilt":                    "a volume was declared lost",
 	"a restored store finds its data":             "searched the volumes for the data of the restored store",
 	"a leader with a wrong clock steps down":      "differ from the leader's: transferring leadership",
+	"a backup stops at a full repository":         "the disk of the repository is full",
 	"a delivery is resumed":                       "changes are delivered again",
 }
 
 // remedies lists the recoveries that the simulated operator or service manager performs and counts.
 var remedies = []string{
 	"exit after a fatal error", "a node with new disks", "--disks.lost", "restore --from-coordinator", "restore --lost-volumes",
-	"an interrupted switch", "rejoin",
+	"an interrupted switch", "rejoin", "repo adopt",
+}
+
+// The counters of the backups to a repository.
+const (
+	countRequested       = "backups: a requested backup"
+	countScheduled       = "backups: a scheduled backup"
+	countProgress        = "backups: a pass saves its progress"
+	countExpired         = "backups: a backup expires"
+	countVerified        = "backups: a new backup is verified"
+	countFailedCall      = "backups: a call to the repository fails"
+	countLostResponse    = "backups: a response of the repository is lost"
+	countRepositoryCut   = "backups: the repository loses power at a write"
+	countOvertaken       = "backups: a backup overtakes a frozen one"
+	countStaleHead       = "backups: a writer creates a stale head"
+	countRestoredProcess = "backups: a restore into one process"
+	countRestoredCluster = "backups: a restore into a cluster"
+	countRestoreCut      = "backups: a power cut interrupts a restore"
+	countLoadCut         = "backups: a power cut interrupts a load"
+	countRestoredKeys    = "backups: restored keys equal the model"
+)
+
+var backupCounts = []string{
+	countRequested, countScheduled, countProgress, countExpired, countVerified, countFailedCall, countLostResponse, countRepositoryCut,
+	countOvertaken, countStaleHead, countRestoredProcess, countRestoredCluster, countRestoreCut, countLoadCut, countRestoredKeys,
 }
 
 func (s *sim) countRecoveries(line string) {
@@ -64,5 +89,5 @@ func expectedCounts(realTime bool) (names []string) {
 	for _, name := range append(keysOf(recoveries), remedies...) {
 		names = append(names, "recovery: "+name)
 	}
-	return names
+	return append(names, backupCounts...)
 }

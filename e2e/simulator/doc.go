@@ -9,6 +9,8 @@
 //  3. An audit compares the store and its reports with the model (model.go, audit.go).
 //  4. Sometimes a disaster (disasters.go), followed by steps 2 and 3.
 //
+// Some runs also make backups (backups.go), and restore them into new stores (restores.go).
+//
 // At the end, the run deletes all objects and checks that nothing has leaked. Each run has its own
 // process, because a simulated crash can leave goroutines behind, and a bug in the store can panic.
 //

@@ -74,6 +74,12 @@ var faults = []fault{
 	{"lost disk", hasVictim, func(x *storm) func() { x.lose(x.victim); return nil }},
 	{"rolled-back disk", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 && x.images[x.victim] != nil }, (*storm).rollBack},
 	{"disk that forgets its last writes", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 }, (*storm).loseRecentWrites},
+	{"failing repository", makesBackups, (*storm).failRepository},
+	{"slow repository", makesBackups, (*storm).slowRepository},
+	{"lost responses of the repository", makesBackups, (*storm).loseRepositoryResponses},
+	{"full repository", makesBackups, (*storm).fillRepository},
+	{"power cut of the repository", makesBackups, (*storm).cutRepositoryPower},
+	{"frozen backup", makesBackups, (*storm).freezeWriter},
 }
 
 func inCluster(x *storm) bool   { return x.home.clustered() }

@@ -108,6 +108,13 @@ func (m *machine) hold() (release func()) {
 
 // start starts a new process on the machine. The caller must hold m.mu.
 func (m *machine) start() {
+	ctx, p, opt := m.newProcess()
+	go p.run(ctx, opt)
+}
+
+// newProcess makes a new process the current one, and returns the context and the options for its
+// node. The caller must hold m.mu.
+func (m *machine) newProcess() (context.Context, *process, node.Options) {
 	if m.powerOn != nil {
 		m.powerOn()
 		m.powerOn = nil
@@ -123,11 +130,16 @@ func (m *machine) start() {
 	cfg, err := inproc.LoadConfig(args, m.site.env)
 	m.must(err, "the settings of "+m.name)
 	m.logf(m.name, "starting %s", strings.Join(m.onceFlags, " "))
-	go p.run(ctx, node.Options{
+	opt := node.Options{
 		Config: cfg, Log: p, FS: p.files, Listen: m.host.Listen, DialNode: m.host.Dial, DialOutside: m.host.Dial,
 		Now:   func() time.Time { return inproc.Now(time.Duration(m.clockAhead.Load())) },
 		Fatal: p.fatal, AdjustCoordinator: p.adjustCoordinator, AdjustVolume: p.adjustVolume, AdjustGateway: p.adjustGateway,
-	})
+		AdjustBackups: p.adjustBackups,
+	}
+	if m.site.isCopy {
+		opt.DialOutside = m.refuseDial
+	}
+	return ctx, p, opt
 }
 
 // adjustCoordinator makes the coordinator's files small, so that a short run creates many Pebble
@@ -220,6 +232,9 @@ func (p *process) Write(lines []byte) (int, error) {
 		if !p.dead.Load() && !strings.Contains(text, "\trequest\t") && !strings.Contains(text, "compared the replicas of a restarted") {
 			m.logf(m.name, "%s", text)
 			m.countRecoveries(text)
+		}
+		if r := m.site.repository; r != nil {
+			r.readLog(text)
 		}
 	}
 	return len(lines), nil

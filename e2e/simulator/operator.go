@@ -41,6 +41,10 @@ func (st *site) recover(untilLoss bool) {
 			m.repairIfNeeded()
 		}
 		a, err := call(st.gateway(), requestMax, ops.Status, nil)
+		if err == nil && untilLoss {
+			// No backup can be complete until the audit has deleted or repaired what is lost.
+			ignoreProblems(a, ops.ProblemBackupIncomplete, ops.ProblemBackupTooOld, ops.ProblemBackupFailing)
+		}
 		seen := st.describe(a, err)
 		if seen != last {
 			st.logf("operator", "%s: %s", st.name, seen)
@@ -165,6 +169,10 @@ func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 		if paused := pausedAdvice.FindStringSubmatch(p.Message); paused != nil {
 			p.Remedy = "minikv replicate resume " + paused[1]
 		}
+	case ops.ProblemBackupFailing.Code, ops.ProblemBackupNotAdopted.Code, ops.ProblemBackupIncomplete.Code, ops.ProblemBackupDamaged.Code,
+		ops.ProblemBackupUpkeep.Code:
+		st.repository.followAdvice(p)
+		return false
 	case ops.ProblemChangesLost.Code:
 		if !st.diskWasFull.Load() {
 			st.failf("changes are lost although no disk was full: %s", p.Message)

@@ -46,12 +46,13 @@ const (
 	maintenance  feature = "maintenance"
 	changes      feature = "changes of disks and nodes"
 	signIn       feature = "passwords and LDAP"
+	repoBackups  feature = "backups"
 	quickRebuild feature = "short out-after"
 )
 
 var features = []feature{
 	staging, compression, encryption, multipart, versions, locks, lifecycle, quotas, softDelete, watchers, events,
-	replication, standby, contention, maintenance, changes, quickRebuild, signIn,
+	replication, standby, contention, maintenance, changes, quickRebuild, signIn, repoBackups,
 }
 
 // farJump is a clock error so large that the store never accepts the resulting time as correct.
@@ -64,6 +65,7 @@ type plan struct {
 	faults   map[string]bool // the enabled faults and disasters, by name
 	rounds   int
 	fsync    string // the fsync setting of the home site
+	backups  backupPlan
 
 	jumps []time.Duration // the amounts by which clocks jump, forward or backward
 
@@ -94,6 +96,7 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	// Clock jumps are enabled less often, because they rule out some checks of the history.
 	p.faults[clockJump] = rng.IntN(3) == 0
 	p.fsync = pick(rng, append(slices.Repeat([]string{"always"}, 8), "interval", "never"))
+	p.backups = newBackupPlan(rng)
 	p.faults[hungDisk] = realTime
 	if realTime {
 		p.rounds = 1

@@ -54,6 +54,7 @@ func (s *sim) takeBackup() {
 // delete has not kept them.
 func (s *sim) restoreBackup(rng *rand.Rand) {
 	target := pick(rng, filter(s.home.all(), func(m *machine) bool { return m.coordinator }))
+	s.excused.restored = true
 	if rng.IntN(2) == 0 {
 		s.count("fault: restore of a wrong backup")
 		target.restoreMetadata([]byte(s.home.mustRun("backup", "-").out))
@@ -71,7 +72,7 @@ func (s *sim) restoreBackup(rng *rand.Rand) {
 		}
 	}
 	s.revertModels(s.backup.models)
-	s.excused.data, s.excused.restored = true, true
+	s.excused.data = true
 }
 
 // archive is a copy of all disks of a stopped site, with the models of the buckets at that time.

@@ -45,6 +45,7 @@ type sim struct {
 	excused          excuses
 	badSectors       []badSector
 	dataWasDestroyed bool
+	inDisaster       bool
 	changesWereLost  bool
 	diskWasFull      atomic.Bool
 	// spaceRanOut is set if writes may have lacked space, which makes the store discard soft delete
@@ -77,6 +78,7 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 		s.createPeople()
 	}
 	s.createBuckets()
+	s.noteStages(false)
 	s.auditReports()
 	for range s.plan.rounds {
 		s.prepareDisasters()
@@ -113,14 +115,23 @@ func (s *sim) startSites() {
 
 	s.fullDiskMayStopWrites.Store(s.plan.code != "off")
 	s.home = s.newSite("n", s.plan.layout, append(s.startDirectory(), "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
-		fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: hook, type: webhook, url: "http://%s/"}]`, l.Addr()))...)
+		s.notifyTargets())...)
+	if s.plan.has(repoBackups) {
+		s.logf("plan", "backups: %+v", s.plan.backups)
+		s.home.useRepository(vfs.NewMem(), s.plan.backups.every)
+	}
 	if s.plan.has(replication) || s.plan.has(standby) {
 		s.away = s.newSite("away", layouts[0])
 	}
 	for i, st := range s.sites() {
+		st.launchAll()
 		st.startBalancer(uint16(hookPort + 1 + i))
 		st.recover(false)
 	}
+}
+
+func (s *sim) notifyTargets() string {
+	return fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: hook, type: webhook, url: "http://%s/"}]`, s.outside.Address(hookPort))
 }
 
 const kmsKey = "simulated"
@@ -247,6 +258,11 @@ func (s *sim) storm() {
 	choices := s.newRand()
 	clients.Go(func() { s.doChores(ctx, choices) })
 	x.run(ctx)
+	// The backups that were made under load may expire before the audit, so keep an image of them.
+	var image *vfs.Mem
+	if s.plan.has(repoBackups) && s.rng.IntN(2) == 0 {
+		image = s.home.repository.image()
+	}
 	// Some clients are blocked until the dead disk is replaced.
 	if x.victim != nil && x.victim.dead.Load() {
 		s.home.recover(false)
@@ -255,6 +271,9 @@ func (s *sim) storm() {
 	s.recoverAndAudit(time.Now())
 	if shared != nil {
 		s.checkSharedKeys(shared)
+	}
+	if image != nil {
+		s.auditRestore(image)
 	}
 }
 
@@ -279,6 +298,7 @@ func (s *sim) maybeDisaster() {
 	s.logf("fault", "disaster: %s", d.name)
 	s.count("fault: " + d.name)
 	s.count("total: faults")
+	s.noteStages(true)
 	d.strike(s, s.newRand())
 	if s.rng.IntN(2) == 0 {
 		s.count("fault: a storm during a recovery")

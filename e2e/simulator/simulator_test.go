@@ -27,6 +27,7 @@ import (
 
 var (
 	seedList = flag.String("sim.seeds", "1,9-12", "the seeds to run, such as 1-20,77; new for random ones")
+	with     = flag.String("sim.with", "", "skip the seeds whose plan lacks one of these features or faults, separated by commas")
 	duration = flag.Duration("sim.for", 0, "start runs for so long, and repeat the seeds if they are too few; 0: each seed once")
 	failures = flag.Int("sim.failures", 1, "stop after so many failed runs")
 	logDir   = flag.String("sim.logs", "", "directory for the logs of all runs; by default only those of failed runs are kept")
@@ -60,6 +61,12 @@ func TestSimulator(t *testing.T) {
 	require.Positive(t, *failures, "-sim.failures")
 	require.GreaterOrEqual(t, *duration, time.Duration(0), "-sim.for")
 	require.DirExists(t, cmp.Or(*logDir, os.TempDir()), "-sim.logs")
+	for name := range strings.SplitSeq(*with, ",") {
+		p := planOf(0)
+		_, isFeature := p.features[feature(name)]
+		_, isFault := p.faults[name]
+		require.True(t, name == "" || isFeature || isFault, "-sim.with: %q is neither a feature nor a fault", name)
+	}
 	next, began, parallelism := seeds(t), time.Now(), runtime.GOMAXPROCS(0)
 	if *realTime {
 		parallelism *= 4 // real-time runs spend most of their time waiting
@@ -73,6 +80,9 @@ func TestSimulator(t *testing.T) {
 				mu.Unlock()
 				if !ok {
 					return
+				}
+				if !isWanted(seed) {
+					continue
 				}
 				r := runSeed(t, seed)
 				mu.Lock()
@@ -97,6 +107,14 @@ func TestSimulator(t *testing.T) {
 	if *complete {
 		require.Empty(t, filter(expectedCounts(*realTime), func(name string) bool { return counts[name] == 0 }), "these have never occurred")
 	}
+}
+
+func planOf(seed uint64) plan { return newPlan(rand.New(rand.NewPCG(seed, 0)), *realTime) }
+
+// isWanted reports whether the plan of a seed has everything that -sim.with names.
+func isWanted(seed uint64) bool {
+	p := planOf(seed)
+	return !slices.ContainsFunc(strings.Split(*with, ","), func(name string) bool { return name != "" && !p.has(feature(name)) && !p.faults[name] })
 }
 
 // seeds returns a function that yields the seeds selected by -sim.seeds, one per call.

@@ -25,6 +25,9 @@ type site struct {
 	env      []string // the environment of every node
 	founders []string // the entries of the --cluster flag; empty for a single process
 
+	repository *repository // nil if the site makes no backups
+	isCopy     bool        // set if the site is restored from a backup of the home site
+
 	balancer string // the address of the site's load balancer
 
 	// disksDisturbed is set if a fault has hit a disk since the last audit. Only then may a process
@@ -36,7 +39,7 @@ type site struct {
 	machinesCreated int // used to number the names of machines
 }
 
-// newSite creates the machines of a store with layout l, and starts them.
+// newSite creates the machines of a store with layout l. launchAll starts them.
 func (s *sim) newSite(name string, l layout, env ...string) *site {
 	st := &site{sim: s, name: name, env: env}
 	for i := range l.nodes {
@@ -48,10 +51,13 @@ func (s *sim) newSite(name string, l layout, env ...string) *site {
 	if l.nodes > 1 {
 		st.env = append(st.env, "MINIKV_CLUSTER_SECRET=the-secret-of-a-simulated-cluster")
 	}
-	for _, m := range st.machines {
-		st.launch(m, fmt.Sprint("--cluster-volumes=", l.nodes*l.disks))
-	}
 	return st
+}
+
+func (st *site) launchAll() {
+	for _, m := range st.all() {
+		st.launch(m, fmt.Sprint("--cluster-volumes=", len(st.allDisks())))
+	}
 }
 
 func (st *site) newMachine(disks int, args ...string) *machine {

@@ -227,6 +227,7 @@ func (b *bucket) runRestore(q *ops.RestoreRequest, to state) {
 		return
 	}
 	b.past.restoring, b.paused = &restoration{q.Prefix, to}, true
+	b.noteStage()
 	if len(b.past.jobs)%2 == 1 { // the same keys, selected by a filter
 		q.Prefix, q.Prefixes = "", []string{q.Prefix, "~unused/"}
 	}

@@ -42,6 +42,8 @@ type bucket struct {
 
 	past pastState
 	feed feedState
+	// stages records the model over time, for the comparison with restored backups.
+	stages []stage
 	// expiring maps each key under the lifecycle rule to the time when its upload began.
 	expiring map[string]time.Time
 	// mayBeLost, if not nil, holds the only serial numbers whose data the next audit may find
@@ -196,6 +198,8 @@ func (b *bucket) creation(kind, key string, v version) effect {
 
 // write sends a request, and records its effects in the model as applied or as in doubt.
 func (b *bucket) write(q request, effects ...effect) {
+	b.noteStage(effects...)
+	defer b.noteStage()
 	q.creds = b.creds
 	r := b.primary.send(q)
 	b.logf(b.name, "%s %s, to give %v: %s", q.method, q.target, effects[0].after, r)
