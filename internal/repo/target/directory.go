@@ -25,6 +25,7 @@ type directory struct {
 	// unmounted, and root is an empty mount point.
 	landmark atomic.Pointer[string]
 	folders  sync.Map // the folders that are known to exist durably
+	listed   sync.Map // the top-level folders that were listed since their last sync
 }
 
 // depthMax is the number of folder levels that a repository has. List does not go deeper, because a
@@ -81,9 +82,22 @@ func (d *directory) CreateExclusive(ctx context.Context, name string, data []byt
 	return interruptibly(ctx, func() error { return d.create(name, data, link) })
 }
 
+// syncListed makes the files durable that List has shown in the top-level folders. Their writer may
+// have crashed before it synced their names, and a new file may refer to them.
+func (d *directory) syncListed() error {
+	for folder := range d.listed.Range {
+		err := vfs.SyncDir(d.fs, d.fs.PathJoin(d.root, folder.(string)))
+		if err != nil && !vfs.IsNotExist(err) {
+			return err
+		}
+		d.listed.Delete(folder)
+	}
+	return nil
+}
+
 // create writes and syncs a temporary file, and calls publish to give it its name.
 func (d *directory) create(name string, data []byte, publish func(from, to string) error) error {
-	if err := d.checkMounted(); err != nil {
+	if err := cmp.Or(d.checkMounted(), d.syncListed()); err != nil {
 		return err
 	}
 	final := d.fs.PathJoin(d.root, name)
@@ -158,6 +172,9 @@ func (d *directory) list(folder string, depth int, files map[string]int64) error
 	names, err := d.fs.List(d.fs.PathJoin(d.root, folder))
 	if err != nil && !vfs.IsNotExist(err) {
 		return err
+	}
+	if len(names) > 0 && folder == path.Base(folder) {
+		d.listed.Store(folder, true)
 	}
 	for _, base := range names {
 		if base == "lost+found" || base[0] == '.' { // these belong to the file system, as .zfs does
