@@ -140,6 +140,16 @@ func (r *repository) checkRetention() []ops.RepoBackupInfo {
 	return retained
 }
 
+// checkDurable checks that a power cut cannot leave a head without its manifests. The caller must
+// hold r.mu.
+func (r *repository) checkDurable() {
+	synced := r.files.CrashClone(vfs.Survival{})
+	for _, b := range r.listBackups(synced) {
+		_, err := synced.Stat(repositoryPath + "/manifests/" + b.ID)
+		r.must(err, "a retained backup would not survive a power cut (I36)")
+	}
+}
+
 // checkBackups checks that the retained backups have all their files (I36), and the complete ones
 // all their blobs (I35). Files never change, so unless deep is set, it reads only the packs of new
 // backups. The caller must hold r.mu.

@@ -60,6 +60,10 @@ func (r *repository) mount(files *vfs.Mem) {
 			r.count(countRepositoryCut)
 			r.survivor = files.CrashClone(*randomSurvival())
 		}
+		// A failed sync leaves a file that is visible but not durable, as a crash of its writer would.
+		if op.Kind == vfs.OpSyncDir && r.failing.Load() > 0 && isCommit(path.Base(op.Path)+"/") && rand.N(3) == 0 {
+			return vfs.Fault{Err: syscall.ENOTCONN}
+		}
 		return vfs.Fault{}
 	}}))
 }
@@ -95,6 +99,11 @@ type connection struct {
 	checkpoint interval
 }
 
+// isCommit reports whether a file decides which backups there are.
+func isCommit(name string) bool {
+	return strings.HasPrefix(name, "heads/") || strings.HasPrefix(name, "manifests/")
+}
+
 // call runs do at the file server, unless a fault prevents that.
 func (c *connection) call(ctx context.Context, verb, name string, do func(context.Context) error) error {
 	c.waitIfFrozen(verb + " " + name)
@@ -112,7 +121,7 @@ func (c *connection) call(ctx context.Context, verb, name string, do func(contex
 	if c.process.dead.Load() && !unaware {
 		return syscall.ENOTCONN
 	}
-	if c.failing.Load() > 0 && rand.N(20) == 0 {
+	if c.failing.Load() > 0 && rand.N(50) == 0 {
 		c.count(countFailedCall)
 		return syscall.ENOTCONN
 	}
@@ -120,7 +129,7 @@ func (c *connection) call(ctx context.Context, verb, name string, do func(contex
 	defer c.mu.Unlock()
 	err := do(context.WithoutCancel(ctx))
 	changes := verb == "create" || verb == "delete"
-	commits := strings.HasPrefix(name, "heads/") || strings.HasPrefix(name, "manifests/")
+	commits := isCommit(name)
 	if c.survivor != nil {
 		c.mount(c.survivor)
 		err = syscall.ESTALE
@@ -159,6 +168,7 @@ func (c *connection) CreateExclusive(ctx context.Context, name string, data []by
 				c.count(countStaleHead)
 			}
 			c.checkRetention()
+			c.checkDurable()
 		}
 		return err
 	})

@@ -171,11 +171,11 @@ func (st *site) restoreProcess(id string, powerCuts []int64) {
 		case <-time.After(commandMax):
 			st.failf("the restore of %s does not end", id)
 		}
-		st.logf(m.name, "the restore has ended: %v", err)
 		if p.dead.Load() {
 			st.count(countRestoreCut)
 			continue
 		}
+		st.logf(m.name, "the restore has ended: %v", err)
 		// If the power failed after the last step, the store is no longer empty. It must then be whole.
 		if attempt == 0 || !errs.Is(err, errs.Conflict) {
 			st.must(err, "the restore of "+id)
