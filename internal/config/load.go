@@ -151,13 +151,20 @@ func (c *Config) apply(sources ...source) error {
 		shown := fmt.Sprintf("%q", fmt.Sprint(value))
 		if value == nil {
 			shown = "an empty value"
-		} else if s.secret {
+		} else if s.secret || mayHoldCredentials(shown) {
 			shown = "the value (not shown)"
 		}
 		all = append(all, fmt.Errorf("%s: %s from %s is not allowed%s; allowed: %s", s.key, shown, from, reasonSuffix(err), s.allowed))
 	}
 	c.resolveDataPaths(data, sources)
 	return errors.Join(all...)
+}
+
+// mayHoldCredentials reports whether a value looks like a URL with a password. It does not parse
+// the URL, because the password may be what makes it invalid.
+func mayHoldCredentials(value string) bool {
+	_, rest, _ := strings.Cut(value, "://")
+	return strings.Contains(rest, "@")
 }
 
 // Check returns an error if the setting with the given key does not accept value. The error does
