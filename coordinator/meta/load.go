@@ -59,9 +59,14 @@ func (t *txn) disturbsLoad() bool {
 	return len(t.c.Session) > 0
 }
 
-// readsObjects reports whether a query could make a client believe that its objects are gone.
-func readsObjects(q *metapb.Query) bool {
-	switch q.GetQ().(type) {
+// looksEmptyTo reports whether a query could make a client believe that its objects are gone.
+func (v *view) looksEmptyTo(query *metapb.Query) bool {
+	switch q := query.GetQ().(type) {
+	case *metapb.Query_GetBucket:
+		row, _ := v.bucket(q.GetBucket.GetName())
+		return row == nil
+	case *metapb.Query_ListBuckets: // the store's own workers list the buckets of all owners
+		return q.ListBuckets.GetOwner() != ""
 	case *metapb.Query_GetObject, *metapb.Query_GetObjects, *metapb.Query_ListObjects, *metapb.Query_ListVersions,
 		*metapb.Query_GetUpload, *metapb.Query_ListParts, *metapb.Query_ListUploads:
 		return true

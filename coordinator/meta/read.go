@@ -61,7 +61,7 @@ func (v *view) stale(caller *metapb.CallerRef) (bool, error) {
 }
 
 func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
-	if v.m.Cluster().GetLoading() && readsObjects(query) {
+	if v.m.Cluster().GetLoading() && v.looksEmptyTo(query) {
 		return nil, refuseWhileLoading()
 	}
 	a := &metapb.Answer{Index: v.s.Index}
