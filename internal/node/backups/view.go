@@ -126,6 +126,9 @@ func (m *readOnlyMetadata) Read(_ context.Context, q *metapb.Query) (*metapb.Ans
 	if list := q.GetListBuckets(); list != nil {
 		list.Owner = "" // the buckets of all accounts
 	}
+	if usage := q.GetUsage(); usage != nil {
+		usage.Account = "" // and their quotas
+	}
 	return m.machine.Read(&metapb.Query{Q: q.Q, Asker: &metapb.Asker{Level: meta.Level}})
 }
 
