@@ -125,7 +125,7 @@ func TestImportedUsersFollow(t *testing.T) {
 
 func TestImportedUsersFollowFromMinIO(t *testing.T) {
 	t.Parallel()
-	testImportedUsersFollow(t, storePair{startMinIO(t), harness.Start(t, harness.Options{})})
+	testImportedUsersFollow(t, storePair{harness.StartMinIO(t), harness.Start(t, harness.Options{})})
 }
 
 func testImportedUsersFollow(t *testing.T, s storePair) {

@@ -21,34 +21,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/gateway/minioadmin"
-	"minikv/internal/testenv"
 )
-
-// startMinIO starts a real MinIO server for the test. The script .ci/run installs its binary.
-func startMinIO(t *testing.T, env ...string) *harness.Node {
-	t.Helper()
-	bin := testenv.Need(t, "minio")
-	addr := harness.FreePort(t)
-	cmd := exec.Command(bin, "server", t.TempDir(), "--quiet", "--address", addr, "--console-address", harness.FreePort(t))
-	cmd.Env = []string{
-		"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + harness.RootUser, "MINIO_ROOT_PASSWORD=" + harness.RootPassword,
-		// The unreachable proxy keeps MinIO from contacting other hosts.
-		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "HTTPS_PROXY=http://127.0.0.1:9",
-	}
-	cmd.Env = append(cmd.Env, env...)
-	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	n := &harness.Node{S3: "http://" + addr}
-	harness.Eventually(t, 3*time.Minute, "MinIO", func() error {
-		_, err := n.AWS().ListBuckets(t.Context(), &s3.ListBucketsInput{})
-		return err
-	})
-	return n
-}
 
 // admin returns a client for MinIO's admin API on the node, with root's credentials.
 func admin(n *harness.Node) *minioadmin.Client {
@@ -101,7 +74,7 @@ func setVersioning(t *testing.T, c *s3.Client, bucket string, to types.BucketVer
 // are all imported from a real MinIO server, and that buckets can be exported back to it.
 func TestImportFromMinIO(t *testing.T) {
 	t.Parallel()
-	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
+	s := storePair{harness.StartMinIO(t), harness.Start(t, harness.Options{})}
 	there, here, ctx := s.from.AWS(harness.Retries), s.to.AWS(harness.Retries), t.Context()
 	for _, name := range []string{"plain", "history", "suspended"} {
 		_, err := there.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &name})
@@ -252,7 +225,7 @@ func requireLockedBucket(t *testing.T, c *s3.Client, until time.Time) {
 // to minikv before their data is copied.
 func TestMovingFromMinIO(t *testing.T) {
 	t.Parallel()
-	s := storePair{startMinIO(t), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
+	s := storePair{harness.StartMinIO(t), harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}})}
 	there, here, ctx := s.from.AWS(harness.Retries), s.to.AWS(harness.Retries), t.Context()
 	bucket, first := s.from.Bucket(t), "first"
 	fillPlain(t, there, bucket, 60, "", types.StorageClassReducedRedundancy)

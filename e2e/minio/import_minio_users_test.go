@@ -20,7 +20,7 @@ import (
 // keys, and have the same permissions in minikv as in MinIO.
 func TestUsersFromMinIO(t *testing.T) {
 	t.Parallel()
-	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
+	s := storePair{harness.StartMinIO(t), harness.Start(t, harness.Options{})}
 	ctx := t.Context()
 	secret := func(user string) string { return user + "-secret-1" }
 	allow := func(actions, resource, more string) json.RawMessage {

@@ -367,7 +367,7 @@ func TestImportOfProperties(t *testing.T) {
 // meaning of bucket policies, and an export to a MinIO server that cannot encrypt.
 func TestImportOfSettingsFromMinIO(t *testing.T) {
 	t.Parallel()
-	s := storePair{startMinIO(t), harness.Start(t, harness.Options{})}
+	s := storePair{harness.StartMinIO(t), harness.Start(t, harness.Options{})}
 	there, here := rawClient{t, s.from}, rawClient{t, s.to}
 	// Proxies replace the Server header, so that the import cannot use it to recognize MinIO or
 	// minikv.

@@ -61,7 +61,7 @@ func (s ldapStore) accessOfAll() map[string]string {
 func TestLDAPLikeMinIO(t *testing.T) {
 	t.Parallel()
 	directory := harness.StartSlapd(t)
-	real := newLDAPStore(t, startMinIO(t, minioLDAPVariables(directory)...))
+	real := newLDAPStore(t, harness.StartMinIO(t, minioLDAPVariables(directory)...))
 	own := newLDAPStore(t, harness.Start(t, harness.Options{Wrap: func(cmd *exec.Cmd) {
 		flag := func(name string) string { return cmd.Args[slices.Index(cmd.Args, name)+1] }
 		cmd.Env = append(append(cmd.Env, "MINIKV_REST="+flag("--rest")), minioLDAPVariables(directory)...)

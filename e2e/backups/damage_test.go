@@ -1,0 +1,75 @@
+//go:build e2e
+
+package backups
+
+import (
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/ops"
+)
+
+func flipByte(name string) error {
+	content, err := os.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	content[len(content)/2] ^= 1
+	return os.WriteFile(name, content, 0o600)
+}
+
+// largestIn returns the name of the largest file in a folder of the repository.
+func (r repository) largestIn(folder string) string {
+	files := filesIn(r.t, filepath.Join(r.url, folder))
+	return path.Join(folder, slices.MaxFunc(slices.Collect(maps.Keys(files)), func(a, b string) int { return len(files[a]) - len(files[b]) }))
+}
+
+// checkDamage damages one file in a folder, and follows the damage until a backup has healed it.
+func checkDamage(t *testing.T, folder string, damage func(name string) error) {
+	t.Parallel()
+	r := inDirectory(t)
+	n := r.newStore()
+	putMany(t, n, "data", 1, 100_000)
+	put(t, n, "data", "inline", []byte("needs no pack"))
+	want := objectsIn(t, n, "data")
+	backUp(t, n)
+	name := r.largestIn(folder)
+	require.NoError(t, damage(filepath.Join(r.url, name)))
+
+	before, data := filesIn(t, r.url), filepath.Join(t.TempDir(), "data")
+	report := r.offline(8, "repo", "verify", "--deep").Out
+	require.Contains(t, report, folder+"/")
+	switch folder {
+	case "packs":
+		for _, text := range []string{report, r.offline(8, "restore", "--data", data).Err} {
+			require.Contains(t, text, `"0" of bucket data`)
+			require.NotContains(t, text, `"inline" of bucket data`)
+		}
+		restored := r.serve(data)
+		awaitProblem(t, restored, ops.ProblemDataLost)
+		require.Equal(t, want["inline"], describeObject(t, restored.AWS(), "data", "inline", nil))
+	case "manifests", "metadata":
+		require.Contains(t, report, "cannot be restored")
+		require.Contains(t, r.offline(1, "restore", "--data", data).Err, name)
+		require.NoDirExists(t, data)
+	default:
+		require.Equal(t, want, objectsIn(t, r.serve(r.restore()), "data"))
+	}
+	require.True(t, maps.Equal(before, filesIn(t, r.url)))
+
+	if folder == "heads" {
+		require.Contains(t, run(t, n, 1, "repo", "backup").Err, "minikv repo adopt")
+		run(t, n, 0, "repo", "adopt")
+	}
+	backUp(t, n, "--check", "--drop-damaged")
+	r.offline(0, "repo", "verify", "--deep")
+	run(t, n, 0, "status")
+}
+
+func TestDamagedPackIsReportedAndHealed(t *testing.T) { checkDamage(t, "packs", flipByte) }

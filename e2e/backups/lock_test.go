@@ -1,0 +1,47 @@
+//go:build e2e
+
+package backups
+
+import (
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+)
+
+func targetVersions(t *testing.T, server *harness.Node, folder string) []types.ObjectVersion {
+	page, err := server.AWS().ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: new(targetBucket), Prefix: new("store/" + folder)})
+	require.NoError(t, err)
+	return page.Versions
+}
+
+func checkLockedBackupSurvives(t *testing.T, server *harness.Node) {
+	r, c := onServer(t, server, true), server.AWS()
+	n := r.newStore("--backup.lock=1h", "--backup.keep=last=1")
+	putMany(t, n, "data", 3, 100_000)
+	want, first := objectsIn(t, n, "data"), backUp(t, n).Backup
+	require.Greater(t, time.Until(*first.LockedUntil), time.Hour)
+	put(t, n, "data", "0", harness.ForVolumes("overwritten"))
+	backUp(t, n) // the first backup expires
+	for _, v := range targetVersions(t, server, "") {
+		_, err := c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: new(targetBucket), Key: v.Key, VersionId: v.VersionId, BypassGovernanceRetention: new(true)})
+		require.Error(t, err, *v.Key)
+		require.NoError(t, harness.PutKey(t.Context(), c, targetBucket, *v.Key, make([]byte, *v.Size)))
+		remove(t, server, targetBucket, *v.Key)
+	}
+	require.Empty(t, harness.ListKeys(t, c, targetBucket))
+	r.offline(0, "repo", "verify", "--deep")
+	require.Zero(t, backUp(t, n).CopiedBlobs)
+	require.Equal(t, first.ID, r.list("--all")[0].ID)
+	require.NoError(t, harness.PutKey(t.Context(), c, targetBucket, "store/heads/0000009999", []byte("not a head")))
+	require.Equal(t, want, objectsIn(t, r.serve(r.restore("--backup", first.ID)), "data"))
+}
+
+func TestLockedBackupSurvivesDeletionOfEverything(t *testing.T) {
+	t.Parallel()
+	checkLockedBackupSurvives(t, startServer(t))
+}
