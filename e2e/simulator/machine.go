@@ -156,11 +156,13 @@ func (p *process) adjustVolume(c *volume.Config) {
 	c.Store.ScrubRate = 64 << 10
 }
 
+var clusterSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}}
+
 // adjustGateway gives a cluster a fixed key for its key ring. Deriving the key from the cluster
 // secret would take most of the CPU time of a start.
 func (p *process) adjustGateway(o *gateway.Options) {
 	if p.machine.site.clustered() {
-		o.RingSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}}
+		o.RingSlots = clusterSlots
 	}
 }
 

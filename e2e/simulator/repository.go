@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"minikv/gateway/keyring"
 	"minikv/internal/node/backups"
 	"minikv/internal/pace"
 	"minikv/internal/repo/target"
@@ -80,6 +81,11 @@ func (p *process) adjustBackups(o *backups.Options) {
 		o.Access.FS, o.KeyMemory = r.mounted, 32
 		o.PackBytes, o.PassTime = r.plan.backups.packBytes, r.plan.backups.passTime
 		o.Wrap = func(t target.Target) target.Target { return &connection{Target: t, repository: r, process: p} }
+	}
+	// A backup can begin before the gateway, which has the key of adjustGateway, has started.
+	if p.machine.site.clustered() {
+		ring := keyring.New(nil, clusterSlots...)
+		o.Ring = func() *keyring.Ring { return ring }
 	}
 }
 
