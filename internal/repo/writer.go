@@ -3,6 +3,7 @@ package repo
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -115,6 +116,23 @@ func (w *Writer) CheckPacks(ctx context.Context, percent int) error {
 			return err
 		}
 		w.catalog.Checked = pack.Name
+	}
+	if percent == 100 && w.o.DropDamaged {
+		return w.checkRemaining(ctx)
+	}
+	return nil
+}
+
+// checkRemaining reads the files that have not been checked yet. A backup could otherwise not be
+// dropped for damage in a file that the new one does not reuse.
+func (w *Writer) checkRemaining(ctx context.Context) error {
+	for _, name := range slices.Sorted(maps.Keys(w.state.files)) {
+		_, checked := w.damaged[name]
+		if !checked && (isIn(packsFolder, name) || isIn(catalogFolder, name) || isIn(metadataFolder, name)) {
+			if err := w.check(ctx, File{Name: name, Size: w.state.files[name]}); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
