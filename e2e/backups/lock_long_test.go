@@ -9,15 +9,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/e2e/harness" //ci:part backups
-	//ci:part backups
+	"minikv/e2e/harness"
 )
 
+//ci:part backups
 func TestLockedBackupSurvivesOnMinIO(t *testing.T) {
 	t.Parallel()
 	checkLockedBackupSurvives(t, harness.StartMinIO(t))
 }
 
+//ci:part backups
 func TestExpiredFilesAreDeletedWhenTheirLockEnds(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) *harness.Node{"minikv": startServer, "MinIO": func(t *testing.T) *harness.Node { return harness.StartMinIO(t) }} {

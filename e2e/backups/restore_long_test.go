@@ -9,9 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/e2e/harness" //ci:part backups
+	"minikv/e2e/harness"
 )
 
+//ci:part backups
 func TestClusterIsRestoredOntoSeveralDisks(t *testing.T) {
 	t.Parallel()
 	r := inDirectory(t)
