@@ -21,10 +21,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/ops" // TestBackupUnderLoadIsOneState tries to break I35. A client overwrites keys in turn with rising
-	// numbers, so every state of the bucket has consecutive numbers.
+	"minikv/internal/ops"
 )
 
+// TestBackupUnderLoadIsOneState tries to break I35. A client overwrites keys in turn with rising
+// numbers, so every state of the bucket has consecutive numbers.
 func TestBackupUnderLoadIsOneState(t *testing.T) {
 	t.Parallel()
 	const keys = 16

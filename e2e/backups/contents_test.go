@@ -22,10 +22,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/ops" // This file fills stores, and describes what they contain.
-	// Objects whose keys end in "sse-c" are encrypted with this key.
+	"minikv/internal/ops"
 )
 
+// This file fills stores, and describes what they contain.
+
+// Objects whose keys end in "sse-c" are encrypted with this key.
 var (
 	customerKey    = base64.StdEncoding.EncodeToString(harness.Noise(7, 32))
 	customerKeyMD5 = base64.StdEncoding.EncodeToString(new(md5.Sum(harness.Noise(7, 32)))[:])

@@ -18,9 +18,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/e2e/harness" // proxy forwards requests to an S3 server, counts them, and can hold some back.
+	"minikv/e2e/harness"
 )
 
+// proxy forwards requests to an S3 server, counts them, and can hold some back.
 type proxy struct {
 	url      string
 	requests atomic.Int64

@@ -14,9 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/ops" // view runs minikv repo serve, and returns its address and its key.
+	"minikv/internal/ops"
 )
 
+// view runs minikv repo serve, and returns its address and its key.
 func (r repository) view() (*harness.Node, accessKey) {
 	cmd, scratch := r.command("repo", "serve", "--json"), r.t.TempDir()
 	cmd.Env = append(cmd.Env, "TMPDIR="+scratch)
