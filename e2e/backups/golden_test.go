@@ -16,14 +16,13 @@ import (
 	"minikv/e2e/harness"
 )
 
-// new format adds a repository and never replaces one.
-// the result of versionsIn, by the backup's ID
 var addGolden = flag.String("golden.add", "", "write a new golden repository with this name into testdata")
 
 // golden describes a repository in testdata. Every later version must be able to restore it, so a
+// new format adds a repository and never replaces one.
 type golden struct {
 	User    accessKey
-	Backups map[string]map[string]string
+	Backups map[string]map[string]string // the result of versionsIn, by the backup's ID
 }
 
 func writeGolden(t *testing.T, dir string) {
