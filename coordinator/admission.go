@@ -64,6 +64,8 @@ func admissionOf(c *metapb.Command) admission {
 	case *metapb.Command_ChangeIdentity, *metapb.Command_SetBucketConfig, *metapb.Command_PutAcl, *metapb.Command_SetRing:
 		return metered
 
+	case *metapb.Command_SetConversion, *metapb.Command_MoveRuns: // a conversion watches the free space itself
+		return admitted
 	case *metapb.Command_SetPair:
 		return admitted
 	case *metapb.Command_AmendReplica:

@@ -18,6 +18,7 @@ import (
 	"minikv/gateway/callers"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/console"
+	"minikv/gateway/internal/convert"
 	"minikv/gateway/internal/feed"
 	"minikv/gateway/internal/notify"
 	"minikv/gateway/internal/replication"
@@ -57,6 +58,7 @@ type Gateway struct {
 	s3Watches, restWatches *watch.Port // nil without the gateway role
 
 	replication *replication.Service
+	converter   *convert.Converter
 	operations  ops.Caller // runs the operations of the admin API; may be nil
 
 	serving sync.WaitGroup // counts the accept loops

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"slices"
 
 	"minikv/gateway/internal/adminops"
 	"minikv/internal/ops"
@@ -21,12 +22,13 @@ func (g *Gateway) objectOperations() *ObjectOperations {
 // Operations returns the admin operations that the gateway implements. Call it from Backend.Attach,
 // or later.
 func (g *Gateway) Operations() []ops.Handler {
-	return append(g.objectOperations().Handlers(), g.replication.Operations()...)
+	return slices.Concat(g.objectOperations().Handlers(), g.replication.Operations(), g.converter.Operations())
 }
 
 // AddStatusNotes adds the gateway's notes, such as refused access log deliveries, to the response
 // of the status operation.
 func (g *Gateway) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	st.Notes = append(st.Notes, g.AccessLogs.Refusals()...)
+	st.Notes = append(st.Notes, g.converter.Notes()...)
 	g.objectOperations().AddNotes(ctx, st)
 }

@@ -10,6 +10,7 @@ import (
 	"minikv/gateway/accesslog"
 	"minikv/gateway/door"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/convert"
 	"minikv/gateway/internal/feed"
 	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/watch"
@@ -55,6 +56,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 		Root: opt.Accounts.Root().CanonicalID, Region: opt.Region,
 	})
 	g.onClose(g.replication.Close)
+	g.converter = convert.New(meta, g.Objects, backend.Operations, opt.WorkerInterval)
 
 	g.AccessLogs = accesslog.New(accesslog.Config{Objects: g.Objects, Accounts: directory, Every: opt.LogInterval, Log: g.log.Named("access-logs")})
 	g.onClose(g.AccessLogs.Close)
@@ -106,7 +108,9 @@ func (g *Gateway) runWorkers(ctx context.Context) {
 	}
 	worker.Run(ctx, worker.Config{
 		Meta: g.Origins, Node: g.opt.Node, Every: g.opt.WorkerInterval, Log: g.log.Named("workers"),
-		Tasks: []worker.Task{g.Objects.Mover(), g.feed.Task(g.notify.Kind()), g.feed.Task(g.replication.Kind()), g.Identities.LDAPTask()},
+		Tasks: []worker.Task{
+			g.Objects.Mover(), g.converter.Task(), g.feed.Task(g.notify.Kind()), g.feed.Task(g.replication.Kind()), g.Identities.LDAPTask(),
+		},
 	})
 }
 

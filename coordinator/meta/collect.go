@@ -3,6 +3,7 @@ package meta
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
@@ -146,6 +147,9 @@ func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 			return err
 		}
 		t.countStripes(run.Run, -1)
+		for base := range slices.Chunk(run.Predecessors, idLen) {
+			t.remove(successorKey(base))
+		}
 		t.remove(queueKey(k))
 		t.remove(runKey(row.Run.Base))
 		t.stats.queued--

@@ -37,6 +37,7 @@ import (
 //	 y | body id (16)                                BodyRow
 //	 p | body id (16) | part number (4)              PartRow
 //	 r | run base (16)                               RunRow
+//	 1 | run base (16)                               run base      the run that has replaced a converted one
 //	 i | version (12)                                InlineRow     bytes of a small object, by its first version
 //	 W | version (12)                                StagedRow     inline bytes that wait to be moved to volumes
 //	 f | last version (12) | first version (12)      MovedRow      the runs that the mover has put them in
@@ -49,6 +50,7 @@ import (
 //	Expiry and background work
 //	 X | due, ms (8) | version (12)                  DueRow        objects with a time to live; see also pairDueKey
 //	 L |                                             WalkRow       progress of the lifecycle walk
+//	 2 |                                             ConversionRow
 //	 j | bucket id (8), or zeros | name              WorkerRow     background tasks of gateways
 //
 //	Soft delete
@@ -140,6 +142,8 @@ const (
 	tableParked        = 'F'
 	tableLanes         = 'z'
 	tableTimelines     = '0'
+	tableSuccessors    = '1'
+	tableConversion    = '2'
 )
 
 // Lengths of the IDs and numbers in keys, in bytes.

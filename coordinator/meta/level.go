@@ -25,7 +25,7 @@ import (
 //	15 recovery from lost disks; histories count shared bytes once
 //	16 histories include the configuration of buckets; purges of single keys; timelines
 //	17 passwords; users and groups of an LDAP directory; filters of restores
-//	18 restores from a backup repository
+//	18 restores from a backup repository; conversions between pools
 const Level = object.LevelLoad
 
 // LevelOf returns the format level that a command needs, which is the highest needs_level in

@@ -82,6 +82,8 @@ func Weight(c *metapb.Command) int {
 		return len(op.Expire.GetItems())
 	case *metapb.Command_MoveStaged:
 		return len(op.MoveStaged.GetItems())
+	case *metapb.Command_MoveRuns:
+		return 1 + len(op.MoveRuns.GetMoves())
 	case *metapb.Command_PutBack:
 		return len(op.PutBack.GetItems())
 	case *metapb.Command_SaveVersions:

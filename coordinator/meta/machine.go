@@ -340,6 +340,10 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.advanceWorker(op.AdvanceWorker, res)
 	case *metapb.Command_MoveStaged:
 		return t.moveStaged(op.MoveStaged, res)
+	case *metapb.Command_SetConversion:
+		return t.setConversion(op.SetConversion)
+	case *metapb.Command_MoveRuns:
+		return t.moveRuns(op.MoveRuns, res)
 	case *metapb.Command_ParkChange:
 		return t.parkChange(op.ParkChange)
 	case *metapb.Command_UpdateReplication:

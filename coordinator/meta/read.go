@@ -130,6 +130,14 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		r, err := v.runStates(q.RunStates)
 		a.A = &metapb.Answer_RunStates{RunStates: r}
 		return a, err
+	case *metapb.Query_Convertible:
+		r, err := v.convertible(q.Convertible)
+		a.A = &metapb.Answer_Convertible{Convertible: r}
+		return a, err
+	case *metapb.Query_Successor:
+		r, err := v.successor(q.Successor.GetBase())
+		a.A = &metapb.Answer_Successor{Successor: r}
+		return a, err
 	case *metapb.Query_Layout:
 		r, err := v.layout()
 		a.A = &metapb.Answer_Layout{Layout: r}

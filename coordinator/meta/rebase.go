@@ -109,7 +109,7 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 		err = pauseExpiry(db, b)
 	}
 	if err == nil {
-		err = releaseWorkers(db, b)
+		err = cmp.Or(releaseWorkers(db, b), pauseConversion(db, b))
 	}
 	if err == nil {
 		err = cmp.Or(endTimeline(db, b), rebasePairs(db, b, id, epoch<<entriesBits))

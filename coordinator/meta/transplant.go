@@ -47,8 +47,8 @@ func Transplant(ctx context.Context, db *kv.DB, to Destination) error {
 			err = scanTable(db, []byte{table}, t.rewrite)
 		}
 	}
-	// Table f only serves reads that were in flight.
-	for _, table := range []byte{tableMoved, tableMissing, tableMissingCounts, tableRebalance, tablePools, tableVolumes, tableShards} {
+	// The first two tables only serve reads that were in flight.
+	for _, table := range []byte{tableMoved, tableSuccessors, tableMissing, tableMissingCounts, tableRebalance, tablePools, tableVolumes, tableShards} {
 		err = cmp.Or(err, t.b.DeleteRange([]byte{table}, []byte{table + 1}))
 	}
 	for _, row := range to.Ring {

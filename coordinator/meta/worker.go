@@ -89,13 +89,19 @@ func (t *txn) storeWorker(row *metapb.WorkerRow, res *metapb.Result) error {
 }
 
 // workers returns the workers of a bucket, or all workers if bucket is empty. The answer also has
-// the counters of staged objects, which show whether the mover has work.
+// the counters of staged objects and the conversion, which show whether their workers have work.
 func (v *view) workers(bucket []byte) (*metapb.WorkersAnswer, error) {
 	stats := new(metapb.StatsAnswer)
 	if _, err := load(v.s, statsKey, stats); err != nil {
 		return nil, err
 	}
 	a := &metapb.WorkersAnswer{StagedObjects: stats.StagedObjects, StagedBytes: stats.StagedBytes}
+	conversion := new(metapb.ConversionRow)
+	if found, err := load(v.s, conversionKey, conversion); err != nil {
+		return nil, err
+	} else if found {
+		a.Conversion = conversion
+	}
 	return a, scanTable(v.s, tableKey(tableWorkers, bucket), func(_, value []byte) (bool, error) {
 		row := new(metapb.WorkerRow)
 		a.Workers = append(a.Workers, row)

@@ -90,6 +90,7 @@ func (x *adminSuite) pools(t *testing.T) {
 	}
 	do(t, x.site, ops.PoolAdd, &ops.PoolAddRequest{Code: "4+2"})
 	require.Equal(t, []string{"replicas", "4+2"}, codes())
+	x.convertAndBack(t)
 	do(t, x.site, ops.PoolRemove, &ops.PoolRemoveRequest{Code: "4+2"})
 	require.Equal(t, []string{"replicas"}, codes())
 
@@ -163,4 +164,22 @@ func (x *adminSuite) rebalance(t *testing.T, empty uint32) {
 	do(t, x.site, ops.RebalanceStart, nil)
 	require.EqualValues(t, 1<<30, x.awaitMoves(t).LimitBytes)
 	require.NotZero(t, shards())
+}
+
+// convertAndBack moves an object into the pool 4+2 and out of it again.
+func (x *adminSuite) convertAndBack(t *testing.T) {
+	const bucket = "converted"
+	createBucket(t, x.s3, bucket)
+	put(t, x.s3, bucket, "key", bodyOf(1<<20))
+	for _, code := range []string{"4+2", "replicas"} {
+		do(t, x.site, ops.StorageSet, &ops.StorageSetRequest{Bucket: bucket, Code: code})
+		require.EqualValues(t, 1<<20, do(t, x.site, ops.ConvertPlan, &ops.ConvertPlanRequest{Bucket: bucket}).Bytes)
+		doOnce(t, x.site, ops.ConvertStart, &ops.ConvertStartRequest{Bucket: bucket, NoBackup: true, BytesPerSecond: 1})
+		require.Equal(t, ops.ConvertPaused, do(t, x.site, ops.ConvertPause, nil).State)
+		do(t, x.site, ops.ConvertResume, &ops.ConvertResumeRequest{BytesPerSecond: new(uint64)})
+		await(t, x.site, ops.ConvertStatus, nil, func(a *ops.ConvertStatusAnswer) bool { return a.State == ops.ConvertDone })
+		require.Equal(t, code, only(t, do(t, x.site, ops.StorageUsage, &ops.StorageUsageRequest{Bucket: bucket}).Pools).Code)
+		require.True(t, bytes.Equal(bodyOf(1<<20), get(t, x.s3, bucket, "key")))
+	}
+	await(t, x.site, ops.PoolList, nil, func(a *ops.PoolListAnswer) bool { return a.Pools[1].Stripes == 0 })
 }

@@ -106,6 +106,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 			Full:          opt.Full,
 			Claimed:       opt.Claimed,
 			Unsynced:      opt.Unsynced,
+			Successor:     successorIn(meta),
 		}),
 	}
 }

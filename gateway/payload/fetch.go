@@ -22,6 +22,23 @@ func (s *Store) fetch(ctx context.Context, p readOp, c *chunk) (*chunk, error) {
 	if p.frames != nil {
 		return c, s.fetchFrames(ctx, p.frames, c.buf[:p.wanted])
 	}
+	named := p.id
+	for p.id = blobIn(s.successors.get(named.Run()), named, p.blob); ; {
+		var err error
+		if c, err = s.fetchBlob(ctx, p, c); err == nil || ctx.Err() != nil || s.opt.Successor == nil {
+			return c, err
+		}
+		// A conversion may have replaced the run, or a restore may have brought it back.
+		failed, successor := p.id, s.opt.Successor(ctx, named.Run())
+		if p.id = blobIn(successor, named, p.blob); p.id == failed {
+			return c, err
+		}
+		s.successors.set(named.Run(), successor)
+	}
+}
+
+// fetchBlob is fetch for one blob, whether or not its run has been replaced.
+func (s *Store) fetchBlob(ctx context.Context, p readOp, c *chunk) (*chunk, error) {
 	t, err := tableOf(s.placement.Layout())
 	if err != nil {
 		return c, err

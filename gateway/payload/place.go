@@ -172,6 +172,9 @@ func (w *Write) choose(t table, b *blob) (*attempt, error) {
 	if a, err := w.chooseStripe(t, b); a != nil || err != nil {
 		return a, err
 	}
+	if w.original != nil && b.shape.Code != 0 {
+		return nil, errs.E("payload.place", errs.Unavailable, "too few volumes of the %v pool are available, or their shards are moving", w.code)
+	}
 	w.mu.Lock()
 	claimed := false
 	for range skipRoundsMax * len(t.l.Shards) {

@@ -124,7 +124,7 @@ func (b *runBlobs) planRead(off, n uint64, limit int) (readOp, error) {
 		return readOp{}, err
 	}
 	blob := min(b.size, b.length-index*b.size) // length of this blob
-	out := readOp{id: id, off: int64(within), blobLen: int(blob)}
+	out := readOp{id: id, off: int64(within), blobLen: int(blob), blob: uint32(index)}
 	n = min(n, blob-within)
 	if b.cipher == nil {
 		n = min(n, uint64(limit))
@@ -140,7 +140,7 @@ func (b *runBlobs) planRead(off, n uint64, limit int) (readOp, error) {
 	n = min(n, uint64(blocks)*block-skip)
 	whole := min((skip+n+block-1)/block*block, blob-first*block)
 	out.off, out.n, out.blobLen = int64(first*blockBytes), int(object.SealedLen(whole)), int(object.SealedLen(blob))
-	out.cipher, out.blob, out.block, out.bufOffset, out.skip, out.wanted = b.cipher, uint32(index), uint32(first), at, int(skip), int(n)
+	out.cipher, out.block, out.bufOffset, out.skip, out.wanted = b.cipher, uint32(first), at, int(skip), int(n)
 	return out, nil
 }
 

@@ -60,7 +60,8 @@ type Store struct {
 
 	wg sync.WaitGroup // tracks calls to volumes that may outlive their write or read
 
-	proximity proximity
+	proximity  proximity
+	successors successors
 
 	suspects expiringSet // volumes that recently responded late
 	stalled  expiringSet // volumes on which the write of a piece recently hung

@@ -13,7 +13,7 @@ func (s *Store) ReadStored(ctx context.Context, id object.BlobID, dst []byte) (e
 	c := s.forceChunk(classFor(len(dst)))
 	for off := 0; off < len(dst) && err == nil; {
 		n := min(len(dst)-off, len(c.buf))
-		if c, err = s.fetch(ctx, readOp{id: id, off: int64(off), n: n, wanted: n, blobLen: len(dst)}, c); err == nil {
+		if c, err = s.fetchBlob(ctx, readOp{id: id, off: int64(off), n: n, wanted: n, blobLen: len(dst)}, c); err == nil {
 			off += copy(dst[off:], c.buf[:n])
 		}
 	}

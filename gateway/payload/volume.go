@@ -47,6 +47,9 @@ type Options struct {
 	// Claimed, if not nil, reports whether a rebuild needs the free space of a volume. New blobs are
 	// written to shards and groups without such a volume, or are refused with errs.StorageFull.
 	Claimed func(volume uint32) bool
+	// Successor, if not nil, returns the run with which a conversion has replaced another one, or nil.
+	// Reads whose blobs are gone continue in that run.
+	Successor func(context.Context, object.RunBase) *metapb.Run
 	// Unsynced accepts blobs that are not synced yet, although the store was created with the fsync
 	// policy "always". It is needed because a single process may be started with a different policy.
 	Unsynced bool

@@ -51,8 +51,9 @@ type Write struct {
 	blobBytes    int
 	size         uint64 // length of the body, or of its compressed stream, before encryption
 	code         object.Code
-	frames       *framer // nil if the body is not compressed
-	inline       []byte  // the whole body, if it is inline
+	frames       *framer     // nil if the body is not compressed
+	original     *metapb.Run // the run that Rewrite copies, or nil
+	inline       []byte      // the whole body, if it is inline
 	cipher       *seal.Cipher
 	cipherParams *metapb.Cipher // stored encryption parameters; nil if not encrypted
 	scratch      [1]byte        // buffer for reading the body's io.EOF
@@ -103,6 +104,11 @@ type lane struct {
 // if r does not have opt.Size bytes. After an error, the blobs are already aborted. After success,
 // the caller must call Commit or Abort, or neither if the outcome of its proposal is unknown (P3).
 func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Write, error) {
+	return s.write(ctx, r, opt, nil)
+}
+
+// write implements Write. If original is not nil, r has the stored bytes of that run; see Rewrite.
+func (s *Store) write(ctx context.Context, r io.Reader, opt WriteOptions, original *metapb.Run) (*Write, error) {
 	const op = "payload.Write"
 	t, err := tableOf(s.placement.Layout())
 	if err != nil {
@@ -112,6 +118,10 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 		s: s, t: t, base: s.bases.next(poolNumber), epoch: t.epoch(), blobBytes: int(t.pool.BlobSize),
 		ctx: ctx, cancel: func() {}, account: opt.Account, interrupt: opt.Interrupt,
 	}
+	if original != nil {
+		blob, _ := object.StoredRun(original)
+		w.original, w.blobBytes = original, int(blob)
+	}
 	if opt.Key != nil {
 		if w.cipherParams, w.cipher, err = opt.Key.New(); err != nil {
 			return nil, errs.Wrap(op, err)
@@ -120,7 +130,7 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 	}
 	if opt.Code.Valid() && layout.Pool(t.l, uint32(opt.Code)) != nil {
 		w.code = opt.Code
-		s.writes.growReserve(2 * (int64(t.pool.BlobSize) + 2*chunkSmall)) // fits a blob and its parity, each rounded up to a chunk
+		s.writes.growReserve(2 * (int64(max(int(t.pool.BlobSize), w.blobBytes)) + 2*chunkSmall)) // fits a blob and its parity, each rounded up to a chunk
 	}
 	if inline := opt.Size >= 0 && opt.Size <= int64(min(opt.InlineMax, w.blobBytes)); t.multiVolume() && !inline {
 		w.ctx, w.cancel = context.WithCancel(ctx)

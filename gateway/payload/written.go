@@ -65,6 +65,9 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 		out.Run.Frames = &metapb.Frames{Length: w.size, BlobSize: uint32(w.blobBytes)}
 		out.Run.Length, out.Run.BlobSize = w.Size(), 0
 	}
+	if o := w.original; o != nil {
+		out.Run.BlobSize, out.Run.Length, out.Run.Cipher, out.Run.Frames = o.BlobSize, o.Length, o.Cipher, o.Frames
+	}
 	var byShard map[uint32]*metapb.ShardWrite
 	if len(w.attempts) > 1 {
 		byShard = make(map[uint32]*metapb.ShardWrite, min(len(w.attempts), len(t.l.Shards)))

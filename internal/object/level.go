@@ -40,3 +40,6 @@ const LevelSignIn = 17
 
 // LevelLoad is the format level of a store into which a backup from a repository is restored.
 const LevelLoad = 18
+
+// LevelConvert is the format level at which existing objects can be moved to other pools.
+const LevelConvert = 18

@@ -4055,11 +4055,14 @@ func (x *DataKeyRow) GetCreatedMs() int64 {
 // RunRow counts the references to a run, and so decides whether its blobs are alive. When the count
 // reaches 0, the run enters the deletion queue, and the count never rises again.
 type RunRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"` // lowest cluster epoch in which one of the run's blobs was prepared
-	Run           *Run                   `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`
-	References    uint64                 `protobuf:"varint,3,opt,name=references,proto3" json:"references,omitempty"`
-	Holds         []*Hold                `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Epoch      uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"` // lowest cluster epoch in which one of the run's blobs was prepared
+	Run        *Run                   `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`
+	References uint64                 `protobuf:"varint,3,opt,name=references,proto3" json:"references,omitempty"`
+	Holds      []*Hold                `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
+	// The bases of the last runs that a conversion has replaced with this one, concatenated. Needs
+	// format level 18.
+	Predecessors  []byte `protobuf:"bytes,5,opt,name=predecessors,proto3" json:"predecessors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4118,6 +4121,13 @@ func (x *RunRow) GetReferences() uint64 {
 func (x *RunRow) GetHolds() []*Hold {
 	if x != nil {
 		return x.Holds
+	}
+	return nil
+}
+
+func (x *RunRow) GetPredecessors() []byte {
+	if x != nil {
+		return x.Predecessors
 	}
 	return nil
 }
@@ -5136,6 +5146,8 @@ type Command struct {
 	//	*Command_SetLock
 	//	*Command_DropUnnamed
 	//	*Command_BeginLoad
+	//	*Command_SetConversion
+	//	*Command_MoveRuns
 	//	*Command_PutDataKey
 	//	*Command_RegisterVolume
 	//	*Command_SetVolumeState
@@ -5605,6 +5617,24 @@ func (x *Command) GetBeginLoad() *BeginLoad {
 	return nil
 }
 
+func (x *Command) GetSetConversion() *SetConversion {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SetConversion); ok {
+			return x.SetConversion
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetMoveRuns() *MoveRuns {
+	if x != nil {
+		if x, ok := x.Op.(*Command_MoveRuns); ok {
+			return x.MoveRuns
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutDataKey() *PutDataKey {
 	if x != nil {
 		if x, ok := x.Op.(*Command_PutDataKey); ok {
@@ -6064,6 +6094,14 @@ type Command_BeginLoad struct {
 	BeginLoad *BeginLoad `protobuf:"bytes,350,opt,name=begin_load,json=beginLoad,proto3,oneof"`
 }
 
+type Command_SetConversion struct {
+	SetConversion *SetConversion `protobuf:"bytes,351,opt,name=set_conversion,json=setConversion,proto3,oneof"`
+}
+
+type Command_MoveRuns struct {
+	MoveRuns *MoveRuns `protobuf:"bytes,352,opt,name=move_runs,json=moveRuns,proto3,oneof"`
+}
+
 type Command_PutDataKey struct {
 	PutDataKey *PutDataKey `protobuf:"bytes,57,opt,name=put_data_key,json=putDataKey,proto3,oneof"`
 }
@@ -6273,6 +6311,10 @@ func (*Command_SetLock) isCommand_Op() {}
 func (*Command_DropUnnamed) isCommand_Op() {}
 
 func (*Command_BeginLoad) isCommand_Op() {}
+
+func (*Command_SetConversion) isCommand_Op() {}
+
+func (*Command_MoveRuns) isCommand_Op() {}
 
 func (*Command_PutDataKey) isCommand_Op() {}
 
@@ -12346,6 +12388,8 @@ type Query struct {
 	//	*Query_Replication
 	//	*Query_Deleted
 	//	*Query_Losses
+	//	*Query_Convertible
+	//	*Query_Successor
 	Q             isQuery_Q `protobuf_oneof:"q"`
 	Asker         *Asker    `protobuf:"bytes,100,opt,name=asker,proto3" json:"asker,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -12731,6 +12775,24 @@ func (x *Query) GetLosses() *LossesQuery {
 	return nil
 }
 
+func (x *Query) GetConvertible() *ConvertibleQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Convertible); ok {
+			return x.Convertible
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetSuccessor() *SuccessorQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Successor); ok {
+			return x.Successor
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetAsker() *Asker {
 	if x != nil {
 		return x.Asker
@@ -12895,6 +12957,14 @@ type Query_Losses struct {
 	Losses *LossesQuery `protobuf:"bytes,155,opt,name=losses,proto3,oneof"`
 }
 
+type Query_Convertible struct {
+	Convertible *ConvertibleQuery `protobuf:"bytes,350,opt,name=convertible,proto3,oneof"`
+}
+
+type Query_Successor struct {
+	Successor *SuccessorQuery `protobuf:"bytes,351,opt,name=successor,proto3,oneof"`
+}
+
 func (*Query_GetBucket) isQuery_Q() {}
 
 func (*Query_ListBuckets) isQuery_Q() {}
@@ -12970,6 +13040,10 @@ func (*Query_Replication) isQuery_Q() {}
 func (*Query_Deleted) isQuery_Q() {}
 
 func (*Query_Losses) isQuery_Q() {}
+
+func (*Query_Convertible) isQuery_Q() {}
+
+func (*Query_Successor) isQuery_Q() {}
 
 // Asker describes the gateway that sends a query. A gateway that omits it is from a release without
 // bucket documents. It would ignore them, so it may not read a bucket that has ever had one.
@@ -13067,6 +13141,8 @@ type Answer struct {
 	//	*Answer_Restores
 	//	*Answer_Diff
 	//	*Answer_Losses
+	//	*Answer_Convertible
+	//	*Answer_Successor
 	//	*Answer_Replication
 	A isAnswer_A `protobuf_oneof:"a"`
 	// True if the permissions of Asker.caller have changed since the gateway read them. The gateway
@@ -13444,6 +13520,24 @@ func (x *Answer) GetLosses() *LossesAnswer {
 	return nil
 }
 
+func (x *Answer) GetConvertible() *ConvertibleAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Convertible); ok {
+			return x.Convertible
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetSuccessor() *Run {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Successor); ok {
+			return x.Successor
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetReplication() *ReplicationAnswer {
 	if x != nil {
 		if x, ok := x.A.(*Answer_Replication); ok {
@@ -13608,6 +13702,14 @@ type Answer_Losses struct {
 	Losses *LossesAnswer `protobuf:"bytes,155,opt,name=losses,proto3,oneof"`
 }
 
+type Answer_Convertible struct {
+	Convertible *ConvertibleAnswer `protobuf:"bytes,350,opt,name=convertible,proto3,oneof"`
+}
+
+type Answer_Successor struct {
+	Successor *Run `protobuf:"bytes,351,opt,name=successor,proto3,oneof"` // has no base if there is no successor
+}
+
 type Answer_Replication struct {
 	Replication *ReplicationAnswer `protobuf:"bytes,230,opt,name=replication,proto3,oneof"`
 }
@@ -13683,6 +13785,10 @@ func (*Answer_Restores) isAnswer_A() {}
 func (*Answer_Diff) isAnswer_A() {}
 
 func (*Answer_Losses) isAnswer_A() {}
+
+func (*Answer_Convertible) isAnswer_A() {}
+
+func (*Answer_Successor) isAnswer_A() {}
 
 func (*Answer_Replication) isAnswer_A() {}
 
@@ -15267,6 +15373,7 @@ type WorkersAnswer struct {
 	Workers       []*WorkerRow           `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
 	StagedObjects uint64                 `protobuf:"varint,2,opt,name=staged_objects,json=stagedObjects,proto3" json:"staged_objects,omitempty"`
 	StagedBytes   uint64                 `protobuf:"varint,3,opt,name=staged_bytes,json=stagedBytes,proto3" json:"staged_bytes,omitempty"`
+	Conversion    *ConversionRow         `protobuf:"bytes,4,opt,name=conversion,proto3" json:"conversion,omitempty"` // unset if no conversion was ever started
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15320,6 +15427,13 @@ func (x *WorkersAnswer) GetStagedBytes() uint64 {
 		return x.StagedBytes
 	}
 	return 0
+}
+
+func (x *WorkersAnswer) GetConversion() *ConversionRow {
+	if x != nil {
+		return x.Conversion
+	}
+	return nil
 }
 
 // StagedQuery pages through the staged objects, oldest first.
@@ -24846,6 +24960,649 @@ func (x *SetStorage) GetSetCompression() bool {
 	return false
 }
 
+// ConversionRow is the state of the last conversion, which rewrites runs in the pools that their
+// storage rules name. See coordinator/meta/convert.go.
+type ConversionRow struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Revision       uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"` // index of the log entry that last changed the row
+	Bucket         string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`      // empty for all buckets
+	Paused         bool                   `protobuf:"varint,3,opt,name=paused,proto3" json:"paused,omitempty"`
+	StartedMs      int64                  `protobuf:"varint,4,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
+	EndedMs        int64                  `protobuf:"varint,5,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0 until a walk has found nothing more to convert
+	Limit          uint64                 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`                    // in bytes per second; 0 means unlimited
+	PlannedBytes   uint64                 `protobuf:"varint,7,opt,name=planned_bytes,json=plannedBytes,proto3" json:"planned_bytes,omitempty"`
+	ConvertedBytes uint64                 `protobuf:"varint,8,opt,name=converted_bytes,json=convertedBytes,proto3" json:"converted_bytes,omitempty"`
+	Walk           *ConversionWalk        `protobuf:"bytes,9,opt,name=walk,proto3" json:"walk,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ConversionRow) Reset() {
+	*x = ConversionRow{}
+	mi := &file_meta_proto_msgTypes[283]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConversionRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConversionRow) ProtoMessage() {}
+
+func (x *ConversionRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[283]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConversionRow.ProtoReflect.Descriptor instead.
+func (*ConversionRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{283}
+}
+
+func (x *ConversionRow) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ConversionRow) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *ConversionRow) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *ConversionRow) GetStartedMs() int64 {
+	if x != nil {
+		return x.StartedMs
+	}
+	return 0
+}
+
+func (x *ConversionRow) GetEndedMs() int64 {
+	if x != nil {
+		return x.EndedMs
+	}
+	return 0
+}
+
+func (x *ConversionRow) GetLimit() uint64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ConversionRow) GetPlannedBytes() uint64 {
+	if x != nil {
+		return x.PlannedBytes
+	}
+	return 0
+}
+
+func (x *ConversionRow) GetConvertedBytes() uint64 {
+	if x != nil {
+		return x.ConvertedBytes
+	}
+	return 0
+}
+
+func (x *ConversionRow) GetWalk() *ConversionWalk {
+	if x != nil {
+		return x.Walk
+	}
+	return nil
+}
+
+// ConversionWalk is one scan of all objects. It counts the stored bytes that it leaves in other
+// pools than their rules name.
+type ConversionWalk struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Cursor          []byte                 `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"` // see ConvertibleQuery
+	Again           bool                   `protobuf:"varint,2,opt,name=again,proto3" json:"again,omitempty"`  // the walk has found work, so another one follows
+	SharedBytes     uint64                 `protobuf:"varint,3,opt,name=shared_bytes,json=sharedBytes,proto3" json:"shared_bytes,omitempty"`
+	HeldBytes       uint64                 `protobuf:"varint,4,opt,name=held_bytes,json=heldBytes,proto3" json:"held_bytes,omitempty"`
+	UnreadableBytes uint64                 `protobuf:"varint,5,opt,name=unreadable_bytes,json=unreadableBytes,proto3" json:"unreadable_bytes,omitempty"`
+	Waiting         string                 `protobuf:"bytes,6,opt,name=waiting,proto3" json:"waiting,omitempty"` // what the worker is waiting for, if anything
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ConversionWalk) Reset() {
+	*x = ConversionWalk{}
+	mi := &file_meta_proto_msgTypes[284]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConversionWalk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConversionWalk) ProtoMessage() {}
+
+func (x *ConversionWalk) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[284]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConversionWalk.ProtoReflect.Descriptor instead.
+func (*ConversionWalk) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{284}
+}
+
+func (x *ConversionWalk) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *ConversionWalk) GetAgain() bool {
+	if x != nil {
+		return x.Again
+	}
+	return false
+}
+
+func (x *ConversionWalk) GetSharedBytes() uint64 {
+	if x != nil {
+		return x.SharedBytes
+	}
+	return 0
+}
+
+func (x *ConversionWalk) GetHeldBytes() uint64 {
+	if x != nil {
+		return x.HeldBytes
+	}
+	return 0
+}
+
+func (x *ConversionWalk) GetUnreadableBytes() uint64 {
+	if x != nil {
+		return x.UnreadableBytes
+	}
+	return 0
+}
+
+func (x *ConversionWalk) GetWaiting() string {
+	if x != nil {
+		return x.Waiting
+	}
+	return ""
+}
+
+// SetConversion starts a new conversion, or changes the current one.
+type SetConversion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Start         bool                   `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
+	Bucket        string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`                                  // used with start
+	PlannedBytes  uint64                 `protobuf:"varint,3,opt,name=planned_bytes,json=plannedBytes,proto3" json:"planned_bytes,omitempty"` // used with start
+	Paused        bool                   `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	Limit         *uint64                `protobuf:"varint,5,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetConversion) Reset() {
+	*x = SetConversion{}
+	mi := &file_meta_proto_msgTypes[285]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetConversion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetConversion) ProtoMessage() {}
+
+func (x *SetConversion) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[285]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetConversion.ProtoReflect.Descriptor instead.
+func (*SetConversion) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{285}
+}
+
+func (x *SetConversion) GetStart() bool {
+	if x != nil {
+		return x.Start
+	}
+	return false
+}
+
+func (x *SetConversion) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *SetConversion) GetPlannedBytes() uint64 {
+	if x != nil {
+		return x.PlannedBytes
+	}
+	return 0
+}
+
+func (x *SetConversion) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *SetConversion) GetLimit() uint64 {
+	if x != nil && x.Limit != nil {
+		return *x.Limit
+	}
+	return 0
+}
+
+// MoveRuns replaces runs with copies in other pools, and records the progress of the conversion. It
+// is answered with a MoveResult.
+type MoveRuns struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"` // the command is refused unless the ConversionRow has it
+	Moves         []*RunMove             `protobuf:"bytes,2,rep,name=moves,proto3" json:"moves,omitempty"`
+	Walk          *ConversionWalk        `protobuf:"bytes,3,opt,name=walk,proto3" json:"walk,omitempty"`
+	End           bool                   `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveRuns) Reset() {
+	*x = MoveRuns{}
+	mi := &file_meta_proto_msgTypes[286]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveRuns) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveRuns) ProtoMessage() {}
+
+func (x *MoveRuns) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[286]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveRuns.ProtoReflect.Descriptor instead.
+func (*MoveRuns) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{286}
+}
+
+func (x *MoveRuns) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *MoveRuns) GetMoves() []*RunMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *MoveRuns) GetWalk() *ConversionWalk {
+	if x != nil {
+		return x.Walk
+	}
+	return nil
+}
+
+func (x *MoveRuns) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+// RunMove replaces one run in one row.
+type RunMove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Row           []byte                 `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`   // key of the ObjectRow or PartRow
+	Base          []byte                 `protobuf:"bytes,2,opt,name=base,proto3" json:"base,omitempty"` // base of the old run
+	Written       *Written               `protobuf:"bytes,3,opt,name=written,proto3" json:"written,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunMove) Reset() {
+	*x = RunMove{}
+	mi := &file_meta_proto_msgTypes[287]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunMove) ProtoMessage() {}
+
+func (x *RunMove) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[287]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunMove.ProtoReflect.Descriptor instead.
+func (*RunMove) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{287}
+}
+
+func (x *RunMove) GetRow() []byte {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *RunMove) GetBase() []byte {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
+func (x *RunMove) GetWritten() *Written {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+// ConvertibleQuery asks for a page of the runs whose blobs are in other pools than their storage
+// rules name.
+type ConvertibleQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"` // empty for all buckets
+	Cursor        []byte                 `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"` // empty for the first page
+	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`  // the page ends once its runs have this size; 0 means no limit
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConvertibleQuery) Reset() {
+	*x = ConvertibleQuery{}
+	mi := &file_meta_proto_msgTypes[288]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConvertibleQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConvertibleQuery) ProtoMessage() {}
+
+func (x *ConvertibleQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[288]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConvertibleQuery.ProtoReflect.Descriptor instead.
+func (*ConvertibleQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{288}
+}
+
+func (x *ConvertibleQuery) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *ConvertibleQuery) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *ConvertibleQuery) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+// ConvertibleAnswer is a page of a ConvertibleQuery.
+type ConvertibleAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Runs  []*Convertible         `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
+	Next  []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // empty after the last page
+	// The bytes of such runs that cannot be converted, because copies share them or a history holds
+	// them. Each reference counts its share.
+	SharedBytes   uint64 `protobuf:"varint,3,opt,name=shared_bytes,json=sharedBytes,proto3" json:"shared_bytes,omitempty"`
+	HeldBytes     uint64 `protobuf:"varint,4,opt,name=held_bytes,json=heldBytes,proto3" json:"held_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConvertibleAnswer) Reset() {
+	*x = ConvertibleAnswer{}
+	mi := &file_meta_proto_msgTypes[289]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConvertibleAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConvertibleAnswer) ProtoMessage() {}
+
+func (x *ConvertibleAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[289]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConvertibleAnswer.ProtoReflect.Descriptor instead.
+func (*ConvertibleAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{289}
+}
+
+func (x *ConvertibleAnswer) GetRuns() []*Convertible {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+func (x *ConvertibleAnswer) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *ConvertibleAnswer) GetSharedBytes() uint64 {
+	if x != nil {
+		return x.SharedBytes
+	}
+	return 0
+}
+
+func (x *ConvertibleAnswer) GetHeldBytes() uint64 {
+	if x != nil {
+		return x.HeldBytes
+	}
+	return 0
+}
+
+// Convertible is a run that only one row refers to, with the pool that its storage rule names.
+type Convertible struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Row           []byte                 `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
+	Run           *Run                   `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`
+	Pool          uint32                 `protobuf:"varint,3,opt,name=pool,proto3" json:"pool,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Convertible) Reset() {
+	*x = Convertible{}
+	mi := &file_meta_proto_msgTypes[290]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Convertible) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Convertible) ProtoMessage() {}
+
+func (x *Convertible) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[290]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Convertible.ProtoReflect.Descriptor instead.
+func (*Convertible) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{290}
+}
+
+func (x *Convertible) GetRow() []byte {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *Convertible) GetRun() *Run {
+	if x != nil {
+		return x.Run
+	}
+	return nil
+}
+
+func (x *Convertible) GetPool() uint32 {
+	if x != nil {
+		return x.Pool
+	}
+	return 0
+}
+
+// SuccessorQuery asks for the run with which a conversion has replaced another.
+type SuccessorQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Base          []byte                 `protobuf:"bytes,1,opt,name=base,proto3" json:"base,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SuccessorQuery) Reset() {
+	*x = SuccessorQuery{}
+	mi := &file_meta_proto_msgTypes[291]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SuccessorQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SuccessorQuery) ProtoMessage() {}
+
+func (x *SuccessorQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[291]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SuccessorQuery.ProtoReflect.Descriptor instead.
+func (*SuccessorQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{291}
+}
+
+func (x *SuccessorQuery) GetBase() []byte {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
 var file_meta_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -25245,14 +26002,15 @@ const file_meta_proto_rawDesc = "" +
 	"\x06sealed\x18\x03 \x01(\fR\x06sealed\x12\x12\n" +
 	"\x04ring\x18\x04 \x01(\rR\x04ring\x12\x1d\n" +
 	"\n" +
-	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\"\x91\x01\n" +
+	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\"\xb5\x01\n" +
 	"\x06RunRow\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x12\x1e\n" +
 	"\n" +
 	"references\x18\x03 \x01(\x04R\n" +
 	"references\x12*\n" +
-	"\x05holds\x18\x04 \x03(\v2\x14.minikv.meta.v1.HoldR\x05holds\"\xda\x01\n" +
+	"\x05holds\x18\x04 \x03(\v2\x14.minikv.meta.v1.HoldR\x05holds\x12\"\n" +
+	"\fpredecessors\x18\x05 \x01(\fR\fpredecessors\"\xda\x01\n" +
 	"\bQueueRow\x12\x1b\n" +
 	"\tqueued_ms\x18\x01 \x01(\x03R\bqueuedMs\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x12\x17\n" +
@@ -25343,7 +26101,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\x87)\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\x96*\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -25396,7 +26154,9 @@ const file_meta_proto_rawDesc = "" +
 	"\bset_lock\x181 \x01(\v2\x17.minikv.meta.v1.SetLockB\x04\x88\xb5\x18\bH\x00R\asetLock\x12F\n" +
 	"\fdrop_unnamed\x183 \x01(\v2\x1b.minikv.meta.v1.DropUnnamedB\x04\x88\xb5\x18\bH\x00R\vdropUnnamed\x12A\n" +
 	"\n" +
-	"begin_load\x18\xde\x02 \x01(\v2\x19.minikv.meta.v1.BeginLoadB\x04\x88\xb5\x18\x12H\x00R\tbeginLoad\x12D\n" +
+	"begin_load\x18\xde\x02 \x01(\v2\x19.minikv.meta.v1.BeginLoadB\x04\x88\xb5\x18\x12H\x00R\tbeginLoad\x12M\n" +
+	"\x0eset_conversion\x18\xdf\x02 \x01(\v2\x1d.minikv.meta.v1.SetConversionB\x04\x88\xb5\x18\x12H\x00R\rsetConversion\x12>\n" +
+	"\tmove_runs\x18\xe0\x02 \x01(\v2\x18.minikv.meta.v1.MoveRunsB\x04\x88\xb5\x18\x12H\x00R\bmoveRuns\x12D\n" +
 	"\fput_data_key\x189 \x01(\v2\x1a.minikv.meta.v1.PutDataKeyB\x04\x88\xb5\x18\tH\x00R\n" +
 	"putDataKey\x12I\n" +
 	"\x0fregister_volume\x18< \x01(\v2\x1e.minikv.meta.v1.RegisterVolumeH\x00R\x0eregisterVolume\x12J\n" +
@@ -25937,7 +26697,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x1d.minikv.meta.v1.BatchOpResultR\aresults\"?\n" +
 	"\rReleaseResult\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\rR\breleased\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\xb8\x12\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\xc0\x13\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -25987,12 +26747,14 @@ const file_meta_proto_rawDesc = "" +
 	"\x04diff\x18\x9a\x01 \x01(\v2\x19.minikv.meta.v1.DiffQueryH\x00R\x04diff\x12E\n" +
 	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationQueryH\x00R\vreplication\x129\n" +
 	"\adeleted\x18\xca\x02 \x01(\v2\x1c.minikv.meta.v1.DeletedQueryH\x00R\adeleted\x126\n" +
-	"\x06losses\x18\x9b\x01 \x01(\v2\x1b.minikv.meta.v1.LossesQueryH\x00R\x06losses\x12+\n" +
+	"\x06losses\x18\x9b\x01 \x01(\v2\x1b.minikv.meta.v1.LossesQueryH\x00R\x06losses\x12E\n" +
+	"\vconvertible\x18\xde\x02 \x01(\v2 .minikv.meta.v1.ConvertibleQueryH\x00R\vconvertible\x12?\n" +
+	"\tsuccessor\x18\xdf\x02 \x01(\v2\x1e.minikv.meta.v1.SuccessorQueryH\x00R\tsuccessor\x12+\n" +
 	"\x05asker\x18d \x01(\v2\x15.minikv.meta.v1.AskerR\x05askerB\x03\n" +
 	"\x01q\"P\n" +
 	"\x05Asker\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\x96\x12\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\x94\x13\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12F\n" +
@@ -26041,6 +26803,8 @@ const file_meta_proto_rawDesc = "" +
 	"\brestores\x18\x99\x01 \x01(\v2\x1e.minikv.meta.v1.RestoresAnswerH\x00R\brestores\x121\n" +
 	"\x04diff\x18\x9a\x01 \x01(\v2\x1a.minikv.meta.v1.DiffAnswerH\x00R\x04diff\x127\n" +
 	"\x06losses\x18\x9b\x01 \x01(\v2\x1c.minikv.meta.v1.LossesAnswerH\x00R\x06losses\x12F\n" +
+	"\vconvertible\x18\xde\x02 \x01(\v2!.minikv.meta.v1.ConvertibleAnswerH\x00R\vconvertible\x124\n" +
+	"\tsuccessor\x18\xdf\x02 \x01(\v2\x13.minikv.meta.v1.RunH\x00R\tsuccessor\x12F\n" +
 	"\vreplication\x18\xe6\x01 \x01(\v2!.minikv.meta.v1.ReplicationAnswerH\x00R\vreplication\x12\x14\n" +
 	"\x05stale\x18d \x01(\bR\x05staleB\x03\n" +
 	"\x01a\"$\n" +
@@ -26160,11 +26924,14 @@ const file_meta_proto_rawDesc = "" +
 	"\x03row\x18\x01 \x01(\v2\x19.minikv.meta.v1.ObjectRowR\x03row\x121\n" +
 	"\x06inline\x18\x02 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\",\n" +
 	"\fWorkersQuery\x12\x1c\n" +
-	"\tbucket_id\x18\xc8\x01 \x01(\fR\bbucketId\"\x8e\x01\n" +
+	"\tbucket_id\x18\xc8\x01 \x01(\fR\bbucketId\"\xcd\x01\n" +
 	"\rWorkersAnswer\x123\n" +
 	"\aworkers\x18\x01 \x03(\v2\x19.minikv.meta.v1.WorkerRowR\aworkers\x12%\n" +
 	"\x0estaged_objects\x18\x02 \x01(\x04R\rstagedObjects\x12!\n" +
-	"\fstaged_bytes\x18\x03 \x01(\x04R\vstagedBytes\"9\n" +
+	"\fstaged_bytes\x18\x03 \x01(\x04R\vstagedBytes\x12=\n" +
+	"\n" +
+	"conversion\x18\x04 \x01(\v2\x1d.minikv.meta.v1.ConversionRowR\n" +
+	"conversion\"9\n" +
 	"\vStagedQuery\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\fR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"d\n" +
@@ -26979,7 +27746,58 @@ const file_meta_proto_rawDesc = "" +
 	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\x06bucket\x125\n" +
 	"\x04rule\x18\x02 \x01(\v2\x1b.minikv.meta.v1.StorageRuleB\x04\x88\xb5\x18\x0eR\x04rule\x12\x1f\n" +
 	"\bset_pool\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\asetPool\x12-\n" +
-	"\x0fset_compression\x18\x04 \x01(\bB\x04\x88\xb5\x18\x0eR\x0esetCompression*9\n" +
+	"\x0fset_compression\x18\x04 \x01(\bB\x04\x88\xb5\x18\x0eR\x0esetCompression\"\xe3\x02\n" +
+	"\rConversionRow\x12 \n" +
+	"\brevision\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x12R\brevision\x12\x1c\n" +
+	"\x06bucket\x18\x02 \x01(\tB\x04\x88\xb5\x18\x12R\x06bucket\x12\x1c\n" +
+	"\x06paused\x18\x03 \x01(\bB\x04\x88\xb5\x18\x12R\x06paused\x12#\n" +
+	"\n" +
+	"started_ms\x18\x04 \x01(\x03B\x04\x88\xb5\x18\x12R\tstartedMs\x12\x1f\n" +
+	"\bended_ms\x18\x05 \x01(\x03B\x04\x88\xb5\x18\x12R\aendedMs\x12\x1a\n" +
+	"\x05limit\x18\x06 \x01(\x04B\x04\x88\xb5\x18\x12R\x05limit\x12)\n" +
+	"\rplanned_bytes\x18\a \x01(\x04B\x04\x88\xb5\x18\x12R\fplannedBytes\x12-\n" +
+	"\x0fconverted_bytes\x18\b \x01(\x04B\x04\x88\xb5\x18\x12R\x0econvertedBytes\x128\n" +
+	"\x04walk\x18\t \x01(\v2\x1e.minikv.meta.v1.ConversionWalkB\x04\x88\xb5\x18\x12R\x04walk\"\xe9\x01\n" +
+	"\x0eConversionWalk\x12\x1c\n" +
+	"\x06cursor\x18\x01 \x01(\fB\x04\x88\xb5\x18\x12R\x06cursor\x12\x1a\n" +
+	"\x05again\x18\x02 \x01(\bB\x04\x88\xb5\x18\x12R\x05again\x12'\n" +
+	"\fshared_bytes\x18\x03 \x01(\x04B\x04\x88\xb5\x18\x12R\vsharedBytes\x12#\n" +
+	"\n" +
+	"held_bytes\x18\x04 \x01(\x04B\x04\x88\xb5\x18\x12R\theldBytes\x12/\n" +
+	"\x10unreadable_bytes\x18\x05 \x01(\x04B\x04\x88\xb5\x18\x12R\x0funreadableBytes\x12\x1e\n" +
+	"\awaiting\x18\x06 \x01(\tB\x04\x88\xb5\x18\x12R\awaiting\"\xbd\x01\n" +
+	"\rSetConversion\x12\x1a\n" +
+	"\x05start\x18\x01 \x01(\bB\x04\x88\xb5\x18\x12R\x05start\x12\x1c\n" +
+	"\x06bucket\x18\x02 \x01(\tB\x04\x88\xb5\x18\x12R\x06bucket\x12)\n" +
+	"\rplanned_bytes\x18\x03 \x01(\x04B\x04\x88\xb5\x18\x12R\fplannedBytes\x12\x1c\n" +
+	"\x06paused\x18\x04 \x01(\bB\x04\x88\xb5\x18\x12R\x06paused\x12\x1f\n" +
+	"\x05limit\x18\x05 \x01(\x04B\x04\x88\xb5\x18\x12H\x00R\x05limit\x88\x01\x01B\b\n" +
+	"\x06_limit\"\xb3\x01\n" +
+	"\bMoveRuns\x12 \n" +
+	"\brevision\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x12R\brevision\x123\n" +
+	"\x05moves\x18\x02 \x03(\v2\x17.minikv.meta.v1.RunMoveB\x04\x88\xb5\x18\x12R\x05moves\x128\n" +
+	"\x04walk\x18\x03 \x01(\v2\x1e.minikv.meta.v1.ConversionWalkB\x04\x88\xb5\x18\x12R\x04walk\x12\x16\n" +
+	"\x03end\x18\x04 \x01(\bB\x04\x88\xb5\x18\x12R\x03end\"t\n" +
+	"\aRunMove\x12\x16\n" +
+	"\x03row\x18\x01 \x01(\fB\x04\x88\xb5\x18\x12R\x03row\x12\x18\n" +
+	"\x04base\x18\x02 \x01(\fB\x04\x88\xb5\x18\x12R\x04base\x127\n" +
+	"\awritten\x18\x03 \x01(\v2\x17.minikv.meta.v1.WrittenB\x04\x88\xb5\x18\x12R\awritten\"X\n" +
+	"\x10ConvertibleQuery\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\"\x9a\x01\n" +
+	"\x11ConvertibleAnswer\x12/\n" +
+	"\x04runs\x18\x01 \x03(\v2\x1b.minikv.meta.v1.ConvertibleR\x04runs\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\fR\x04next\x12!\n" +
+	"\fshared_bytes\x18\x03 \x01(\x04R\vsharedBytes\x12\x1d\n" +
+	"\n" +
+	"held_bytes\x18\x04 \x01(\x04R\theldBytes\"Z\n" +
+	"\vConvertible\x12\x10\n" +
+	"\x03row\x18\x01 \x01(\fR\x03row\x12%\n" +
+	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x12\x12\n" +
+	"\x04pool\x18\x03 \x01(\rR\x04pool\"$\n" +
+	"\x0eSuccessorQuery\x12\x12\n" +
+	"\x04base\x18\x01 \x01(\fR\x04base*9\n" +
 	"\n" +
 	"Versioning\x12\x0f\n" +
 	"\vUNVERSIONED\x10\x00\x12\v\n" +
@@ -27044,7 +27862,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 284)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 293)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -27333,8 +28151,17 @@ var file_meta_proto_goTypes = []any{
 	(*Frames)(nil),                    // 284: minikv.meta.v1.Frames
 	(*StorageRule)(nil),               // 285: minikv.meta.v1.StorageRule
 	(*SetStorage)(nil),                // 286: minikv.meta.v1.SetStorage
-	nil,                               // 287: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	(*descriptorpb.FieldOptions)(nil), // 288: google.protobuf.FieldOptions
+	(*ConversionRow)(nil),             // 287: minikv.meta.v1.ConversionRow
+	(*ConversionWalk)(nil),            // 288: minikv.meta.v1.ConversionWalk
+	(*SetConversion)(nil),             // 289: minikv.meta.v1.SetConversion
+	(*MoveRuns)(nil),                  // 290: minikv.meta.v1.MoveRuns
+	(*RunMove)(nil),                   // 291: minikv.meta.v1.RunMove
+	(*ConvertibleQuery)(nil),          // 292: minikv.meta.v1.ConvertibleQuery
+	(*ConvertibleAnswer)(nil),         // 293: minikv.meta.v1.ConvertibleAnswer
+	(*Convertible)(nil),               // 294: minikv.meta.v1.Convertible
+	(*SuccessorQuery)(nil),            // 295: minikv.meta.v1.SuccessorQuery
+	nil,                               // 296: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	(*descriptorpb.FieldOptions)(nil), // 297: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
@@ -27432,410 +28259,423 @@ var file_meta_proto_depIdxs = []int32{
 	69,  // 92: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
 	70,  // 93: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
 	71,  // 94: minikv.meta.v1.Command.begin_load:type_name -> minikv.meta.v1.BeginLoad
-	59,  // 95: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	112, // 96: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	113, // 97: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	114, // 98: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	115, // 99: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	116, // 100: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	117, // 101: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	119, // 102: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	120, // 103: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	121, // 104: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	118, // 105: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	281, // 106: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	282, // 107: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	122, // 108: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	110, // 109: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	286, // 110: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
-	81,  // 111: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	123, // 112: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	124, // 113: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	125, // 114: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	250, // 115: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	251, // 116: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	252, // 117: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	220, // 118: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	221, // 119: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	223, // 120: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	224, // 121: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	225, // 122: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	227, // 123: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	229, // 124: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	265, // 125: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	266, // 126: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	278, // 127: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
-	274, // 128: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	279, // 129: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
-	33,  // 130: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	37,  // 131: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	60,  // 132: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	58,  // 133: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	41,  // 134: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	72,  // 135: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	72,  // 136: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 137: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	72,  // 138: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	66,  // 139: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	21,  // 140: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	72,  // 141: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	15,  // 142: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	72,  // 143: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	14,  // 144: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 145: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	74,  // 146: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	24,  // 147: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	75,  // 148: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	47,  // 149: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	48,  // 150: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 151: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	281, // 152: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	83,  // 153: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	9,   // 154: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	72,  // 155: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 156: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	249, // 157: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	262, // 158: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
-	72,  // 159: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 160: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	11,  // 161: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 162: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 163: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 164: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 165: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	72,  // 166: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	76,  // 167: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	86,  // 168: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	73,  // 169: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	88,  // 170: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	72,  // 171: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	90,  // 172: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	76,  // 173: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	72,  // 174: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	76,  // 175: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	91,  // 176: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	72,  // 177: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	76,  // 178: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	11,  // 179: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 180: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 181: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	12,  // 182: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 183: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 184: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	73,  // 185: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	76,  // 186: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	72,  // 187: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	76,  // 188: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	93,  // 189: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	72,  // 190: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 191: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	72,  // 192: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 193: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 194: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	72,  // 195: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 196: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 197: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 198: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 199: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 200: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	30,  // 201: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	72,  // 202: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	98,  // 203: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	10,  // 204: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	73,  // 205: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	98,  // 206: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	91,  // 207: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	10,  // 208: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	73,  // 209: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	10,  // 210: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	98,  // 211: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	101, // 212: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	76,  // 213: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	10,  // 214: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	88,  // 215: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	98,  // 216: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	72,  // 217: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	105, // 218: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	76,  // 219: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	106, // 220: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	93,  // 221: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	86,  // 222: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	73,  // 223: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	46,  // 224: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	46,  // 225: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	264, // 226: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
-	124, // 227: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	126, // 228: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	73,  // 229: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	16,  // 230: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	129, // 231: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	131, // 232: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	29,  // 233: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	133, // 234: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	134, // 235: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	38,  // 236: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	40,  // 237: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	39,  // 238: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	51,  // 239: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	48,  // 240: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 241: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	49,  // 242: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	47,  // 243: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	27,  // 244: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	128, // 245: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	222, // 246: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	213, // 247: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	219, // 248: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	10,  // 249: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 250: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	8,   // 251: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	130, // 252: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 253: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	18,  // 254: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	129, // 255: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	132, // 256: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	138, // 257: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	152, // 258: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	154, // 259: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	167, // 260: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	174, // 261: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	176, // 262: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	178, // 263: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	181, // 264: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	183, // 265: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	186, // 266: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	188, // 267: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	191, // 268: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	195, // 269: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	199, // 270: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	197, // 271: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	202, // 272: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	156, // 273: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	139, // 274: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	141, // 275: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	143, // 276: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	148, // 277: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	145, // 278: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	171, // 279: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	150, // 280: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	162, // 281: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	253, // 282: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	255, // 283: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	164, // 284: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	157, // 285: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	104, // 286: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	230, // 287: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	235, // 288: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	237, // 289: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	241, // 290: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	244, // 291: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	267, // 292: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	242, // 293: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	216, // 294: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
-	136, // 295: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	55,  // 296: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	16,  // 297: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	153, // 298: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	155, // 299: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	168, // 300: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	175, // 301: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	177, // 302: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	179, // 303: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	182, // 304: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	185, // 305: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	187, // 306: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	190, // 307: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	194, // 308: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	196, // 309: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	201, // 310: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	198, // 311: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	203, // 312: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	24,  // 313: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	140, // 314: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	142, // 315: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	144, // 316: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	149, // 317: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	146, // 318: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	172, // 319: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	151, // 320: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	163, // 321: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	254, // 322: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	256, // 323: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	165, // 324: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	158, // 325: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	160, // 326: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	233, // 327: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	236, // 328: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	238, // 329: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	243, // 330: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	245, // 331: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	217, // 332: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
-	268, // 333: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	16,  // 334: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	83,  // 335: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	37,  // 336: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	33,  // 337: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 338: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 339: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 340: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 341: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	37,  // 342: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	147, // 343: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	39,  // 344: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	16,  // 345: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	39,  // 346: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	40,  // 347: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	37,  // 348: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	42,  // 349: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	16,  // 350: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	16,  // 351: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	18,  // 352: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	31,  // 353: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	24,  // 354: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	159, // 355: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	24,  // 356: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	5,   // 357: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	16,  // 358: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	161, // 359: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	127, // 360: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	18,  // 361: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	24,  // 362: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	27,  // 363: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	166, // 364: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	24,  // 365: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 366: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	170, // 367: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	169, // 368: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	24,  // 369: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 370: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	173, // 371: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	169, // 372: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	18,  // 373: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	16,  // 374: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 375: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	32,  // 376: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	16,  // 377: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 378: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	31,  // 379: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	16,  // 380: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	180, // 381: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	29,  // 382: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 383: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	31,  // 384: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	4,   // 385: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	184, // 386: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	51,  // 387: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	47,  // 388: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	45,  // 389: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	48,  // 390: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	49,  // 391: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	45,  // 392: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	44,  // 393: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	189, // 394: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	193, // 395: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
-	20,  // 396: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	27,  // 397: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	27,  // 398: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	283, // 399: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	192, // 400: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	16,  // 401: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
-	46,  // 402: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	46,  // 403: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	46,  // 404: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 405: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	200, // 406: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	204, // 407: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	205, // 408: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 409: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 410: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 411: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	9,   // 412: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
-	0,   // 413: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 414: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
-	285, // 415: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
-	208, // 416: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
-	249, // 417: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
-	211, // 418: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
-	206, // 419: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 420: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	206, // 421: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	39,  // 422: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	206, // 423: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	215, // 424: minikv.meta.v1.RestoreSpec.filter:type_name -> minikv.meta.v1.RestoreFilter
-	240, // 425: minikv.meta.v1.LossesAnswer.changes:type_name -> minikv.meta.v1.Change
-	214, // 426: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	218, // 427: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	214, // 428: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	226, // 429: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
-	228, // 430: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	231, // 431: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
-	234, // 432: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	232, // 433: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
-	16,  // 434: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	206, // 435: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	39,  // 436: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	213, // 437: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 438: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	206, // 439: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	83,  // 440: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	214, // 441: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	227, // 442: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	218, // 443: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	240, // 444: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	287, // 445: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	239, // 446: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
-	208, // 447: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
-	219, // 448: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	240, // 449: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 450: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 451: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 452: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	248, // 453: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	72,  // 454: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	246, // 455: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 456: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	247, // 457: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 458: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	83,  // 459: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	257, // 460: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	246, // 461: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	259, // 462: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	260, // 463: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	275, // 464: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
-	263, // 465: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	275, // 466: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
-	261, // 467: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	275, // 468: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
-	261, // 469: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	275, // 470: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
-	27,  // 471: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	261, // 472: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	275, // 473: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
-	2,   // 474: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	269, // 475: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	273, // 476: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	275, // 477: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
-	10,  // 478: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 479: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 480: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	72,  // 481: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	275, // 482: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
-	275, // 483: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
-	72,  // 484: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 485: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	269, // 486: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	277, // 487: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
-	72,  // 488: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	72,  // 489: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	280, // 490: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	285, // 491: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	288, // 492: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	288, // 493: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	494, // [494:494] is the sub-list for method output_type
-	494, // [494:494] is the sub-list for method input_type
-	494, // [494:494] is the sub-list for extension type_name
-	492, // [492:494] is the sub-list for extension extendee
-	0,   // [0:492] is the sub-list for field type_name
+	289, // 95: minikv.meta.v1.Command.set_conversion:type_name -> minikv.meta.v1.SetConversion
+	290, // 96: minikv.meta.v1.Command.move_runs:type_name -> minikv.meta.v1.MoveRuns
+	59,  // 97: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	112, // 98: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	113, // 99: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	114, // 100: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	115, // 101: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	116, // 102: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	117, // 103: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	119, // 104: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	120, // 105: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	121, // 106: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	118, // 107: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	281, // 108: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	282, // 109: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	122, // 110: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	110, // 111: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	286, // 112: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	81,  // 113: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	123, // 114: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	124, // 115: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	125, // 116: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	250, // 117: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	251, // 118: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	252, // 119: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	220, // 120: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	221, // 121: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	223, // 122: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	224, // 123: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	225, // 124: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	227, // 125: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	229, // 126: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	265, // 127: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	266, // 128: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	278, // 129: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	274, // 130: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	279, // 131: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	33,  // 132: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 133: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	60,  // 134: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	58,  // 135: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	41,  // 136: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	72,  // 137: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	72,  // 138: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 139: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	72,  // 140: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	66,  // 141: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	21,  // 142: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	72,  // 143: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	15,  // 144: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	72,  // 145: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	14,  // 146: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 147: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	74,  // 148: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	24,  // 149: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	75,  // 150: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	47,  // 151: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	48,  // 152: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 153: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	281, // 154: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	83,  // 155: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	9,   // 156: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	72,  // 157: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 158: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	249, // 159: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	262, // 160: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	72,  // 161: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 162: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	11,  // 163: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 164: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 165: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 166: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 167: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	72,  // 168: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 169: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	86,  // 170: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	73,  // 171: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	88,  // 172: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	72,  // 173: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	90,  // 174: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	76,  // 175: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	72,  // 176: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 177: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	91,  // 178: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	72,  // 179: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 180: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	11,  // 181: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 182: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 183: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	12,  // 184: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 185: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 186: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	73,  // 187: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	76,  // 188: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	72,  // 189: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 190: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	93,  // 191: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	72,  // 192: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 193: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	72,  // 194: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 195: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 196: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	72,  // 197: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 198: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 199: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 200: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 201: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 202: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 203: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	72,  // 204: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	98,  // 205: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	10,  // 206: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	73,  // 207: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	98,  // 208: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	91,  // 209: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	10,  // 210: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	73,  // 211: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	10,  // 212: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	98,  // 213: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	101, // 214: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	76,  // 215: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	10,  // 216: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	88,  // 217: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	98,  // 218: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	72,  // 219: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	105, // 220: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	76,  // 221: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	106, // 222: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	93,  // 223: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	86,  // 224: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	73,  // 225: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	46,  // 226: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 227: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	264, // 228: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	124, // 229: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	126, // 230: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	73,  // 231: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	16,  // 232: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	129, // 233: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	131, // 234: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	29,  // 235: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	133, // 236: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	134, // 237: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	38,  // 238: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	40,  // 239: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	39,  // 240: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	51,  // 241: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	48,  // 242: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 243: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	49,  // 244: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	47,  // 245: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	27,  // 246: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	128, // 247: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	222, // 248: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	213, // 249: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	219, // 250: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	10,  // 251: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 252: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	8,   // 253: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	130, // 254: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 255: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	18,  // 256: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	129, // 257: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	132, // 258: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	138, // 259: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	152, // 260: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	154, // 261: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	167, // 262: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	174, // 263: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	176, // 264: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	178, // 265: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	181, // 266: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	183, // 267: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	186, // 268: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	188, // 269: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	191, // 270: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	195, // 271: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	199, // 272: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	197, // 273: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	202, // 274: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	156, // 275: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	139, // 276: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	141, // 277: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	143, // 278: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	148, // 279: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	145, // 280: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	171, // 281: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	150, // 282: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	162, // 283: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	253, // 284: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	255, // 285: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	164, // 286: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	157, // 287: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	104, // 288: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	230, // 289: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	235, // 290: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	237, // 291: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	241, // 292: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	244, // 293: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	267, // 294: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	242, // 295: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	216, // 296: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
+	292, // 297: minikv.meta.v1.Query.convertible:type_name -> minikv.meta.v1.ConvertibleQuery
+	295, // 298: minikv.meta.v1.Query.successor:type_name -> minikv.meta.v1.SuccessorQuery
+	136, // 299: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	55,  // 300: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	16,  // 301: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	153, // 302: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	155, // 303: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	168, // 304: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	175, // 305: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	177, // 306: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	179, // 307: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	182, // 308: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	185, // 309: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	187, // 310: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	190, // 311: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	194, // 312: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	196, // 313: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	201, // 314: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	198, // 315: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	203, // 316: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	24,  // 317: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	140, // 318: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	142, // 319: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	144, // 320: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	149, // 321: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	146, // 322: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	172, // 323: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	151, // 324: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	163, // 325: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	254, // 326: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	256, // 327: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	165, // 328: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	158, // 329: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	160, // 330: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	233, // 331: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	236, // 332: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	238, // 333: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	243, // 334: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	245, // 335: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	217, // 336: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
+	293, // 337: minikv.meta.v1.Answer.convertible:type_name -> minikv.meta.v1.ConvertibleAnswer
+	5,   // 338: minikv.meta.v1.Answer.successor:type_name -> minikv.meta.v1.Run
+	268, // 339: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	16,  // 340: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	83,  // 341: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	37,  // 342: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	33,  // 343: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 344: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 345: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 346: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 347: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 348: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	147, // 349: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	39,  // 350: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	16,  // 351: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	39,  // 352: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	40,  // 353: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	37,  // 354: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	42,  // 355: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	16,  // 356: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	16,  // 357: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	18,  // 358: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	31,  // 359: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	24,  // 360: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	159, // 361: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	24,  // 362: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	5,   // 363: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	16,  // 364: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	161, // 365: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	127, // 366: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	18,  // 367: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	24,  // 368: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	27,  // 369: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	287, // 370: minikv.meta.v1.WorkersAnswer.conversion:type_name -> minikv.meta.v1.ConversionRow
+	166, // 371: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	24,  // 372: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 373: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	170, // 374: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	169, // 375: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	24,  // 376: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 377: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	173, // 378: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	169, // 379: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	18,  // 380: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	16,  // 381: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 382: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	32,  // 383: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	16,  // 384: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 385: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	31,  // 386: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	16,  // 387: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	180, // 388: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	29,  // 389: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 390: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	31,  // 391: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	4,   // 392: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	184, // 393: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	51,  // 394: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	47,  // 395: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	45,  // 396: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	48,  // 397: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	49,  // 398: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	45,  // 399: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	44,  // 400: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	189, // 401: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	193, // 402: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
+	20,  // 403: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 404: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 405: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	283, // 406: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	192, // 407: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	16,  // 408: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
+	46,  // 409: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	46,  // 410: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 411: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 412: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	200, // 413: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	204, // 414: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	205, // 415: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 416: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 417: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 418: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	9,   // 419: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
+	0,   // 420: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 421: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
+	285, // 422: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
+	208, // 423: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
+	249, // 424: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
+	211, // 425: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	206, // 426: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 427: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	206, // 428: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	39,  // 429: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	206, // 430: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	215, // 431: minikv.meta.v1.RestoreSpec.filter:type_name -> minikv.meta.v1.RestoreFilter
+	240, // 432: minikv.meta.v1.LossesAnswer.changes:type_name -> minikv.meta.v1.Change
+	214, // 433: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	218, // 434: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	214, // 435: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	226, // 436: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
+	228, // 437: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	231, // 438: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
+	234, // 439: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	232, // 440: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
+	16,  // 441: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	206, // 442: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	39,  // 443: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	213, // 444: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 445: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	206, // 446: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	83,  // 447: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	214, // 448: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	227, // 449: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	218, // 450: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	240, // 451: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	296, // 452: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	239, // 453: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
+	208, // 454: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
+	219, // 455: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	240, // 456: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 457: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 458: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 459: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	248, // 460: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	72,  // 461: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	246, // 462: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 463: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	247, // 464: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 465: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	83,  // 466: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	257, // 467: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	246, // 468: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	259, // 469: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	260, // 470: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	275, // 471: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
+	263, // 472: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	275, // 473: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
+	261, // 474: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	275, // 475: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
+	261, // 476: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	275, // 477: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
+	27,  // 478: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	261, // 479: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	275, // 480: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
+	2,   // 481: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	269, // 482: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	273, // 483: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	275, // 484: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
+	10,  // 485: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 486: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 487: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	72,  // 488: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	275, // 489: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
+	275, // 490: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
+	72,  // 491: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 492: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	269, // 493: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	277, // 494: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
+	72,  // 495: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	72,  // 496: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	280, // 497: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	285, // 498: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	288, // 499: minikv.meta.v1.ConversionRow.walk:type_name -> minikv.meta.v1.ConversionWalk
+	291, // 500: minikv.meta.v1.MoveRuns.moves:type_name -> minikv.meta.v1.RunMove
+	288, // 501: minikv.meta.v1.MoveRuns.walk:type_name -> minikv.meta.v1.ConversionWalk
+	73,  // 502: minikv.meta.v1.RunMove.written:type_name -> minikv.meta.v1.Written
+	294, // 503: minikv.meta.v1.ConvertibleAnswer.runs:type_name -> minikv.meta.v1.Convertible
+	5,   // 504: minikv.meta.v1.Convertible.run:type_name -> minikv.meta.v1.Run
+	297, // 505: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	297, // 506: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	507, // [507:507] is the sub-list for method output_type
+	507, // [507:507] is the sub-list for method input_type
+	507, // [507:507] is the sub-list for extension type_name
+	505, // [505:507] is the sub-list for extension extendee
+	0,   // [0:505] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -27882,6 +28722,8 @@ func file_meta_proto_init() {
 		(*Command_SetLock)(nil),
 		(*Command_DropUnnamed)(nil),
 		(*Command_BeginLoad)(nil),
+		(*Command_SetConversion)(nil),
+		(*Command_MoveRuns)(nil),
 		(*Command_PutDataKey)(nil),
 		(*Command_RegisterVolume)(nil),
 		(*Command_SetVolumeState)(nil),
@@ -27989,6 +28831,8 @@ func file_meta_proto_init() {
 		(*Query_Replication)(nil),
 		(*Query_Deleted)(nil),
 		(*Query_Losses)(nil),
+		(*Query_Convertible)(nil),
+		(*Query_Successor)(nil),
 	}
 	file_meta_proto_msgTypes[133].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
@@ -28027,6 +28871,8 @@ func file_meta_proto_init() {
 		(*Answer_Restores)(nil),
 		(*Answer_Diff)(nil),
 		(*Answer_Losses)(nil),
+		(*Answer_Convertible)(nil),
+		(*Answer_Successor)(nil),
 		(*Answer_Replication)(nil),
 	}
 	file_meta_proto_msgTypes[139].OneofWrappers = []any{}
@@ -28034,13 +28880,14 @@ func file_meta_proto_init() {
 	file_meta_proto_msgTypes[216].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[249].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[281].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[285].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   284,
+			NumMessages:   293,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

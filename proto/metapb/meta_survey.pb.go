@@ -122,6 +122,12 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_BeginLoad:
 		s.needs(18)
 		s.inBeginLoad(o.BeginLoad)
+	case *Command_SetConversion:
+		s.needs(18)
+		s.inSetConversion(o.SetConversion)
+	case *Command_MoveRuns:
+		s.needs(18)
+		s.inMoveRuns(o.MoveRuns)
 	case *Command_PutDataKey:
 		s.needs(9)
 		s.inPutDataKey(o.PutDataKey)
@@ -907,6 +913,51 @@ func (s *Survey) inBeginLoad(x *BeginLoad) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+}
+
+func (s *Survey) inSetConversion(x *SetConversion) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Start {
+		s.needs(18)
+	}
+	if len(x.Bucket) > 0 {
+		s.needs(18)
+	}
+	if x.PlannedBytes != 0 {
+		s.needs(18)
+	}
+	if x.Paused {
+		s.needs(18)
+	}
+	if x.Limit != nil {
+		s.needs(18)
+	}
+}
+
+func (s *Survey) inMoveRuns(x *MoveRuns) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Revision != 0 {
+		s.needs(18)
+	}
+	if len(x.Moves) > 0 {
+		s.needs(18)
+		for _, e := range x.Moves {
+			s.inRunMove(e)
+		}
+	}
+	if x.Walk != nil {
+		s.needs(18)
+		s.inConversionWalk(x.Walk)
+	}
+	if x.End {
+		s.needs(18)
+	}
 }
 
 func (s *Survey) inPutDataKey(x *PutDataKey) {
@@ -2173,6 +2224,48 @@ func (s *Survey) inLockDefault(x *LockDefault) {
 	}
 	if x.Years != 0 {
 		s.needs(8)
+	}
+}
+
+func (s *Survey) inRunMove(x *RunMove) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Row) > 0 {
+		s.needs(18)
+	}
+	if len(x.Base) > 0 {
+		s.needs(18)
+	}
+	if x.Written != nil {
+		s.needs(18)
+		s.inWritten(x.Written)
+	}
+}
+
+func (s *Survey) inConversionWalk(x *ConversionWalk) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Cursor) > 0 {
+		s.needs(18)
+	}
+	if x.Again {
+		s.needs(18)
+	}
+	if x.SharedBytes != 0 {
+		s.needs(18)
+	}
+	if x.HeldBytes != 0 {
+		s.needs(18)
+	}
+	if x.UnreadableBytes != 0 {
+		s.needs(18)
+	}
+	if len(x.Waiting) > 0 {
+		s.needs(18)
 	}
 }
 

@@ -166,7 +166,7 @@ func newRoot(e *env) *cobra.Command {
 		newVerify(e), newRepair(e), newCompact(e),
 		newRepo(e), newBackup(e),
 		newRestore(e), newResume(e), newClock(e),
-		newStorage(e),
+		newStorage(e), newConvert(e),
 		newUndo(e), newUndelete(e), newSnapshot(e), newDiff(e),
 		newWatch(e), newWorker(e),
 		newFormat(e),

@@ -21,7 +21,7 @@ func newStorage(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "storage", Short: "Choose erasure coding and compression for new objects",
 		Long: "Choose how new objects are stored, for the whole store, a bucket or a storage class: as replicas or " +
-			"erasure-coded, and compressed or not. Existing objects stay as they are.\n\n" +
+			"erasure-coded, and compressed or not. Existing objects stay as they are; minikv convert changes their code.\n\n" +
 			"See also minikv pool, which creates the erasure-coded pools.",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

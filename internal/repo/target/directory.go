@@ -49,6 +49,9 @@ func interruptibly(ctx context.Context, f func() error) error {
 		if vfs.IsNoSpace(err) {
 			return errs.E("", errs.StorageFull, "the disk of the repository is full: %v", err)
 		}
+		if errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.EROFS) {
+			return errs.E("", errs.InvalidRequest, "%v: the user %d needs access to the repository, and a systemd service needs it in ReadWritePaths", err, os.Geteuid())
+		}
 		return err
 	case <-ctx.Done():
 		return ctx.Err()

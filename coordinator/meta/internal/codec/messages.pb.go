@@ -519,6 +519,10 @@ func (e *encoder) encodeRunRow(x *metapb.RunRow) {
 		e.varint(34)
 		e.other(v)
 	}
+	if len(x.Predecessors) > 0 {
+		e.varint(42)
+		e.bytes(x.Predecessors)
+	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
 
@@ -707,6 +711,12 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 2802:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_BeginLoad{BeginLoad: decodeOther(d, r.bytes(), new(metapb.BeginLoad))}
+		case 2810:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_SetConversion{SetConversion: decodeOther(d, r.bytes(), new(metapb.SetConversion))}
+		case 2818:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_MoveRuns{MoveRuns: decodeOther(d, r.bytes(), new(metapb.MoveRuns))}
 		case 458:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_PutDataKey{PutDataKey: decodeOther(d, r.bytes(), new(metapb.PutDataKey))}

@@ -5,6 +5,11 @@ export interface Operations {
   "clock/accept": { request: ClockAcceptRequest; response: ClockAnswer };
   "clock/show": { request: None; response: ClockAnswer };
   "compact": { request: CompactRequest; response: CompactAnswer };
+  "convert/pause": { request: None; response: ConvertStatusAnswer };
+  "convert/plan": { request: ConvertPlanRequest; response: ConvertPlanAnswer };
+  "convert/resume": { request: ConvertResumeRequest; response: ConvertStatusAnswer };
+  "convert/start": { request: ConvertStartRequest; response: ConvertPlanAnswer };
+  "convert/status": { request: None; response: ConvertStatusAnswer };
   "disk/add": { request: DiskAddRequest; response: DiskListAnswer };
   "disk/drain": { request: DiskRequest; response: DiskListAnswer };
   "disk/list": { request: None; response: DiskListAnswer };
@@ -237,6 +242,46 @@ export type ContentsEvent = {
 export type ContentsRequest = {
   bucket: string;
   bytes_per_second: number;
+};
+
+export type ConvertPlanAnswer = {
+  runs: number;
+  bytes: number;
+  codes?: Array<string>;
+  raw_before: number;
+  raw_after: number;
+  weaker_bytes: number;
+  shared_bytes: number;
+  held_bytes: number;
+};
+
+export type ConvertPlanRequest = {
+  bucket?: string;
+};
+
+export type ConvertResumeRequest = {
+  bytes_per_second?: number;
+};
+
+export type ConvertStartRequest = {
+  bucket?: string;
+  no_backup?: boolean;
+  bytes_per_second?: number;
+};
+
+export type ConvertStatusAnswer = {
+  state: string;
+  bucket?: string;
+  started?: string;
+  ended?: string;
+  bytes_per_second?: number;
+  waiting?: string;
+  error?: string;
+  planned_bytes: number;
+  converted_bytes: number;
+  shared_bytes: number;
+  held_bytes: number;
+  unreadable_bytes: number;
 };
 
 export type DeletedAnswer = {

@@ -1,0 +1,208 @@
+// Package convert moves existing objects between replicas and erasure codes, to the pools that
+// their storage rules name. A [Converter] has the admin operations that plan and control a
+// conversion, and the worker that runs it; begin with worker.go. The state is one row of the
+// metadata, so a conversion continues after a restart or on another gateway.
+package convert
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/metadata"
+	"minikv/gateway/objects"
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// Converter plans and runs conversions.
+type Converter struct {
+	meta    metadata.Store
+	objects *objects.Objects
+	admin   ops.Caller    // for the free space, compaction and the state of the backups
+	every   time.Duration // the interval at which workers are polled
+
+	polled atomic.Pointer[metapb.ConversionRow]
+	round  round // only the worker uses it
+}
+
+// New returns the Converter of a gateway. Without admin, it leaves the work to other gateways.
+func New(meta metadata.Store, o *objects.Objects, admin ops.Caller, every time.Duration) *Converter {
+	return &Converter{meta: meta, objects: o, admin: admin, every: cmp.Or(every, time.Second)}
+}
+
+// Operations returns the admin operations of conversions.
+func (c *Converter) Operations() []ops.Handler {
+	if c.admin == nil {
+		return nil
+	}
+	return []ops.Handler{
+		ops.ConvertPlan.Handle(c.plan), ops.ConvertStart.Handle(c.start), ops.ConvertStatus.Handle(c.status),
+		ops.ConvertPause.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.ConvertStatusAnswer, error) {
+			return c.set(ctx, &metapb.SetConversion{Paused: true})
+		}),
+		ops.ConvertResume.Handle(func(ctx context.Context, q *ops.ConvertResumeRequest, _ ops.Progress) (*ops.ConvertStatusAnswer, error) {
+			return c.set(ctx, &metapb.SetConversion{Limit: q.BytesPerSecond})
+		}),
+	}
+}
+
+// currentLayout returns an error if the store's format level has no conversions.
+func (c *Converter) currentLayout(ctx context.Context) (*metapb.Layout, error) {
+	err := c.meta.RefreshLayout(ctx)
+	l := c.meta.Layout()
+	if level := l.GetCluster().GetLevel(); err == nil && level < object.LevelConvert {
+		err = errs.E("", errs.InvalidRequest, "a conversion needs format level %d, and the store has level %d: run minikv format raise", object.LevelConvert, level)
+	}
+	return l, err
+}
+
+func (c *Converter) page(ctx context.Context, q *metapb.ConvertibleQuery) (*metapb.ConvertibleAnswer, error) {
+	a, err := c.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Convertible{Convertible: q}})
+	return a.GetConvertible(), err
+}
+
+func (c *Converter) plan(ctx context.Context, q *ops.ConvertPlanRequest, progress ops.Progress) (*ops.ConvertPlanAnswer, error) {
+	l, err := c.currentLayout(ctx)
+	if err != nil {
+		return nil, err
+	}
+	plan, progress := new(ops.ConvertPlanAnswer), progress.Throttled()
+	var cursor []byte
+	for more := true; more; more = len(cursor) > 0 {
+		page, err := c.page(ctx, &metapb.ConvertibleQuery{Bucket: q.Bucket, Cursor: cursor})
+		if err = cmp.Or(err, progress(plan)); err != nil {
+			return nil, err
+		}
+		addPage(plan, l, page)
+		cursor = page.Next
+	}
+	return plan, nil
+}
+
+func addPage(plan *ops.ConvertPlanAnswer, l *metapb.Layout, page *metapb.ConvertibleAnswer) {
+	plan.SharedBytes += page.SharedBytes
+	plan.HeldBytes += page.HeldBytes
+	for _, c := range page.Runs {
+		code, converted := object.Code(c.Pool), proto.CloneOf(c.Run)
+		converted.Ranges, _ = layout.Recode(c.Run, code)
+		_, length := object.StoredRun(c.Run)
+		before, survived := costOf(l, c.Run)
+		after, survives := costOf(l, converted)
+		plan.Runs, plan.Bytes, plan.RawBefore, plan.RawAfter = plan.Runs+1, plan.Bytes+length, plan.RawBefore+before, plan.RawAfter+after
+		if survives < survived {
+			plan.WeakerBytes += length
+		}
+		if !slices.Contains(plan.Codes, code.String()) {
+			plan.Codes = append(plan.Codes, code.String())
+		}
+	}
+}
+
+// costOf returns the disk space of a run, and how many lost disks all its blobs survive.
+func costOf(l *metapb.Layout, run *metapb.Run) (raw uint64, survives int) {
+	replicas := int(layout.Pool(l, 0).GetReplication())
+	survives = object.PiecesMax
+	for id, length := range layout.Stored(run) {
+		if id.Coded() {
+			raw, survives = raw+uint64(length), min(survives, id.Code().Parity())
+		} else {
+			raw, survives = raw+uint64(length)*uint64(replicas), min(survives, replicas-1)
+		}
+	}
+	return raw, survives
+}
+
+func (c *Converter) start(ctx context.Context, q *ops.ConvertStartRequest, progress ops.Progress) (*ops.ConvertPlanAnswer, error) {
+	if !q.NoBackup {
+		backups, err := ops.Call(ctx, c.admin, ops.RepoStatus, &ops.None{}, nil)
+		if err != nil {
+			return nil, err
+		}
+		if good := backups.LastGood; good == nil || good.Cluster != fmt.Sprintf("%x", c.meta.Layout().GetCluster().GetId()) {
+			return nil, errs.E("", errs.Conflict, "this store has no complete backup in a repository, and earlier metadata backups lose the converted "+
+				"objects: run minikv repo backup first, or add --no-backup")
+		}
+	}
+	plan, err := c.plan(ctx, &ops.ConvertPlanRequest{Bucket: q.Bucket}, progress)
+	if err != nil {
+		return nil, err
+	}
+	if plan.RawAfter > plan.RawBefore {
+		free, err := c.freeBytes(ctx, plan.Codes)
+		if growth := plan.RawAfter - plan.RawBefore; err != nil || growth > free-free/10 {
+			return nil, cmp.Or(err, errs.E("", errs.StorageFull, "the converted objects would take %s more, which is over 90 %% of the %s that are free",
+				ops.BytesText(growth), ops.BytesText(free)))
+		}
+	}
+	_, err = c.set(ctx, &metapb.SetConversion{Start: true, Bucket: q.Bucket, PlannedBytes: plan.Bytes, Limit: &q.BytesPerSecond})
+	return plan, err
+}
+
+func (c *Converter) set(ctx context.Context, op *metapb.SetConversion) (*ops.ConvertStatusAnswer, error) {
+	_, err := c.currentLayout(ctx)
+	if err == nil {
+		_, err = c.meta.Do(ctx, &metapb.Command{Op: &metapb.Command_SetConversion{SetConversion: op}})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.status(ctx, nil, nil)
+}
+
+func (c *Converter) workers(ctx context.Context) (*metapb.WorkersAnswer, error) {
+	a, err := c.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: new(metapb.WorkersQuery)}})
+	return a.GetWorkers(), err
+}
+
+func stateOf(row *metapb.ConversionRow) string {
+	switch {
+	case row == nil:
+		return ops.ConvertNone
+	case row.EndedMs != 0:
+		return ops.ConvertDone
+	case row.Paused:
+		return ops.ConvertPaused
+	}
+	return ops.ConvertRunning
+}
+
+func (c *Converter) status(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.ConvertStatusAnswer, error) {
+	all, err := c.workers(ctx)
+	row := all.GetConversion()
+	if row == nil {
+		return &ops.ConvertStatusAnswer{State: ops.ConvertNone}, err
+	}
+	a := &ops.ConvertStatusAnswer{
+		State: stateOf(row), Bucket: row.Bucket, Started: new(time.UnixMilli(row.StartedMs).UTC()), BytesPerSecond: row.Limit,
+		PlannedBytes: row.PlannedBytes, ConvertedBytes: row.ConvertedBytes,
+		SharedBytes: row.Walk.GetSharedBytes(), HeldBytes: row.Walk.GetHeldBytes(), UnreadableBytes: row.Walk.GetUnreadableBytes(),
+	}
+	if a.State == ops.ConvertDone {
+		a.Ended = new(time.UnixMilli(row.EndedMs).UTC())
+	}
+	for _, w := range all.Workers {
+		if w.Name == workerName && a.State == ops.ConvertRunning {
+			a.Waiting, a.Error = row.Walk.GetWaiting(), w.Error
+		}
+	}
+	return a, nil
+}
+
+// Notes returns a note for the store's status while a conversion is unfinished.
+func (c *Converter) Notes() []string {
+	row := c.polled.Load()
+	if row == nil || row.EndedMs != 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("a conversion is %s, at %s of %s: see minikv convert status",
+		stateOf(row), ops.BytesText(row.ConvertedBytes), ops.BytesText(row.PlannedBytes))}
+}
