@@ -30,7 +30,7 @@ func TestConversionChangesNothingThatClientsSee(t *testing.T) {
 	contents := fillWithEverything(t, n)
 	require.Contains(t, run(t, n, 1, "convert", "start").Err, "--no-backup")
 	createBucket(t, n.AWS(), "slow", false)
-	body := harness.Noise(9, 48<<20) // much more than the buffers of the gateway and the socket
+	body := harness.Noise(9, 47<<20) // much more than the buffers of the gateway and the socket
 	put(t, n, "slow", "sse-s3", body)
 	download, err := n.AWS().GetObject(t.Context(), &s3.GetObjectInput{Bucket: new("slow"), Key: new("sse-s3")})
 	require.NoError(t, err)
