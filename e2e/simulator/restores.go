@@ -196,7 +196,7 @@ func (st *site) restoreCluster(id string, powerCuts []int64) {
 	for _, changes := range powerCuts {
 		m := st.gateway()
 		m.changesUntilPowerCut.Store(1 + changes/8) // the store exists already, so a load changes less
-		_, _ = st.load(id) // it is repeated below
+		_, _ = st.load(id)                          // it is repeated below
 		if m.changesUntilPowerCut.Swap(0) <= 0 {
 			st.count(countLoadCut)
 		}
