@@ -69,6 +69,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	if s.movesPaused.Swap(false) {
 		s.home.mustRun("rebalance", "resume")
 	}
+	s.auditConversion()
 	for _, st := range s.sites() {
 		st.recover(false)
 	}

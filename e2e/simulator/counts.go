@@ -89,5 +89,5 @@ func expectedCounts(realTime bool) (names []string) {
 	for _, name := range append(keysOf(recoveries), remedies...) {
 		names = append(names, "recovery: "+name)
 	}
-	return append(names, backupCounts...)
+	return append(append(names, backupCounts...), countConversion, countConverted, countLeftInPool)
 }

@@ -361,7 +361,7 @@ func (s *sim) acceptLoss(step string) {
 	s.excused.metadata = s.excused.onlyCopy
 }
 
-// recoverFromSurvivor follows "Recover from one coordinator" in docs/guides/backup.md if most
+// recoverFromSurvivor follows "Recover from one coordinator" in docs/guides/recovery.md if most
 // coordinators have lost their metadata. It reports whether it did so.
 func (st *site) recoverFromSurvivor() bool {
 	coordinators := filter(st.all(), func(m *machine) bool { return m.coordinator })
@@ -399,7 +399,7 @@ func (st *site) giveUpDamagedCoordinators() {
 	st.recoverFromSurvivor()
 }
 
-// giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md if the volumes that
+// giveUpVolumes follows "Recover without lost volumes" in docs/guides/recovery.md if the volumes that
 // are down will not return. It reports whether it did so.
 func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
 	if isSearchingForData(a) || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
@@ -421,7 +421,7 @@ func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
 	return true
 }
 
-// restoreMetadata follows "Restore the metadata" in docs/guides/backup.md.
+// restoreMetadata follows "Restore the metadata" in docs/guides/recovery.md.
 func (m *machine) restoreMetadata(backup []byte, flags ...string) {
 	defer m.site.stop()()
 	path := m.metadataDisk().path

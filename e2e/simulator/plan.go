@@ -47,12 +47,13 @@ const (
 	changes      feature = "changes of disks and nodes"
 	signIn       feature = "passwords and LDAP"
 	repoBackups  feature = "backups"
+	conversions  feature = "conversions"
 	quickRebuild feature = "short out-after"
 )
 
 var features = []feature{
 	staging, compression, encryption, multipart, versions, locks, lifecycle, quotas, softDelete, watchers, events,
-	replication, standby, contention, maintenance, changes, quickRebuild, signIn, repoBackups,
+	replication, standby, contention, maintenance, changes, quickRebuild, signIn, repoBackups, conversions,
 }
 
 // farJump is a clock error so large that the store never accepts the resulting time as correct.

@@ -56,6 +56,7 @@ type sim struct {
 	historyWasCut atomic.Bool
 	// fullDiskMayStopWrites is set if the store may have an erasure-coded pool or only two replicas.
 	fullDiskMayStopWrites atomic.Bool
+	converting            atomic.Bool // set if a conversion may have been started since the last audit
 	movesPaused           atomic.Bool // set while a chore has paused rebalancing
 	// stormy is set while a storm is running.
 	stormy       atomic.Bool
@@ -257,6 +258,10 @@ func (s *sim) storm() {
 	}
 	choices := s.newRand()
 	clients.Go(func() { s.doChores(ctx, choices) })
+	if s.plan.has(conversions) && len(s.inUse) >= 4 {
+		codes := s.newRand()
+		clients.Go(func() { s.convertObjects(ctx, codes) })
+	}
 	x.run(ctx)
 	// The backups that were made under load may expire before the audit, so keep an image of them.
 	var image *vfs.Mem
