@@ -14,18 +14,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
-
-// smallDisk mounts a tmpfs of the given size for the duration of the test, and returns its path.
-func smallDisk(t *testing.T, size string) string {
-	dir := t.TempDir()
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-		testenv.Missing(t, "the right to mount a tmpfs: "+err.Error())
-	}
-	t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
-	return dir
-}
 
 // TestFullClusterGetsANewVolume adds a volume to three full nodes (I11). They must accept writes
 // again, even though the data that moves away is younger than the garbage collection horizon. The
@@ -36,7 +25,7 @@ func TestFullClusterGetsANewVolume(t *testing.T) {
 	f := harness.StartFleet(t, harness.Plan{
 		Nodes: 3, Args: []string{"--shards", "48", "--volume.reserve", "24MiB", "--rebalance.delay", "20s", "--collect.interval", "1s"},
 		Change: func(name string, o *harness.Options) {
-			o.Data = smallDisk(t, map[string]string{"n1": "380m", "n2": "400m", "n3": "400m", "v4": "300m"}[name])
+			o.Data = harness.SmallDisk(t, map[string]string{"n1": "380m", "n2": "400m", "n3": "400m", "v4": "300m"}[name])
 		},
 	})
 	n1 := f.Nodes["n1"]
@@ -90,9 +79,9 @@ func TestFullClusterGetsANewVolume(t *testing.T) {
 //ci:part disks
 func TestAFullDiskIsReplaced(t *testing.T) {
 	args := []string{"--volume.reserve", "8MiB", "--ballast.size", "1MiB", "--rebalance.auto=false"}
-	paths := []string{smallDisk(t, "400m")}
+	paths := []string{harness.SmallDisk(t, "400m")}
 	for _, size := range []string{"400m", "400m", "250m"} {
-		paths = append(paths, smallDisk(t, size))
+		paths = append(paths, harness.SmallDisk(t, size))
 		args = append(args, "--data", paths[len(paths)-1])
 	}
 	n := harness.Start(t, harness.Options{Data: paths[0], Args: args})

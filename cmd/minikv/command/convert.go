@@ -108,6 +108,9 @@ func newConvertStart(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if e.json && *wait { // the output is a single JSON document
+			return e.showConversion(ctx, cl, true)
+		}
 		text := convertPlanText(plan)
 		if e.interactive() && !*yes {
 			text = "" // the question has shown it
@@ -176,12 +179,15 @@ func convertStatusText(a *ops.ConvertStatusAnswer) string {
 	}
 	text := fmt.Sprintf("state      %s, for %s\nconverted  %s of %s, which a backup copies again\n",
 		a.State, cmp.Or(a.Bucket, "all buckets"), bytesText(a.ConvertedBytes), bytesText(max(a.PlannedBytes, a.ConvertedBytes)))
+	if seen := a.ConvertedBytes + a.UnreadableBytes; a.State == ops.ConvertDone && seen < a.PlannedBytes {
+		text += "skipped    " + bytesText(a.PlannedBytes-seen) + " whose objects or storage rules have changed since the start\n"
+	}
 	switch {
 	case a.Waiting != "":
 		text += "waits for  " + a.Waiting + "\n"
 	case a.State == ops.ConvertDone && a.ConvertedBytes > 0:
 		text += "space      the old data is deleted after queue.delay; minikv compact then frees what is left of it\n"
-	case a.BytesPerSecond > 0:
+	case a.State != ops.ConvertDone && a.BytesPerSecond > 0:
 		text += "limit      " + bytesText(a.BytesPerSecond) + " per second\n"
 	}
 	return text + stayingText(a.SharedBytes, a.HeldBytes, a.UnreadableBytes)
