@@ -215,12 +215,12 @@ func TestConversionContinuesOnAnotherNode(t *testing.T) {
 		stop := keepBusy(t, other.AWS(harness.Retries), 5)
 		victim.Kill()
 		awaitProgress(t, other)
-		victim.Run()
 		stop()
-		harness.StatusShows(t, other, "all replicas", func(st ops.StatusAnswer) bool { return len(st.Reasons) == 0 })
+		victim.Run()
 	}
 	finishConversion(t, nodes[0], "replicas", keepBusy(t, nodes[1].AWS(), 5))
 	run(t, nodes[0], 0, "pool", "remove", "2+2")
+	harness.StatusShows(t, nodes[0], "all replicas", func(st ops.StatusAnswer) bool { return len(st.Reasons) == 0 })
 	require.Equal(t, want, versionsIn(t, nodes[0].AWS(), "still"))
 	run(t, nodes[0], 0, "verify", "--deep")
 }
