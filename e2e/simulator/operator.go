@@ -399,8 +399,8 @@ func (st *site) giveUpDamagedCoordinators() {
 	st.recoverFromSurvivor()
 }
 
-// giveUpVolumes follows "Recover without lost volumes" in docs/guides/recovery.md if the volumes that
-// are down will not return. It reports whether it did so.
+// giveUpVolumes follows "Recover without lost volumes" in docs/guides/recovery.md if the volumes
+// that are down will not return. It reports whether it did so.
 func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
 	if isSearchingForData(a) || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
 		!st.calmFor(time.Minute) {
