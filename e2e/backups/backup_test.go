@@ -167,6 +167,19 @@ func TestWrongLocationOrPassphraseChangesNothing(t *testing.T) {
 	refused("neither a minikv repository nor empty", "backup", "adopt", "init")
 }
 
+// An unset variable in a script must not select the newest backup.
+func TestEmptyBackupIDIsRefused(t *testing.T) {
+	t.Parallel()
+	r := inDirectory(t)
+	n := r.newStore()
+	backUp(t, n)
+	const message = "minikv repo list"
+	require.Contains(t, r.offline(2, "restore", "--data", t.TempDir(), "--backup=").Err, message)
+	require.Contains(t, r.offline(2, "repo", "verify", "--backup=").Err, message)
+	require.Contains(t, r.offline(2, "repo", "serve", "--backup=").Err, message)
+	require.Contains(t, run(t, n, 2, "repo", "load", t.TempDir()+"/loaded", "--backup=").Err, message)
+}
+
 func TestTargetInsideTheStoreIsRefused(t *testing.T) {
 	t.Parallel()
 	n := startServer(t)

@@ -67,7 +67,7 @@ func checkDamage(t *testing.T, folder string, damage func(name string) error) {
 		require.Contains(t, run(t, n, 1, "repo", "backup").Err, "minikv repo adopt")
 		run(t, n, 0, "repo", "adopt")
 	}
-	backUp(t, n, "--check", "--drop-damaged")
+	backUp(t, n, "--drop-damaged")
 	r.offline(0, "repo", "verify", "--deep")
 	run(t, n, 0, "status")
 }

@@ -162,6 +162,32 @@ func TestKilledRestoreContinues(t *testing.T) {
 	run(t, n, 0, "verify", "--deep")
 }
 
+func TestRestoreThatWasKilledEarlyLeavesNoEmptyStore(t *testing.T) {
+	t.Parallel()
+	r, p := behindProxy(t)
+	n := r.newStore()
+	putMany(t, n, "data", 1, 5000)
+	want := objectsIn(t, n, "data")
+	backUp(t, n)
+	n.Kill()
+
+	data := t.TempDir()
+	g := p.holdAfter(t, 0, func(*http.Request) bool {
+		_, err := os.Stat(filepath.Join(data, "coordinator"))
+		return err == nil
+	})
+	cmd := r.command("restore", "--data", data)
+	require.NoError(t, cmd.Start())
+	g.awaitRequest(t)
+	require.NoError(t, cmd.Process.Kill())
+	require.Error(t, cmd.Wait())
+	g.open()
+
+	require.Contains(t, harness.ServeFails(t, nil, "--data", data, "--s3", harness.FreePort(t), "--rest", harness.FreePort(t)), "is not finished")
+	r.offline(0, "restore", "--data", data)
+	require.Equal(t, want, objectsIn(t, r.serve(data), "data"))
+}
+
 // requireRefusesClients checks that a half-restored store does not look like an empty one.
 func requireRefusesClients(t *testing.T, n *harness.Node) {
 	t.Helper()

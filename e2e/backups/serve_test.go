@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"net/http"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -18,10 +20,13 @@ import (
 )
 
 // view runs minikv repo serve, and returns its address and its key.
-func (r repository) view() (*harness.Node, accessKey) {
+func (r repository) view() (*harness.Node, accessKey) { return r.viewUntil(os.Interrupt) }
+
+// viewUntil is view with the signal that stops the command at the end of the test.
+func (r repository) viewUntil(stop os.Signal) (*harness.Node, accessKey) {
 	cmd, scratch := r.command("repo", "serve", "--json"), r.t.TempDir()
 	cmd.Env = append(cmd.Env, "TMPDIR="+scratch)
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, patience
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(stop) }, patience
 	out, err := cmd.StdoutPipe()
 	require.NoError(r.t, err)
 	require.NoError(r.t, cmd.Start())
@@ -32,6 +37,15 @@ func (r repository) view() (*harness.Node, accessKey) {
 	var printed map[string]string
 	require.NoError(r.t, json.NewDecoder(out).Decode(&printed))
 	return &harness.Node{S3: printed["url"]}, accessKey{printed["access_key"], printed["secret_key"]}
+}
+
+func TestClosedTerminalLeavesNoDecryptedMetadata(t *testing.T) {
+	t.Parallel()
+	r := inDirectory(t)
+	backUp(t, r.newStore())
+	// A child would inherit an ignored SIGHUP, as under nohup, but not a handler.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	r.viewUntil(syscall.SIGHUP)
 }
 
 // importFrom runs minikv import, requires an exit code, and returns the output.

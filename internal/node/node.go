@@ -216,6 +216,9 @@ func (n *Node) prepare() (err error) {
 	if err := n.openDataDirectories(); err != nil {
 		return err
 	}
+	if err := n.dir.CheckNotLoading(); err != nil {
+		return err
+	}
 	if err := n.keepCoordinatorRole(); err != nil {
 		return err
 	}

@@ -81,6 +81,9 @@ func (n *Node) loadAlone(ctx context.Context, backup string, progress ops.Progre
 	if wasUsed, err = n.checkEmpty(); err != nil {
 		return false, err
 	}
+	if err := n.dir.BeginLoad(); err != nil {
+		return false, err
+	}
 	n.openMonitor()
 	self := newNodeInfo(nil, "", "", nil, newCertificates(n.cfg, n.log))
 	self.monitor, self.disks, self.now = n.monitor, n.disks, n.opt.Now

@@ -344,6 +344,24 @@ func TestAdoptReplacesALostHead(t *testing.T) {
 	require.Equal(t, []uint64{3, 3}, f.intact())
 }
 
+func TestAnOlderBackupDoesNotPassForALostOne(t *testing.T) {
+	f := newFixture(t)
+	f.backup(1, 5)
+	f.backup(3, 9)
+	older, newer := f.current().Backups[0], f.current().Backups[1]
+	require.NoError(t, f.target.Delete(t.Context(), f.names(headsFolder)[0]))
+	found, err := f.current().Find("")
+	require.NoError(t, err)
+	require.Equal(t, newer.Manifest.Name, found.Name)
+
+	require.NoError(t, f.target.Delete(t.Context(), newer.Manifest.Name))
+	_, err = f.current().Find("")
+	require.ErrorContains(t, err, "--backup")
+	found, err = f.current().Find(older.ID())
+	require.NoError(t, err)
+	require.Equal(t, older.Manifest.Name, found.Name)
+}
+
 func TestAnInterruptedInitCanBeRepeated(t *testing.T) {
 	fs, o := vfs.NewMem(), InitOptions{Passphrase: testPassphrase, KeyMemory: 32}
 	var crashes []*vfs.Mem

@@ -187,5 +187,13 @@ func (s *State) newest() (File, error) {
 	if newest.Name == "" {
 		return File{}, errs.E("", errs.NoSuchKey, "the repository has no backup")
 	}
+	if s.HeadErr != nil {
+		for name := range s.files {
+			if !isIn(headsFolder, name) && numberOf(name) > numberOf(newest.Name) {
+				return File{}, errs.E("", errs.Corrupt, "%s, and the newest backup may be lost: choose one from minikv repo list with --backup",
+					errs.Message(s.HeadErr))
+			}
+		}
+	}
 	return newest, nil
 }

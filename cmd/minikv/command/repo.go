@@ -103,7 +103,7 @@ func (r repoEvents) decode(raw json.RawMessage) error {
 
 func addBackupFlags(c *cobra.Command, q *ops.RepoBackupRequest) {
 	c.Flags().BoolVar(&q.Check, "check", false, "read back all the data that the backup reuses, and copy again what is damaged")
-	c.Flags().BoolVar(&q.DropDamaged, "drop-damaged", false, "if the new backup is complete, delete the older ones that are damaged")
+	c.Flags().BoolVar(&q.DropDamaged, "drop-damaged", false, "if the new backup is complete, delete the older ones that are damaged; implies --check")
 }
 
 func newRepoBackup(e *env) *cobra.Command {

@@ -8,9 +8,11 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,6 +50,9 @@ func (r *repoFlags) add(c *cobra.Command) {
 
 // settings loads the settings of a server, with this repository and without a schedule.
 func (r *repoFlags) settings(flags *pflag.FlagSet) (*config.Config, error) {
+	if err := checkBackupFlag(flags); err != nil {
+		return nil, err
+	}
 	environ := append(os.Environ(), "MINIKV_BACKUP_EVERY=off", "MINIKV_BACKUP_LOCK=off",
 		"MINIKV_BACKUP_TO="+r.location, "MINIKV_BACKUP_PASSWORD_FILE="+r.passwordFile) // an empty variable counts as unset
 	cfg, err := config.Load(flags, environ)
@@ -60,6 +65,14 @@ func (r *repoFlags) settings(flags *pflag.FlagSet) (*config.Config, error) {
 		return nil, usageError{err}
 	}
 	return cfg, nil
+}
+
+// checkBackupFlag refuses an empty --backup, which an unset variable in a script produces.
+func checkBackupFlag(flags *pflag.FlagSet) error {
+	if f := flags.Lookup("backup"); f != nil && f.Changed && f.Value.String() == "" {
+		return usagef("--backup is empty: give an ID from minikv repo list, or leave the flag out")
+	}
+	return nil
 }
 
 func (r *repoFlags) open(ctx context.Context, e *env, flags *pflag.FlagSet) (*repo.Repository, *config.Config, error) {
@@ -109,12 +122,16 @@ func runOnRepository(e *env, c *cobra.Command, run func(ctx context.Context, r *
 			return err
 		}
 		defer r.Close()
+		// Neither a closed terminal nor a closed pipe may leave decrypted metadata behind.
+		ctx, stop := cancelOnHangup(cmd.Context())
+		defer stop()
+		signal.Ignore(syscall.SIGPIPE)
 		private, err := os.MkdirTemp("", "minikv-repo-")
 		if err != nil {
 			return err
 		}
 		defer os.RemoveAll(private)
-		return asRepoError(run(cmd.Context(), r, cfg, filepath.Join(private, "metadata")))
+		return asRepoError(run(ctx, r, cfg, filepath.Join(private, "metadata")))
 	}
 }
 

@@ -115,7 +115,7 @@ func newRepoLoad(e *env) *cobra.Command {
 	c.Flags().StringVar(&q.Backup, "backup", "", backupFlagHelp)
 	runClient(e, c, func(ctx context.Context, cl *client.Client, args []string) error {
 		file := args[0]
-		if err := checkNewFile(file); err != nil {
+		if err := cmp.Or(checkBackupFlag(c.Flags()), checkNewFile(file)); err != nil {
 			return err
 		}
 		e.interrupted = "repeat the command to continue the restore"

@@ -74,7 +74,7 @@ func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress
 				Limit: pace.New(nil, s.settings.Limit), PackBytes: s.PackBytes, Counts: &a.Counts,
 			}}
 		defer j.store.Close()
-		if q.Check {
+		if q.Check || q.DropDamaged { // the new backup must be intact before it replaces others
 			j.check = 100
 		}
 		for first := true; err == nil && j.result == nil; first = false {

@@ -11,6 +11,23 @@ import (
 // directory.
 func (d *Dir) Loaded() string { return d.Coordinator() + ".loaded" }
 
+// BeginLoad creates Loaded in a new data directory, so that CheckNotLoading refuses the directory
+// even before its metadata records the restore.
+func (d *Dir) BeginLoad() error {
+	if exists, err := d.HasCoordinator(); err != nil || exists || !d.Fresh {
+		return err
+	}
+	return errs.Wrap("datadir.BeginLoad", vfs.MkdirAll(d.fs, d.Loaded(), 0o700))
+}
+
+// CheckNotLoading returns an error if a restore from a repository was interrupted.
+func (d *Dir) CheckNotLoading() error {
+	if _, err := d.fs.Stat(d.Loaded()); err == nil {
+		return errs.E("", errs.Conflict, "the restore into %s is not finished: repeat minikv restore --repo", d.Path)
+	}
+	return nil
+}
+
 // UseLoaded replaces the coordinator's directory with Loaded. If keep is set, it returns the new
 // path of the previous directory, and otherwise deletes that.
 func (d *Dir) UseLoaded(keep bool) (old string, err error) {
