@@ -63,7 +63,7 @@ fullTest("a running backup shows its progress, and can be canceled", async ({ pa
   await expect(page.locator(".drawer")).toContainText("Canceled");
 });
 
-fullTest("the page of a second store asks to adopt the repository or finish the restore", async ({ page, startStore }) => {
+fullTest("the page asks to adopt the repository, or to finish the restore", async ({ page, startStore }) => {
   const env = repository("off");
   await (await startStore({ env })).run("minikv repo init && minikv repo backup");
   const store = await startStore({ env });
