@@ -26,7 +26,9 @@ func (t *txn) createPool(op *metapb.CreatePool, res *metapb.Result) error {
 		return refuse(errs.Conflict, "the pool %v exists already", object.Code(op.Pool))
 	}
 	if op.MakeDefault {
-		t.clusterForUpdate().DefaultPool = op.Pool
+		if err := t.setDefaultPool(op.Pool); err != nil {
+			return err
+		}
 	}
 	res.Value = &metapb.Result_Pool{Pool: row}
 	t.raiseLevel(t.clusterForUpdate())
@@ -90,7 +92,7 @@ func (t *txn) dropPool(op *metapb.DropPool) error {
 		c.DefaultPool = 0
 	}
 	t.layout = true
-	return t.layoutChanged()
+	return cmp.Or(t.outdateConversion(""), t.layoutChanged()) // rules that name the pool no longer apply
 }
 
 // group returns all slots of the group that the slot with the given shard number belongs to. The

@@ -42,12 +42,26 @@ func (t *txn) setConversion(op *metapb.SetConversion) error {
 		row = &metapb.ConversionRow{Bucket: op.Bucket, PlannedBytes: op.PlannedBytes, StartedMs: t.now()}
 	case !unfinished:
 		return refuse(errs.Conflict, "there is no unfinished conversion")
+	case row.Outdated && !op.Paused:
+		return refuse(errs.Conflict, "a storage rule has changed since the conversion was planned: run minikv convert start for a new plan")
 	}
 	row.Revision, row.Paused = t.index, op.Paused
 	if op.Limit != nil {
 		row.Limit = *op.Limit
 	}
 	return cmp.Or(t.announceLevel(), t.store(conversionKey, row))
+}
+
+// outdateConversion stops the conversion when the pools of a bucket change, or those of the store
+// if bucket is empty. Nobody has confirmed that the objects fit there, and survive enough.
+func (t *txn) outdateConversion(bucket string) error {
+	row := new(metapb.ConversionRow)
+	found, err := t.load(conversionKey, row)
+	if err != nil || !found || row.EndedMs != 0 || bucket != "" && row.Bucket != "" && bucket != row.Bucket {
+		return err
+	}
+	row.Revision, row.Paused, row.Outdated = t.index, true, true
+	return t.store(conversionKey, row)
 }
 
 // pauseConversion stops the conversion of a store that is being restored, because it would delete

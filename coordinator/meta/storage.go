@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -33,22 +34,48 @@ func (t *txn) setStorage(op *metapb.SetStorage) error {
 		if b.Storage, err = changedRules(b.Storage, op, op.SetPool); err != nil {
 			return err
 		}
-		return cmp.Or(t.announceLevel(), t.storeSetting(old, b, object.SettingStorage))
+		return cmp.Or(t.announceLevel(), t.rulesChanged(b.Name, old.Storage, b.Storage), t.storeSetting(old, b, object.SettingStorage))
 	}
 	defaultPool := op.SetPool && rule.StorageClass == ""
 	rules, err := changedRules(t.m.cluster.Storage, op, op.SetPool && !defaultPool)
 	if err == nil {
-		err = t.announceLevel()
+		err = cmp.Or(t.announceLevel(), t.rulesChanged("", t.m.cluster.Storage, rules))
 	}
 	if err != nil {
 		return err
 	}
-	c := t.clusterForUpdate()
-	c.Storage = rules
+	t.clusterForUpdate().Storage = rules
 	if defaultPool {
-		c.DefaultPool = rule.GetPool()
+		err = t.setDefaultPool(rule.GetPool())
 	}
-	return t.layoutChanged()
+	return cmp.Or(err, t.layoutChanged())
+}
+
+func (t *txn) setDefaultPool(pool uint32) error {
+	c := t.clusterForUpdate()
+	if c.DefaultPool == pool {
+		return nil
+	}
+	c.DefaultPool = pool
+	return t.outdateConversion("")
+}
+
+// rulesChanged stops a conversion if the new rules name other pools than the old ones.
+func (t *txn) rulesChanged(bucket string, old, rules []*metapb.StorageRule) error {
+	if maps.Equal(poolsByClass(old), poolsByClass(rules)) {
+		return nil
+	}
+	return t.outdateConversion(bucket)
+}
+
+func poolsByClass(rules []*metapb.StorageRule) map[string]uint32 {
+	pools := map[string]uint32{}
+	for _, r := range rules {
+		if r.Pool != nil {
+			pools[r.StorageClass] = *r.Pool
+		}
+	}
+	return pools
 }
 
 // changedRules returns the storage rules after op, sorted by storage class. It does not modify old.

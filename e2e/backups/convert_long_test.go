@@ -238,3 +238,25 @@ func TestConversionReportsWhatItDidNotConvert(t *testing.T) {
 	again := answer[ops.ConvertStatusAnswer](t, n, 8, "convert", "start", "--no-backup", "--wait")
 	require.EqualValues(t, 2*busySize, again.HeldBytes)
 }
+
+//ci:part backups
+func TestChangedCodeNeedsNewPlan(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Disks: 4, Args: []string{"--ballast.size=1MiB"}})
+	putMany(t, n, "busy", 2, busySize)
+	run(t, n, 0, "mb", "other")
+	run(t, n, 0, "storage", "set", "--code", "replicas")
+	run(t, n, 0, "convert", "start", "busy", "--no-backup", "--limit", "1KiB")
+	run(t, n, 0, "storage", "set", "--code", "replicas")
+	run(t, n, 0, "storage", "set", "busy", "--compress", "on")
+	run(t, n, 0, "storage", "set", "other", "--code", "2+2")
+	require.Equal(t, ops.ConvertRunning, answer[ops.ConvertStatusAnswer](t, n, 0, "convert", "status").State)
+
+	for _, change := range [][]string{{"pool", "add", "3+1", "--default", "--yes"}, {"storage", "set", "busy", "--code", "3+1"}} {
+		run(t, n, 0, change...)
+		require.Contains(t, run(t, n, 8, "convert", "status").Err, "minikv convert start")
+		require.Contains(t, run(t, n, 1, "convert", "resume").Err, "minikv convert start")
+		require.Contains(t, run(t, n, 2, "convert", "start", "--no-backup").Err, "fewer lost disks")
+		run(t, n, 0, "convert", "start", "--no-backup", "--yes", "--limit", "1KiB")
+	}
+}

@@ -50,6 +50,9 @@ func (s *sim) auditConversion() {
 	var a *ops.ConvertStatusAnswer
 	s.eventually(recoveryMax, func() (err error) {
 		if a, err = call(s.home.gateway(), requestMax, ops.ConvertStatus, nil); err == nil && a.State != ops.ConvertDone && a.State != ops.ConvertNone {
+			if a.Outdated {
+				s.home.minikv("convert", "start", "--no-backup", "--yes")
+			}
 			s.home.minikv("convert", "resume")
 			err = fmt.Errorf("the conversion does not end: %+v", a)
 		}
@@ -63,7 +66,7 @@ func (s *sim) auditConversion() {
 	}
 	if a.ConvertedBytes > 0 {
 		s.count(countConverted)
-		time.Sleep(settleTime)
+		time.Sleep(settleTime) // simulated time, in which queue.delay passes
 		for _, b := range s.buckets {
 			b.auditObjects()
 		}

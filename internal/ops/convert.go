@@ -75,6 +75,7 @@ type ConvertStatusAnswer struct {
 	BytesPerSecond uint64     `json:"bytes_per_second,omitempty"` // its rate limit
 	Waiting        string     `json:"waiting,omitempty"`          // what it is waiting for
 	Error          string     `json:"error,omitempty"`            // why it makes no progress; it keeps trying
+	Outdated       bool       `json:"outdated,omitempty"`         // whether a changed storage rule has paused it for good
 
 	PlannedBytes    uint64 `json:"planned_bytes"`    // bytes to convert, as planned at the start
 	ConvertedBytes  uint64 `json:"converted_bytes"`  // bytes that were converted, which the next backup copies again

@@ -24973,8 +24973,10 @@ type ConversionRow struct {
 	PlannedBytes   uint64                 `protobuf:"varint,7,opt,name=planned_bytes,json=plannedBytes,proto3" json:"planned_bytes,omitempty"`
 	ConvertedBytes uint64                 `protobuf:"varint,8,opt,name=converted_bytes,json=convertedBytes,proto3" json:"converted_bytes,omitempty"`
 	Walk           *ConversionWalk        `protobuf:"bytes,9,opt,name=walk,proto3" json:"walk,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// A storage rule has changed its pool since the conversion was planned, so it stays paused.
+	Outdated      bool `protobuf:"varint,10,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConversionRow) Reset() {
@@ -25068,6 +25070,13 @@ func (x *ConversionRow) GetWalk() *ConversionWalk {
 		return x.Walk
 	}
 	return nil
+}
+
+func (x *ConversionRow) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
+	}
+	return false
 }
 
 // ConversionWalk is one scan of all objects. It counts the stored bytes that it leaves in other
@@ -27746,7 +27755,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\x06bucket\x125\n" +
 	"\x04rule\x18\x02 \x01(\v2\x1b.minikv.meta.v1.StorageRuleB\x04\x88\xb5\x18\x0eR\x04rule\x12\x1f\n" +
 	"\bset_pool\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\asetPool\x12-\n" +
-	"\x0fset_compression\x18\x04 \x01(\bB\x04\x88\xb5\x18\x0eR\x0esetCompression\"\xe3\x02\n" +
+	"\x0fset_compression\x18\x04 \x01(\bB\x04\x88\xb5\x18\x0eR\x0esetCompression\"\x85\x03\n" +
 	"\rConversionRow\x12 \n" +
 	"\brevision\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x12R\brevision\x12\x1c\n" +
 	"\x06bucket\x18\x02 \x01(\tB\x04\x88\xb5\x18\x12R\x06bucket\x12\x1c\n" +
@@ -27757,7 +27766,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x05limit\x18\x06 \x01(\x04B\x04\x88\xb5\x18\x12R\x05limit\x12)\n" +
 	"\rplanned_bytes\x18\a \x01(\x04B\x04\x88\xb5\x18\x12R\fplannedBytes\x12-\n" +
 	"\x0fconverted_bytes\x18\b \x01(\x04B\x04\x88\xb5\x18\x12R\x0econvertedBytes\x128\n" +
-	"\x04walk\x18\t \x01(\v2\x1e.minikv.meta.v1.ConversionWalkB\x04\x88\xb5\x18\x12R\x04walk\"\xe9\x01\n" +
+	"\x04walk\x18\t \x01(\v2\x1e.minikv.meta.v1.ConversionWalkB\x04\x88\xb5\x18\x12R\x04walk\x12 \n" +
+	"\boutdated\x18\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x12R\boutdated\"\xe9\x01\n" +
 	"\x0eConversionWalk\x12\x1c\n" +
 	"\x06cursor\x18\x01 \x01(\fB\x04\x88\xb5\x18\x12R\x06cursor\x12\x1a\n" +
 	"\x05again\x18\x02 \x01(\bB\x04\x88\xb5\x18\x12R\x05again\x12'\n" +

@@ -17,7 +17,7 @@ import (
 	"minikv/internal/units"
 )
 
-const convertExitHelp = "Exits with 8 if the conversion is stuck, or has left data that is shared, held or unreadable."
+const convertExitHelp = "Exits with 8 if the conversion is stuck, was stopped by a changed storage rule, or has left data that is shared, held or unreadable."
 
 func newConvert(e *env) *cobra.Command {
 	plan := &cobra.Command{
@@ -180,7 +180,7 @@ func convertStatusText(a *ops.ConvertStatusAnswer) string {
 	text := fmt.Sprintf("state      %s, for %s\nconverted  %s of %s, which a backup copies again\n",
 		a.State, cmp.Or(a.Bucket, "all buckets"), bytesText(a.ConvertedBytes), bytesText(max(a.PlannedBytes, a.ConvertedBytes)))
 	if seen := a.ConvertedBytes + a.UnreadableBytes; a.State == ops.ConvertDone && seen < a.PlannedBytes {
-		text += "skipped    " + bytesText(a.PlannedBytes-seen) + " whose objects or storage rules have changed since the start\n"
+		text += "skipped    " + bytesText(a.PlannedBytes-seen) + " whose objects have changed since the start\n"
 	}
 	switch {
 	case a.Waiting != "":
@@ -215,6 +215,8 @@ func (e *env) showConversion(ctx context.Context, cl *client.Client, wait bool) 
 	case err != nil:
 	case a.Error != "":
 		err = incompleteError("the conversion is stuck, and keeps trying: " + a.Error)
+	case a.Outdated:
+		err = incompleteError("the conversion has stopped, because a storage rule or pool has changed: run minikv convert start for a new plan")
 	case wait && a.State == ops.ConvertPaused:
 		err = incompleteError("the conversion is paused: run minikv convert resume")
 	case a.State == ops.ConvertDone && a.SharedBytes+a.HeldBytes+a.UnreadableBytes > 0:

@@ -183,7 +183,7 @@ func (c *Converter) status(ctx context.Context, _ *ops.None, _ ops.Progress) (*o
 	}
 	a := &ops.ConvertStatusAnswer{
 		State: stateOf(row), Bucket: row.Bucket, Started: new(time.UnixMilli(row.StartedMs).UTC()), BytesPerSecond: row.Limit,
-		PlannedBytes: row.PlannedBytes, ConvertedBytes: row.ConvertedBytes,
+		PlannedBytes: row.PlannedBytes, ConvertedBytes: row.ConvertedBytes, Outdated: row.Outdated,
 		SharedBytes: row.Walk.GetSharedBytes(), HeldBytes: row.Walk.GetHeldBytes(), UnreadableBytes: row.Walk.GetUnreadableBytes(),
 	}
 	if a.State == ops.ConvertDone {
