@@ -135,7 +135,7 @@ func (b *backupBench) compareWithRestic() {
 }
 
 func (b *backupBench) measureGrowth() {
-	printHeader(os.Stdout, "Backup of objects of 1 KiB", "Objects", "First backup", "Added private memory, MiB", "Unchanged backup", "Restore")
+	printHeader(os.Stdout, "Backup of objects of 1 KiB", "Objects", "First backup", "Added private memory, MiB", "By three in a row", "Unchanged backup", "Restore")
 	done := 0
 	for _, objects := range []int{100_000, 1_000_000} {
 		_, err := b.putBatches(b.ctx, objects-done, "1KiB")
@@ -146,8 +146,10 @@ func (b *backupBench) measureGrowth() {
 			return
 		}
 		var times []float64
-		added := b.addedMemory(func() {
-			for range backupRounds {
+		var byFirst float64
+		byAll := b.addedMemory(func() {
+			byFirst = b.addedMemory(func() { times = append(times, b.firstBackup()) })
+			for range backupRounds - 1 {
 				times = append(times, b.firstBackup())
 			}
 		})
@@ -155,7 +157,8 @@ func (b *backupBench) measureGrowth() {
 		if b.err != nil {
 			return
 		}
-		printRow(os.Stdout, formatNumber(float64(objects)), medianSeconds(times), formatNumber(added), fmt.Sprintf("%.2f s", unchanged), fmt.Sprintf("%.2f s", restore))
+		printRow(os.Stdout, formatNumber(float64(objects)), medianSeconds(times), formatNumber(byFirst), formatNumber(byAll),
+			fmt.Sprintf("%.2f s", unchanged), fmt.Sprintf("%.2f s", restore))
 	}
 }
 

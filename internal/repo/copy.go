@@ -70,10 +70,11 @@ type copier struct {
 	live     map[string]int64
 	queue    []*batch
 
-	pack    *openPack
-	buffers chan []byte
-	uploads sync.WaitGroup
-	fail    context.CancelCauseFunc
+	pack      *openPack
+	buffers   chan []byte // the buffers of packs that are uploaded
+	allocated int         // the number of all buffers
+	uploads   sync.WaitGroup
+	fail      context.CancelCauseFunc
 
 	chunk []Entry
 	last  Key // the last key that was planned
@@ -89,9 +90,6 @@ func (w *Writer) CopyBlobs(ctx context.Context, source Source) error {
 	c.previous.onRead = func(chunk File, intact bool) { w.reusable[string(chunk.Hash)], w.damaged[chunk.Name] = chunk, !intact }
 	for _, pack := range w.base.Catalog.Packs {
 		c.packs[pack.Name] = pack
-	}
-	for range packBuffers {
-		c.buffers <- nil
 	}
 	w.o.Counts.Scanned.Store(0)
 	err := c.run(ctx)
@@ -250,7 +248,7 @@ func (c *copier) finish(ctx context.Context, t *task) error {
 	}
 	if c.pack == nil {
 		name := newName(packsFolder, c.number)
-		c.pack = &openPack{name: name, sealer: c.r.sealerOf(name), data: <-c.buffers}
+		c.pack = &openPack{name: name, sealer: c.r.sealerOf(name), data: c.packBuffer()}
 	}
 	// A small backup needs only a small buffer. Any other gets the full size in one step.
 	if len(c.pack.data)+len(t.data) > c.packBytes()/16 {
@@ -259,6 +257,16 @@ func (c *copier) finish(ctx context.Context, t *task) error {
 	c.o.Counts.CopiedBlobs.Add(1)
 	c.o.Counts.CopiedBytes.Add(int64(t.Len))
 	return c.addEntry(ctx, c.pack.add(KeyOf(t.ID), t.data, t.Len))
+}
+
+// packBuffer returns an empty buffer. It adds one only if all others are in use, so that only a
+// slow target costs the memory of packBuffers.
+func (c *copier) packBuffer() []byte {
+	if len(c.buffers) == 0 && c.allocated < packBuffers {
+		c.allocated++
+		return nil
+	}
+	return <-c.buffers
 }
 
 // uploadPack closes the open pack, if there is one, and writes it in the background.
