@@ -44,6 +44,9 @@ func firstEpoch(used uint64, seconds int64, random uint32) (uint64, error) {
 // leaves 65,536 entries for each second, which no log reaches.
 const entriesBits = 16
 
+// RestoredIndexMin is a log index that only restored stores exceed.
+const RestoredIndexMin = plausibleSecondsMin << entriesBits
+
 // Rebase turns the rows in db, which come from a backup, into those of a new cluster. The old
 // cluster may have continued after the backup, and its coordinators, in-flight requests and shard
 // tables must never be mistaken for those of the new one. The new cluster therefore has a new ID,

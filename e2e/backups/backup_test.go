@@ -111,10 +111,24 @@ func TestCopiesOfStoreCannotExpireItsBackups(t *testing.T) {
 	}
 	require.True(t, maps.Equal(before, filesIn(t, r.url)))
 
-	run(t, rolledBack, 0, "repo", "adopt")
+	require.Contains(t, run(t, rolledBack, 1, "repo", "adopt").Err, "--force")
+	run(t, rolledBack, 0, "repo", "adopt", "--force")
 	require.EqualValues(t, 20, backUp(t, rolledBack).CopiedBlobs)
 	run(t, n, 1, "repo", "backup")
 	require.Equal(t, objectsIn(t, rolledBack, "more"), objectsIn(t, r.serve(r.restore()), "more"))
+}
+
+// The store of a forgotten test restore must not take the repository from the original store.
+func TestAdoptionOfNewerBackupsNeedsForce(t *testing.T) {
+	t.Parallel()
+	r := inDirectory(t)
+	n := r.newStore()
+	backUp(t, n)
+	trial := r.serve(r.restore())
+	putMany(t, n, "data", 1, 5000)
+	newer := backUp(t, n).Backup
+	require.Contains(t, run(t, trial, 1, "repo", "adopt").Err, newer.ID)
+	backUp(t, n)
 }
 
 func TestFullTargetKeepsItsBackups(t *testing.T) {

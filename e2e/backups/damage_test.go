@@ -38,7 +38,7 @@ func checkDamage(t *testing.T, folder string, damage func(name string) error) {
 	putMany(t, n, "data", 1, 100_000)
 	put(t, n, "data", "inline", []byte("needs no pack"))
 	want := objectsIn(t, n, "data")
-	backUp(t, n)
+	first := backUp(t, n).Backup
 	name := r.largestIn(folder)
 	require.NoError(t, damage(filepath.Join(r.url, name)))
 
@@ -67,7 +67,9 @@ func checkDamage(t *testing.T, folder string, damage func(name string) error) {
 		require.Contains(t, run(t, n, 1, "repo", "backup").Err, "minikv repo adopt")
 		run(t, n, 0, "repo", "adopt")
 	}
-	backUp(t, n, "--drop-damaged")
+	if out := run(t, n, 0, "repo", "backup", "--drop-damaged").Out; folder == "packs" {
+		require.Contains(t, out, "deleted the damaged backup "+first.ID)
+	}
 	r.offline(0, "repo", "verify", "--deep")
 	run(t, n, 0, "status")
 }

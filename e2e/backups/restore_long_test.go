@@ -4,12 +4,16 @@ package backups
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/internal/ops"
 )
 
 //ci:part backups
@@ -52,4 +56,48 @@ func TestUpgradedStoreIsRestoredFromMinIO(t *testing.T) {
 	backUp(t, n)
 	n.Kill()
 	e.requireIn(t, r.serve(r.restore()))
+}
+
+//ci:part backups
+func TestStatusNamesCoordinatorsThatWereLeftInPlace(t *testing.T) {
+	t.Parallel()
+	r := inDirectory(t)
+	original := r.newStore()
+	putMany(t, original, "data", 2, 500_000)
+	want := objectsIn(t, original, "data")
+	backUp(t, original)
+	original.Kill()
+
+	nodes := harness.StartClusterWithDisks(t, 3, 1, r.serveFlags()...).Nodes
+	file := filepath.Join(t.TempDir(), "loaded")
+	run(t, nodes[0], 0, "repo", "load", file)
+	for _, n := range nodes {
+		n.Kill()
+	}
+	require.NoError(t, os.RemoveAll(filepath.Join(nodes[0].Data, "coordinator")))
+	require.Zero(t, harness.Command(t, nil, "restore", file, "--data", nodes[0].Data).Code)
+	for _, n := range nodes {
+		require.NoError(t, n.Launch())
+	}
+	await(t, "the node answers", func() bool { return nodes[1].CLI(t, "status").Out != "" })
+	harness.StatusShows(t, nodes[1], "only the two others are outdated", func(a ops.StatusAnswer) bool {
+		var outdated []string
+		for _, p := range a.Problems {
+			if p.Code == ops.ProblemCoordinatorOutdated.Code {
+				outdated = append(outdated, strings.Fields(p.Message)[1])
+			}
+		}
+		return slices.Equal(outdated, []string{"n2", "n3"})
+	})
+	for _, n := range nodes[1:] {
+		n.Kill()
+		require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
+	}
+	for _, n := range nodes[1:] {
+		require.NoError(t, n.Launch())
+	}
+	for _, n := range nodes {
+		n.WaitReady()
+		require.Equal(t, want, objectsIn(t, n, "data"))
+	}
 }

@@ -203,8 +203,21 @@ func requireRefusesClients(t *testing.T, n *harness.Node) {
 	refused(c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: new("data")}))
 	refused(c.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: new("data")}))
 	refused(c.ListBuckets(ctx, &s3.ListBucketsInput{}))
-	require.NotZero(t, n.CLI(t, "resume").Code)
+	resumed := n.CLI(t, "resume")
+	require.NotZero(t, resumed.Code)
+	require.NotContains(t, resumed.Err, "InternalError")
 	require.Contains(t, n.CLI(t, "status").Out, "restore")
+}
+
+func TestRestoreRefusesSettingsThatItCannotHonor(t *testing.T) {
+	t.Parallel()
+	r := inDirectory(t)
+	backUp(t, r.newStore())
+	inside, data := filepath.Join(r.url, "packs", "data"), filepath.Join(t.TempDir(), "data")
+	require.Contains(t, r.offline(2, "restore", "--data", inside).Err, "inside the repository")
+	require.Contains(t, r.offline(2, "restore", "--data", data, "--replication", "2").Err, "data directories")
+	require.NoDirExists(t, inside)
+	require.NoDirExists(t, data)
 }
 
 func TestRestoreRefusesStoreThatIsNotEmpty(t *testing.T) {

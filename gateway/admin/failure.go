@@ -19,6 +19,7 @@ var responseByKind = map[errs.Kind]struct {
 	errs.AccessDenied:        {http.StatusForbidden, "AccessDenied"},
 	errs.Precondition:        {http.StatusPreconditionFailed, "PreconditionFailed"},
 	errs.Conflict:            {http.StatusConflict, "OperationAborted"},
+	errs.Locked:              {http.StatusConflict, "OperationAborted"},
 	errs.InvalidBucketState:  {http.StatusConflict, "InvalidBucketState"},
 	errs.LimitExceeded:       {http.StatusRequestEntityTooLarge, "EntityTooLarge"},
 	errs.Unsupported:         {http.StatusNotImplemented, "NotImplemented"},

@@ -32,6 +32,11 @@ func Restore(ctx context.Context, opt Options, backup string, progress ops.Progr
 	if n.cfg.Clustered() {
 		return nil, badSetting("node: %q is a node of a cluster; start the new cluster, and run minikv repo load", n.cfg.Node)
 	}
+	for _, data := range n.cfg.DataPaths() {
+		if to := n.cfg.Backup.To; to.Dir != "" && backups.IsInside(data, to.Dir) {
+			return nil, badSetting("data: %s is inside the repository; choose another directory", data)
+		}
+	}
 	backup, err := n.checkBackup(ctx, backup)
 	if err = cmp.Or(err, n.openLog()); err != nil {
 		return nil, err

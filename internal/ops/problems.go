@@ -48,7 +48,7 @@ var (
 	ProblemCoordinatorUnreachable = newProblem("coordinator-unreachable", Degraded,
 		"A coordinator does not answer.", "Start its node.")
 	ProblemCoordinatorOutdated = newProblem("coordinator-outdated", Degraded,
-		"A node runs with an old `coordinator` directory, for example from a snapshot of its disks. A newer one has replaced it in the Raft group.",
+		"A node runs with an old `coordinator` directory, for example from a snapshot of its disks. A newer one has replaced it in the Raft group, or another coordinator was restored.",
 		"Stop the node. Put back its current disks, or move `coordinator` aside on each disk. Then start it.")
 	ProblemCoordinatorNotVoter = newProblem("coordinator-not-voter", Degraded,
 		"A coordinator has joined, but does not vote yet.", "It becomes a voter when it has caught up.")

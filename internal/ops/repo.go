@@ -90,6 +90,7 @@ type RepoEvent struct {
 type RepoBackupAnswer struct {
 	RepoProgress
 	Backup   RepoBackupInfo `json:"backup"`             // the new backup
+	Dropped  []string       `json:"dropped,omitempty"`  // IDs of the damaged backups that were deleted
 	Problems []string       `json:"problems,omitempty"` // damage of older backups, and why expired ones were not deleted
 }
 
@@ -108,7 +109,7 @@ type RepoListAnswer struct {
 
 // RepoAdoptRequest gives the repository to this store.
 type RepoAdoptRequest struct {
-	Force bool `json:"force,omitempty"` // adopt it although this store does not descend from any of its backups
+	Force bool `json:"force,omitempty"` // adopt it although this store does not have the state of its newest backup
 }
 
 // RepoStatusAnswer is the state of the backups.

@@ -172,6 +172,7 @@ type StatusCoordinator struct {
 	Node          string `json:"node"`                     // node name
 	Address       string `json:"address"`                  // RPC address
 	Incarnation   string `json:"incarnation"`              // ID of this coordinator's data directory
+	Cluster       string `json:"cluster,omitempty"`        // ID of the cluster whose metadata it has
 	State         string `json:"state"`                    // leader, follower, candidate or down
 	Voter         bool   `json:"voter"`                    // whether the coordinator votes in Raft
 	Up            bool   `json:"up"`                       // whether the coordinator is reachable

@@ -21,6 +21,7 @@ const requestsMax = 16
 // Committed is the result of a new head.
 type Committed struct {
 	Backups []Backup // the retained backups, oldest first
+	Dropped []string // IDs of the backups that WriteOptions.DropDamaged has removed
 	Bytes   int64    // total size of their files
 	// Upkeep explains why expired files were not deleted, or a key file was not repaired.
 	Upkeep error
@@ -137,7 +138,15 @@ func (w *Writer) commit(ctx context.Context, h *head, dropDamaged bool) (*Commit
 	if err != nil {
 		return nil, err
 	}
-	done := &Committed{Backups: h.Backups, Upkeep: w.r.repairKeyFiles(ctx, w.state.files)}
+	done := &Committed{Upkeep: w.r.repairKeyFiles(ctx, w.state.files)}
+	for _, b := range h.Backups {
+		if b.Damaged && dropDamaged {
+			done.Dropped = append(done.Dropped, b.ID())
+		} else {
+			done.Backups = append(done.Backups, b)
+		}
+	}
+	h.Backups = done.Backups
 	for name := range reached {
 		done.Bytes += w.state.files[name]
 		if w.damaged[name] {
@@ -161,8 +170,8 @@ func (w *Writer) commit(ctx context.Context, h *head, dropDamaged bool) (*Commit
 	return done, nil
 }
 
-// reach returns the files that h reaches, and marks or drops its damaged backups. If unreadable
-// names a manifest, the result is incomplete.
+// reach returns the files that h reaches, and marks its damaged backups. With dropDamaged, it
+// leaves out their files. If unreadable names a manifest, the result is incomplete.
 func (w *Writer) reach(ctx context.Context, h *head, dropDamaged bool) (reached map[string]bool, unreadable string, err error) {
 	reached = map[string]bool{headName(w.number): true}
 	visit := func(manifest File) (damaged bool, err error) {
@@ -189,7 +198,6 @@ func (w *Writer) reach(ctx context.Context, h *head, dropDamaged bool) (reached 
 			return nil, "", err
 		}
 	}
-	h.Backups = slices.DeleteFunc(h.Backups, func(b Backup) bool { return b.Damaged && dropDamaged })
 	if h.Progress != nil {
 		_, err = visit(*h.Progress)
 	}

@@ -76,7 +76,7 @@ func lacksOf(b *ops.RepoBackupInfo) (problems []string) {
 }
 
 func backupText(b *ops.RepoBackupInfo) string {
-	return fmt.Sprintf("backup %s of %s: %d objects in %d buckets, %s", b.ID, timeText(b.Time), b.Objects, b.Buckets, bytesText(b.Bytes))
+	return fmt.Sprintf("backup %s of %s: %s in %s, %s", b.ID, timeText(b.Time), countText(b.Objects, "object"), countText(b.Buckets, "bucket"), bytesText(b.Bytes))
 }
 
 // repoEvents shows the events of a backup or a restore.
@@ -124,7 +124,11 @@ func newRepoBackup(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cmp.Or(e.printResult(a, "%s; wrote %s\n", backupText(&a.Backup), bytesText(uint64(a.WrittenBytes))),
+		var dropped strings.Builder
+		for _, id := range a.Dropped {
+			fmt.Fprintln(&dropped, "deleted the damaged backup", id)
+		}
+		return cmp.Or(e.printResult(a, "%s; wrote %s\n%s", backupText(&a.Backup), bytesText(uint64(a.WrittenBytes)), &dropped),
 			problemsError(append(lacksOf(&a.Backup), a.Problems...)))
 	})
 	return c
@@ -197,7 +201,7 @@ func printBackups(w io.Writer, a *ops.RepoListAnswer) error {
 	if err := table(w, "ID TIME OBJECTS SIZE LOCKED-UNTIL STATE", rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "%d backups take %s in %s\n", len(rows), bytesText(uint64(a.Bytes)), a.Repository)
+	_, err := fmt.Fprintf(w, "%s with %s in %s\n", countText(uint64(len(rows)), "backup"), bytesText(uint64(a.Bytes)), a.Repository)
 	return err
 }
 
@@ -218,11 +222,11 @@ func newRepoAdopt(e *env) *cobra.Command {
 			"The command also rebuilds a damaged list of backups. It deletes nothing. Requires root credentials.",
 	}
 	var q ops.RepoAdoptRequest
-	c.Flags().BoolVar(&q.Force, "force", false, "adopt the backups of an unrelated store, which then expire")
+	c.Flags().BoolVar(&q.Force, "force", false, "adopt although this store is unrelated to the newest backup, or older")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (*ops.RepoListAnswer, error) {
 		return ops.Call(ctx, cl, ops.RepoAdopt, &q, nil)
 	}, func(a *ops.RepoListAnswer) error {
-		_, err := fmt.Fprintf(e.out, "this store writes to %s, which has %d backups\n", a.Repository, len(a.Backups))
+		_, err := fmt.Fprintf(e.out, "this store writes to %s, which has %s\n", a.Repository, countText(uint64(len(a.Backups)), "backup"))
 		return err
 	})
 	return c

@@ -55,6 +55,9 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if disks := len(cfg.DataPaths()); c.Flags().Changed("replication") && cfg.Replication > disks {
+		return usagef("--replication %d needs as many data directories, but there are %d: repeat --data", cfg.Replication, disks)
+	}
 	cfg.LogLevel = "error"
 	e.interrupted = "repeat the command to continue the restore"
 	events := repoEvents{e.progress(), e}
@@ -62,7 +65,7 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 		func(event any) error { return events.show(event.(ops.RepoEvent)) })
 	events.End()
 	if err != nil {
-		return asRepoError(err)
+		return cmp.Or(c.Context().Err(), asRepoError(err)) // an interrupted start fails with other errors
 	}
 	restored.Store.Outer = nil // only the restore itself needs these encrypted keys
 	if e.json {
@@ -122,6 +125,9 @@ func newRepoLoad(e *env) *cobra.Command {
 		events := repoEvents{e.progress(), e}
 		defer events.End()
 		a, err := ops.Call(ctx, cl, ops.RepoLoad, &q, events.decode)
+		if err != nil && exitCode(err) == ExitUnavailable {
+			return fmt.Errorf("%w; %s", err, e.interrupted)
+		}
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"minikv/coordinator/member"
+	"minikv/coordinator/meta"
 	"minikv/gateway/keyring"
 	"minikv/internal/config"
 	"minikv/internal/errs"
@@ -133,6 +134,9 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 	case a.Counts == nil:
 		r.add(ops.ProblemLeaderUnreachable, "the leader %s is unreachable", a.Leader)
 	}
+	if judgeMixedClusters(a, r) {
+		return
+	}
 	for _, c := range a.Coordinators {
 		switch {
 		case !c.Up && slices.ContainsFunc(a.Coordinators, func(old ops.StatusCoordinator) bool { return hasReplaced(a, c, old) }):
@@ -160,6 +164,26 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, spaceNeededText(c.SpaceLacking))
 		}
 	}
+}
+
+// judgeMixedClusters reports whether some coordinators were left in place when another one was
+// restored, and names them. They may be the majority. A restore founds a new cluster, whose log
+// begins above those of all earlier ones.
+func judgeMixedClusters(a *ops.StatusAnswer, r *report) (mixed bool) {
+	var newest ops.StatusCoordinator
+	for _, c := range a.Coordinators {
+		if c.Cluster != "" && c.AppliedIndex > max(newest.AppliedIndex, meta.RestoredIndexMin) {
+			newest = c
+		}
+	}
+	for _, c := range a.Coordinators {
+		if newest.Up && c.Cluster != "" && c.Cluster != newest.Cluster {
+			mixed = true
+			r.add(ops.ProblemCoordinatorOutdated, "coordinator %s has the metadata from before the restore on %s: to finish that restore, stop all such nodes, "+
+				"move the directory coordinator aside on each of their disks, and start them", c.Node, newest.Node)
+		}
+	}
+	return mixed
 }
 
 // hasReplaced reports whether member has replaced the coordinator old in the Raft group, while

@@ -56,6 +56,7 @@ type job struct {
 
 	unreadable, disturbed int // how many passes have ended for these reasons
 	result                *repo.Manifest
+	dropped               []string
 }
 
 func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress ops.Progress) (answer *ops.RepoBackupAnswer, err error) {
@@ -103,7 +104,7 @@ func (j *job) conclude(ctx context.Context, err error) *ops.RepoBackupAnswer {
 	}
 	j.step.Store("done")
 	j.total.Store(0)
-	a := &ops.RepoBackupAnswer{RepoProgress: *j.progress(), Backup: describe(&j.result.Backup)}
+	a := &ops.RepoBackupAnswer{RepoProgress: *j.progress(), Backup: describe(&j.result.Backup), Dropped: j.dropped}
 	j.learn(func(k *knowledge) {
 		k.unusable, k.failure, k.pause, k.retryAt = nil, nil, 0, time.Time{}
 		for _, p := range k.repositoryProblems() {
@@ -182,6 +183,7 @@ func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position,
 // committed records the result of a new head.
 func (j *job) committed(c *repo.Committed, err error) error {
 	if err == nil {
+		j.dropped = c.Dropped
 		j.learn(func(k *knowledge) { k.backups, k.bytes, k.upkeep = describeAll(c.Backups), c.Bytes, c.Upkeep })
 	}
 	return err

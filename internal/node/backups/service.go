@@ -15,6 +15,7 @@ import (
 	"context"
 	"encoding/hex"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -156,7 +157,7 @@ func (s *Service) checkOutside(ctx context.Context, t target.Target) error {
 	inside := errs.E("", errs.InvalidRequest, "backup.to is %s, which is inside this store: choose another disk or server", to)
 	if to.Server == "" {
 		for _, data := range s.DataPaths() {
-			if strings.HasPrefix(resolved(to.Dir)+"/", resolved(data)+"/") {
+			if IsInside(to.Dir, data) {
 				return inside
 			}
 		}
@@ -179,6 +180,9 @@ func (s *Service) checkOutside(ctx context.Context, t target.Target) error {
 	}
 	return repo.Probe(ctx, t, check)
 }
+
+// IsInside reports whether path is the directory dir, or below it.
+func IsInside(path, dir string) bool { return strings.HasPrefix(resolved(path)+"/", resolved(dir)+"/") }
 
 // resolved returns an absolute path without symbolic links. The end of the path need not exist.
 func resolved(path string) string {
@@ -249,6 +253,8 @@ func (s *Service) ownedState(ctx context.Context, r *repo.Repository) (*repo.Sta
 		switch past, err := s.inPast(ctx, owner); {
 		case err != nil:
 			return nil, now, err
+		case owner.Cluster != now.Cluster && meta.RestoredAt(s.cluster()) == 0:
+			return nil, now, needsAdoption("the repository %s belongs to another store. To restore that store here, run minikv repo load", r)
 		case owner.Cluster != now.Cluster:
 			return nil, now, needsAdoption("the repository %s belongs to another store, or to this one before it was restored", r)
 		case !past:
@@ -309,20 +315,29 @@ func (s *Service) takeOver(ctx context.Context, r *repo.Repository, owner repo.P
 	if err != nil {
 		return err
 	}
-	related := force || len(state.Backups) == 0
-	for _, b := range state.Backups {
-		past, err := s.inPast(ctx, b.Position)
-		if err != nil {
+	if !force {
+		if err := s.checkHasNewest(ctx, state.Backups); err != nil {
 			return err
 		}
-		related = related || past || b.Position.Cluster == owner.Cluster
-	}
-	if !related {
-		return errs.E("", errs.Conflict, "this store was not restored from any of the %d backups in %s, and its own backups would replace them over time. "+
-			"Restore one of them, choose another backup.to, or add --force", len(state.Backups), r)
 	}
 	s.Log.Warn("adopting the backup repository", zap.Stringer("repository", r))
 	return r.Adopt(ctx, state, owner, s.Now())
+}
+
+// checkHasNewest returns an error unless this store has passed through the state of the newest
+// backup. Otherwise, that backup may be the only copy of some data, or its store may still run.
+func (s *Service) checkHasNewest(ctx context.Context, backups []repo.Backup) error {
+	for _, b := range slices.Backward(backups) {
+		if b.Time.IsZero() { // its manifest cannot be read
+			continue
+		}
+		if past, err := s.inPast(ctx, b.Position); err != nil || past {
+			return err
+		}
+		return errs.E("", errs.Conflict, "this store does not have the state of the newest backup, %s of %s. Its own backups would replace that one over time, "+
+			"and the store that made it would make no more. Restore that backup, choose another backup.to, or add --force", b.ID(), b.Time.UTC().Format(time.RFC3339))
+	}
+	return nil
 }
 
 // List lists the retained backups or, if all is set, every backup whose manifest exists.

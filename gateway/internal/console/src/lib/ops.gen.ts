@@ -277,6 +277,7 @@ export type ConvertStatusAnswer = {
   bytes_per_second?: number;
   waiting?: string;
   error?: string;
+  outdated?: boolean;
   planned_bytes: number;
   converted_bytes: number;
   shared_bytes: number;
@@ -1151,6 +1152,7 @@ export type RepoBackupAnswer = {
   copied_bytes: number;
   written_bytes: number;
   backup: RepoBackupInfo;
+  dropped?: Array<string>;
   problems?: Array<string>;
 };
 
@@ -1418,6 +1420,7 @@ export type StatusCoordinator = {
   node: string;
   address: string;
   incarnation: string;
+  cluster?: string;
   state: string;
   voter: boolean;
   up: boolean;
