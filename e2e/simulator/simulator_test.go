@@ -32,7 +32,7 @@ var (
 	failures = flag.Int("sim.failures", 1, "stop after so many failed runs")
 	logDir   = flag.String("sim.logs", "", "directory for the logs of all runs; by default only those of failed runs are kept")
 	realTime = flag.Bool("sim.real-time", false, "run in real time, in which disks can also hang")
-	complete = flag.Bool("sim.complete", false, "fail unless every kind of fault, operation and recovery has occurred")
+	complete = flag.Bool("sim.complete", false, "go on until every kind of fault, operation and recovery has occurred, and fail after three times -sim.for")
 )
 
 // childVariable is the environment variable that passes the seed to the child process of a run.
@@ -71,12 +71,20 @@ func TestSimulator(t *testing.T) {
 	if *realTime {
 		parallelism *= 4 // real-time runs spend most of their time waiting
 	}
+	missing := func() []string {
+		return filter(expectedCounts(*realTime), func(name string) bool { return *complete && counts[name] == 0 })
+	}
+	// Some recoveries occur in one of fifty runs or fewer, so a slow machine needs more time.
+	timeIsUp := func() bool {
+		elapsed := time.Since(began)
+		return *duration > 0 && elapsed >= *duration && (len(missing()) == 0 || elapsed >= 3**duration)
+	}
 	for range parallelism {
 		workers.Go(func() {
 			for {
 				mu.Lock()
 				seed, ok := next()
-				ok = ok && failed < *failures && (*duration == 0 || time.Since(began) < *duration)
+				ok = ok && failed < *failures && !timeIsUp()
 				mu.Unlock()
 				if !ok {
 					return
@@ -104,9 +112,7 @@ func TestSimulator(t *testing.T) {
 	}
 	t.Logf("%d runs in %v, of which %d have failed\n%s", runs, time.Since(began).Round(time.Second), failed, &report)
 	require.Positive(t, counts["total: acknowledged writes"])
-	if *complete {
-		require.Empty(t, filter(expectedCounts(*realTime), func(name string) bool { return counts[name] == 0 }), "these have never occurred")
-	}
+	require.Empty(t, missing(), "these have never occurred")
 }
 
 func planOf(seed uint64) plan { return newPlan(rand.New(rand.NewPCG(seed, 0)), *realTime) }
