@@ -26,7 +26,7 @@ jobs:
       matrix:
         name: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 90 || 40 }}
+    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 90 }}
     steps:
       - uses: actions/checkout@v4
         with:
