@@ -67,7 +67,8 @@ func checkDamage(t *testing.T, folder string, damage func(name string) error) {
 		require.Contains(t, run(t, n, 1, "repo", "backup").Err, "minikv repo adopt")
 		run(t, n, 0, "repo", "adopt")
 	}
-	if out := run(t, n, 0, "repo", "backup", "--drop-damaged").Out; folder == "packs" {
+	out := run(t, n, 0, "repo", "backup", "--drop-damaged").Out
+	if folder == "packs" {
 		require.Contains(t, out, "deleted the damaged backup "+first.ID)
 	}
 	r.offline(0, "repo", "verify", "--deep")
