@@ -44,7 +44,7 @@ test("add and drain a node, see a dead one, and sign in without a quorum", async
   await page.getByRole("menuitem", { name: "Sign out" }).click();
   await expect(page.getByLabel("Secret key")).toBeVisible();
   await signIn(page, store.first.consoleURL);
-  await expect(page.getByText("a quorum needs a majority: start the others")).toBeVisible();
+  await expect(page.getByText("a quorum needs a majority: start the others").first()).toBeVisible();
 });
 
 fullTest(
