@@ -162,7 +162,11 @@ func TestKilledRestoreContinues(t *testing.T) {
 	run(t, n, 0, "verify", "--deep")
 }
 
-func TestRestoreThatWasKilledEarlyLeavesNoEmptyStore(t *testing.T) {
+func TestRestoreThatWasKilledEarlyLeavesNoEmptyStore(t *testing.T) { checkEarlyEnd(t, os.Kill) }
+
+func TestRestoreThatFailedEarlyLeavesNoEmptyStore(t *testing.T) { checkEarlyEnd(t, os.Interrupt) }
+
+func checkEarlyEnd(t *testing.T, signal os.Signal) {
 	t.Parallel()
 	r, p := behindProxy(t)
 	n := r.newStore()
@@ -179,7 +183,7 @@ func TestRestoreThatWasKilledEarlyLeavesNoEmptyStore(t *testing.T) {
 	cmd := r.command("restore", "--data", data)
 	require.NoError(t, cmd.Start())
 	g.awaitRequest(t)
-	require.NoError(t, cmd.Process.Kill())
+	require.NoError(t, cmd.Process.Signal(signal))
 	require.Error(t, cmd.Wait())
 	g.open()
 

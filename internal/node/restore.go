@@ -101,7 +101,10 @@ func (n *Node) loadAlone(ctx context.Context, backup string, progress ops.Progre
 	if err == nil {
 		result.RepoLoadAnswer, err = store.backups.Load(ctx, q, progress)
 	}
-	if err = cmp.Or(err, fs.RemoveAll(n.dir.Loaded())); err != nil {
+	if err == nil { // after a failure, that directory keeps a server from starting on the empty store
+		err = fs.RemoveAll(n.dir.Loaded())
+	}
+	if err != nil {
 		return false, err
 	}
 	r, w := io.Pipe()
