@@ -43,3 +43,7 @@ const LevelLoad = 18
 
 // LevelConvert is the format level at which existing objects can be moved to other pools.
 const LevelConvert = 18
+
+// LevelImport is the format level at which imported versions keep their ids, times and ETags, and
+// at which the store has documents of its own.
+const LevelImport = 19

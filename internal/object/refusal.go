@@ -21,13 +21,14 @@ type Refusal struct {
 	Lock         bool        // object lock protects the version
 
 	PastRetention bool // the retain-until date is in the past
+	Unfinished    bool // the import of the key is unfinished
 }
 
 // RefusalOf parses the message of err into a Refusal.
 func RefusalOf(err error) Refusal {
 	text := errs.Message(err)
 	r := Refusal{Part: parsePart(text), Version: text == BadVersion, Lock: text == Locked, ChecksumType: strings.HasPrefix(text, checksumTypeMismatch)}
-	r.PastRetention = text == PastRetention
+	r.PastRetention, r.Unfinished = text == PastRetention, text == Unfinished
 	if c := Condition(text); conditions[c] {
 		r.Condition = c
 	}
@@ -62,6 +63,9 @@ const BadVersion = "Invalid version id specified"
 
 // PastRetention is the error message for a retain-until date in the past.
 const PastRetention = "The retain until date must be in the future!"
+
+// Unfinished is the error message for a key of which an import has written only some versions.
+const Unfinished = "the import of this key is unfinished: wait for it, or run it again"
 
 // RefusedPart describes the part that prevents a multipart upload from completing.
 type RefusedPart struct {

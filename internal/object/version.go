@@ -3,6 +3,7 @@ package object
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"strings"
 
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
@@ -16,7 +17,54 @@ const NullVersion = "null"
 // operation in that command (2). Later versions are greater in byte order.
 const VersionLen = 12
 
-// VersionText formats a version id for clients: 24 lower-case hexadecimal digits, or "null".
+// Versioned is a message that describes one version, such as an ObjectRow or a ChangeRow.
+type Versioned interface {
+	GetVersion() []byte
+	GetNullVersion() bool
+	GetUuid() []byte
+}
+
+// VersionID returns the id by which clients know a version: "null", the UUID of an imported
+// version, or the hexadecimal stamp. No other text names the version, so that a policy condition on
+// the id cannot be evaded.
+func VersionID(v Versioned) string {
+	if u := v.GetUuid(); len(u) == UUIDLen {
+		return uuidText(u)
+	}
+	return VersionText(v.GetVersion(), v.GetNullVersion())
+}
+
+// CheckVersionID returns errs.Invalid unless s is in a format of VersionID.
+func CheckVersionID(s string) error {
+	if _, ok := ParseUUID(s); ok {
+		return nil
+	}
+	_, _, err := ParseVersion(s)
+	return err
+}
+
+// UUIDLen is the length of the UUID of an imported version, in bytes.
+const UUIDLen = 16
+
+func uuidText(u []byte) string {
+	h := hex.EncodeToString(u)
+	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+}
+
+// ParseUUID parses a version id that is a UUID in lower case, with hyphens.
+func ParseUUID(s string) (uuid []byte, ok bool) {
+	if len(s) != 2*UUIDLen+4 {
+		return nil, false
+	}
+	uuid, err := hex.DecodeString(strings.ReplaceAll(s, "-", ""))
+	if err != nil || len(uuid) != UUIDLen || uuidText(uuid) != s {
+		return nil, false
+	}
+	return uuid, true
+}
+
+// VersionText formats the id of a version without a UUID: 24 lower-case hexadecimal digits, or
+// "null".
 func VersionText(version []byte, null bool) string {
 	if null {
 		return NullVersion
@@ -24,8 +72,8 @@ func VersionText(version []byte, null bool) string {
 	return hex.EncodeToString(version)
 }
 
-// ParseVersion parses a version id from a client. It returns errs.Invalid unless s is exactly in
-// the format of VersionText.
+// ParseVersion parses a version id that is not a UUID. It returns errs.Invalid unless s is exactly
+// in the format of VersionText.
 func ParseVersion(s string) (version []byte, null bool, err error) {
 	if s == NullVersion {
 		return nil, true, nil

@@ -1513,7 +1513,7 @@ type ObjectRow struct {
 	// The 16-byte ID of the BodyRow, if the object's data consists of parts.
 	BodyId []byte `protobuf:"bytes,13,opt,name=body_id,json=bodyId,proto3" json:"body_id,omitempty"`
 	// The number of parts, or 0 for an object that is not multipart. The PartRows of the body have
-	// their sizes.
+	// their sizes. An imported object that is too large for one run has a body, but 0 parts.
 	Parts uint32 `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`
 	// True if the object's data is in an InlineRow instead of a run or body. Needs format level 3.
 	Inline bool `protobuf:"varint,15,opt,name=inline,proto3" json:"inline,omitempty"`
@@ -1552,7 +1552,13 @@ type ObjectRow struct {
 	Stored []byte `protobuf:"bytes,250,opt,name=stored,proto3" json:"stored,omitempty"`
 	// When the version's tags or lock last changed, or a restore put the version back, in the form of
 	// a version ID. It is set only in a primary or standby bucket.
-	Amended       []byte `protobuf:"bytes,251,opt,name=amended,proto3" json:"amended,omitempty"`
+	Amended []byte `protobuf:"bytes,251,opt,name=amended,proto3" json:"amended,omitempty"`
+	// The 16 bytes of the UUID that an imported version had at its source. Clients know the version
+	// only by this ID. Needs format level 19.
+	Uuid []byte `protobuf:"bytes,27,opt,name=uuid,proto3" json:"uuid,omitempty"`
+	// True if the ETag comes from an import, and cannot be computed from the data. Needs format level
+	// 19.
+	OpaqueEtag    bool `protobuf:"varint,28,opt,name=opaque_etag,json=opaqueEtag,proto3" json:"opaque_etag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1795,6 +1801,20 @@ func (x *ObjectRow) GetAmended() []byte {
 		return x.Amended
 	}
 	return nil
+}
+
+func (x *ObjectRow) GetUuid() []byte {
+	if x != nil {
+		return x.Uuid
+	}
+	return nil
+}
+
+func (x *ObjectRow) GetOpaqueEtag() bool {
+	if x != nil {
+		return x.OpaqueEtag
+	}
+	return false
 }
 
 // DueRow schedules the deletion of an object that has a time to live. The key may have another
@@ -2114,7 +2134,10 @@ type StackRow struct {
 	Marker *ObjectRow             `protobuf:"bytes,1,opt,name=marker,proto3" json:"marker,omitempty"` // the newest version, if that is a delete marker
 	// The internal ID of the noncurrent version that clients know as "null". It is empty if no
 	// noncurrent version is the null version.
-	Null          []byte `protobuf:"bytes,2,opt,name=null,proto3" json:"null,omitempty"`
+	Null []byte `protobuf:"bytes,2,opt,name=null,proto3" json:"null,omitempty"`
+	// True while an import has written some of the key's versions, but not the newest. Needs format
+	// level 19.
+	Unfinished    bool `protobuf:"varint,3,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2161,6 +2184,13 @@ func (x *StackRow) GetNull() []byte {
 		return x.Null
 	}
 	return nil
+}
+
+func (x *StackRow) GetUnfinished() bool {
+	if x != nil {
+		return x.Unfinished
+	}
+	return false
 }
 
 // InlineRow holds the data of a small object. It is separate from the ObjectRow, so that listings
@@ -2657,6 +2687,7 @@ type UploadRow struct {
 	Seal  *Seal   `protobuf:"bytes,14,opt,name=seal,proto3" json:"seal,omitempty"` // the encryption of each part, and of the completed object
 	// The initiator that listings show. If it is unset, they show the account in initiator.
 	StartedBy     *Principal `protobuf:"bytes,30,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`
+	Imported      bool       `protobuf:"varint,31,opt,name=imported,proto3" json:"imported,omitempty"` // the upload belongs to an import; see ImportRow.upload
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2794,6 +2825,13 @@ func (x *UploadRow) GetStartedBy() *Principal {
 		return x.StartedBy
 	}
 	return nil
+}
+
+func (x *UploadRow) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
 }
 
 // Principal identifies a caller in S3 responses.
@@ -5109,6 +5147,7 @@ type Command struct {
 	By      string   `protobuf:"bytes,9,opt,name=by,proto3" json:"by,omitempty"`
 	Client  *Client  `protobuf:"bytes,200,opt,name=client,proto3" json:"client,omitempty"`   // set only for buckets with a change feed
 	Replica *Replica `protobuf:"bytes,250,opt,name=replica,proto3" json:"replica,omitempty"` // set if a primary bucket has sent the command to its standby
+	Import  *Import  `protobuf:"bytes,360,opt,name=import,proto3" json:"import,omitempty"`   // set if the command writes an imported version
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Command_OpenSession
@@ -5183,6 +5222,8 @@ type Command struct {
 	//	*Command_SetPair
 	//	*Command_AmendReplica
 	//	*Command_SaveVersions
+	//	*Command_DiscardImport
+	//	*Command_SetStoreDocument
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5291,6 +5332,13 @@ func (x *Command) GetClient() *Client {
 func (x *Command) GetReplica() *Replica {
 	if x != nil {
 		return x.Replica
+	}
+	return nil
+}
+
+func (x *Command) GetImport() *Import {
+	if x != nil {
+		return x.Import
 	}
 	return nil
 }
@@ -5950,6 +5998,24 @@ func (x *Command) GetSaveVersions() *SaveVersions {
 	return nil
 }
 
+func (x *Command) GetDiscardImport() *DiscardImport {
+	if x != nil {
+		if x, ok := x.Op.(*Command_DiscardImport); ok {
+			return x.DiscardImport
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetStoreDocument() *SetStoreDocument {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SetStoreDocument); ok {
+			return x.SetStoreDocument
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -6242,6 +6308,14 @@ type Command_SaveVersions struct {
 	SaveVersions *SaveVersions `protobuf:"bytes,253,opt,name=save_versions,json=saveVersions,proto3,oneof"`
 }
 
+type Command_DiscardImport struct {
+	DiscardImport *DiscardImport `protobuf:"bytes,361,opt,name=discard_import,json=discardImport,proto3,oneof"`
+}
+
+type Command_SetStoreDocument struct {
+	SetStoreDocument *SetStoreDocument `protobuf:"bytes,362,opt,name=set_store_document,json=setStoreDocument,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Op() {}
 
 func (*Command_RenewSession) isCommand_Op() {}
@@ -6385,6 +6459,10 @@ func (*Command_SetPair) isCommand_Op() {}
 func (*Command_AmendReplica) isCommand_Op() {}
 
 func (*Command_SaveVersions) isCommand_Op() {}
+
+func (*Command_DiscardImport) isCommand_Op() {}
+
+func (*Command_SetStoreDocument) isCommand_Op() {}
 
 // CallerRef identifies the caller of a request, if that caller's permissions are stored in the
 // metadata.
@@ -11942,6 +12020,8 @@ type PutResult struct {
 	SourceNull    bool                   `protobuf:"varint,9,opt,name=source_null,json=sourceNull,proto3" json:"source_null,omitempty"`
 	Versioning    Versioning             `protobuf:"varint,10,opt,name=versioning,proto3,enum=minikv.meta.v1.Versioning" json:"versioning,omitempty"`
 	Seal          *Seal                  `protobuf:"bytes,11,opt,name=seal,proto3" json:"seal,omitempty"`
+	Uuid          []byte                 `protobuf:"bytes,12,opt,name=uuid,proto3" json:"uuid,omitempty"` // see ObjectRow.uuid
+	SourceUuid    []byte                 `protobuf:"bytes,13,opt,name=source_uuid,json=sourceUuid,proto3" json:"source_uuid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12053,6 +12133,20 @@ func (x *PutResult) GetSeal() *Seal {
 	return nil
 }
 
+func (x *PutResult) GetUuid() []byte {
+	if x != nil {
+		return x.Uuid
+	}
+	return nil
+}
+
+func (x *PutResult) GetSourceUuid() []byte {
+	if x != nil {
+		return x.SourceUuid
+	}
+	return nil
+}
+
 type DeleteResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"` // an errs.Kind, or 0 on success
@@ -12061,6 +12155,7 @@ type DeleteResult struct {
 	Version       []byte                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // ID of the delete marker that was added, or of the removed version
 	Failed        bool                   `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
 	NullVersion   bool                   `protobuf:"varint,6,opt,name=null_version,json=nullVersion,proto3" json:"null_version,omitempty"`
+	Uuid          []byte                 `protobuf:"bytes,7,opt,name=uuid,proto3" json:"uuid,omitempty"` // see ObjectRow.uuid
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12135,6 +12230,13 @@ func (x *DeleteResult) GetNullVersion() bool {
 		return x.NullVersion
 	}
 	return false
+}
+
+func (x *DeleteResult) GetUuid() []byte {
+	if x != nil {
+		return x.Uuid
+	}
+	return nil
 }
 
 type DeleteResults struct {
@@ -12390,6 +12492,8 @@ type Query struct {
 	//	*Query_Losses
 	//	*Query_Convertible
 	//	*Query_Successor
+	//	*Query_Imports
+	//	*Query_StoreDocument
 	Q             isQuery_Q `protobuf_oneof:"q"`
 	Asker         *Asker    `protobuf:"bytes,100,opt,name=asker,proto3" json:"asker,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -12793,6 +12897,24 @@ func (x *Query) GetSuccessor() *SuccessorQuery {
 	return nil
 }
 
+func (x *Query) GetImports() *ImportsQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Imports); ok {
+			return x.Imports
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetStoreDocument() *StoreDocumentQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_StoreDocument); ok {
+			return x.StoreDocument
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetAsker() *Asker {
 	if x != nil {
 		return x.Asker
@@ -12965,6 +13087,14 @@ type Query_Successor struct {
 	Successor *SuccessorQuery `protobuf:"bytes,351,opt,name=successor,proto3,oneof"`
 }
 
+type Query_Imports struct {
+	Imports *ImportsQuery `protobuf:"bytes,360,opt,name=imports,proto3,oneof"`
+}
+
+type Query_StoreDocument struct {
+	StoreDocument *StoreDocumentQuery `protobuf:"bytes,361,opt,name=store_document,json=storeDocument,proto3,oneof"`
+}
+
 func (*Query_GetBucket) isQuery_Q() {}
 
 func (*Query_ListBuckets) isQuery_Q() {}
@@ -13044,6 +13174,10 @@ func (*Query_Losses) isQuery_Q() {}
 func (*Query_Convertible) isQuery_Q() {}
 
 func (*Query_Successor) isQuery_Q() {}
+
+func (*Query_Imports) isQuery_Q() {}
+
+func (*Query_StoreDocument) isQuery_Q() {}
 
 // Asker describes the gateway that sends a query. A gateway that omits it is from a release without
 // bucket documents. It would ignore them, so it may not read a bucket that has ever had one.
@@ -13144,6 +13278,8 @@ type Answer struct {
 	//	*Answer_Convertible
 	//	*Answer_Successor
 	//	*Answer_Replication
+	//	*Answer_Imports
+	//	*Answer_StoreDocument
 	A isAnswer_A `protobuf_oneof:"a"`
 	// True if the permissions of Asker.caller have changed since the gateway read them. The gateway
 	// must read them again before it authorizes the request.
@@ -13547,6 +13683,24 @@ func (x *Answer) GetReplication() *ReplicationAnswer {
 	return nil
 }
 
+func (x *Answer) GetImports() *ImportsAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Imports); ok {
+			return x.Imports
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetStoreDocument() *ConfigRow {
+	if x != nil {
+		if x, ok := x.A.(*Answer_StoreDocument); ok {
+			return x.StoreDocument
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetStale() bool {
 	if x != nil {
 		return x.Stale
@@ -13714,6 +13868,14 @@ type Answer_Replication struct {
 	Replication *ReplicationAnswer `protobuf:"bytes,230,opt,name=replication,proto3,oneof"`
 }
 
+type Answer_Imports struct {
+	Imports *ImportsAnswer `protobuf:"bytes,360,opt,name=imports,proto3,oneof"`
+}
+
+type Answer_StoreDocument struct {
+	StoreDocument *ConfigRow `protobuf:"bytes,361,opt,name=store_document,json=storeDocument,proto3,oneof"` // empty if the store has no such document
+}
+
 func (*Answer_Bucket) isAnswer_A() {}
 
 func (*Answer_ListBuckets) isAnswer_A() {}
@@ -13791,6 +13953,10 @@ func (*Answer_Convertible) isAnswer_A() {}
 func (*Answer_Successor) isAnswer_A() {}
 
 func (*Answer_Replication) isAnswer_A() {}
+
+func (*Answer_Imports) isAnswer_A() {}
+
+func (*Answer_StoreDocument) isAnswer_A() {}
 
 type GetBucketQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -14944,7 +15110,9 @@ type GetObjectAnswer struct {
 	Inline    *InlineRow             `protobuf:"bytes,5,opt,name=inline,proto3" json:"inline,omitempty"`
 	// Set in a bucket with an origin if no row was found, but the key has or had an object in this
 	// store. The gateway must then not serve the origin's object.
-	Known         bool `protobuf:"varint,10,opt,name=known,proto3" json:"known,omitempty"`
+	Known bool `protobuf:"varint,10,opt,name=known,proto3" json:"known,omitempty"`
+	// Set in a bucket without an origin if no row was found because the key's import is unfinished.
+	Unfinished    bool `protobuf:"varint,11,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15017,6 +15185,13 @@ func (x *GetObjectAnswer) GetInline() *InlineRow {
 func (x *GetObjectAnswer) GetKnown() bool {
 	if x != nil {
 		return x.Known
+	}
+	return false
+}
+
+func (x *GetObjectAnswer) GetUnfinished() bool {
+	if x != nil {
+		return x.Unfinished
 	}
 	return false
 }
@@ -15916,9 +16091,12 @@ type ListVersionsQuery struct {
 	Delimiter string                 `protobuf:"bytes,3,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
 	// The page begins after this key. If after_version is set, it begins with this key's versions
 	// that are older than after_version.
-	After         string `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
-	AfterVersion  []byte `protobuf:"bytes,5,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
-	Limit         uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	After        string `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
+	AfterVersion []byte `protobuf:"bytes,5,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
+	Limit        uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Names the version by its UUID, if after_version is empty. If the key has no such version, the
+	// page begins with the key's newest version.
+	AfterUuid     []byte `protobuf:"bytes,7,opt,name=after_uuid,json=afterUuid,proto3" json:"after_uuid,omitempty"`
 	WantGone      uint32 `protobuf:"varint,20,opt,name=want_gone,json=wantGone,proto3" json:"want_gone,omitempty"` // maximum number of deleted keys to return; see Gone
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -15994,6 +16172,13 @@ func (x *ListVersionsQuery) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListVersionsQuery) GetAfterUuid() []byte {
+	if x != nil {
+		return x.AfterUuid
+	}
+	return nil
 }
 
 func (x *ListVersionsQuery) GetWantGone() uint32 {
@@ -21672,12 +21857,16 @@ type ChangeRow struct {
 	SealKind     uint32      `protobuf:"varint,16,opt,name=seal_kind,json=sealKind,proto3" json:"seal_kind,omitempty"`
 	Owner        string      `protobuf:"bytes,17,opt,name=owner,proto3" json:"owner,omitempty"` // set only if the version's owner is not the bucket's owner
 	// The actor that made the change; see Command.by.
-	By            string  `protobuf:"bytes,18,opt,name=by,proto3" json:"by,omitempty"`
-	Client        *Client `protobuf:"bytes,19,opt,name=client,proto3" json:"client,omitempty"`
-	Lifecycle     bool    `protobuf:"varint,20,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"` // a lifecycle rule or the object's time to live made the change
-	Origin        bool    `protobuf:"varint,21,opt,name=origin,proto3" json:"origin,omitempty"`       // the object was fetched from the bucket's origin
-	Replica       bool    `protobuf:"varint,22,opt,name=replica,proto3" json:"replica,omitempty"`     // the primary of a standby bucket sent the change
-	Offset        uint64  `protobuf:"varint,23,opt,name=offset,proto3" json:"offset,omitempty"`       // total size in bytes of all earlier changes of the feed
+	By        string  `protobuf:"bytes,18,opt,name=by,proto3" json:"by,omitempty"`
+	Client    *Client `protobuf:"bytes,19,opt,name=client,proto3" json:"client,omitempty"`
+	Lifecycle bool    `protobuf:"varint,20,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"` // a lifecycle rule or the object's time to live made the change
+	Origin    bool    `protobuf:"varint,21,opt,name=origin,proto3" json:"origin,omitempty"`       // the object was fetched from the bucket's origin
+	Replica   bool    `protobuf:"varint,22,opt,name=replica,proto3" json:"replica,omitempty"`     // the primary of a standby bucket sent the change
+	Offset    uint64  `protobuf:"varint,23,opt,name=offset,proto3" json:"offset,omitempty"`       // total size in bytes of all earlier changes of the feed
+	Uuid      []byte  `protobuf:"bytes,24,opt,name=uuid,proto3" json:"uuid,omitempty"`            // see ObjectRow.uuid
+	// The number of older versions that an import has made visible together with this one. They have
+	// no changes of their own.
+	OlderVersions uint32 `protobuf:"varint,25,opt,name=older_versions,json=olderVersions,proto3" json:"older_versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21869,6 +22058,20 @@ func (x *ChangeRow) GetReplica() bool {
 func (x *ChangeRow) GetOffset() uint64 {
 	if x != nil {
 		return x.Offset
+	}
+	return 0
+}
+
+func (x *ChangeRow) GetUuid() []byte {
+	if x != nil {
+		return x.Uuid
+	}
+	return nil
+}
+
+func (x *ChangeRow) GetOlderVersions() uint32 {
+	if x != nil {
+		return x.OlderVersions
 	}
 	return 0
 }
@@ -23997,20 +24200,26 @@ func (x *Replica) GetReplace() bool {
 
 // ReplicaVersion holds the fields that a standby copies from the primary's ObjectRow.
 type ReplicaVersion struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       []byte                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
-	NullVersion   bool                   `protobuf:"varint,2,opt,name=null_version,json=nullVersion,proto3" json:"null_version,omitempty"`
-	DeleteMarker  bool                   `protobuf:"varint,3,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"`
-	Etag          []byte                 `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
-	EtagParts     uint32                 `protobuf:"varint,5,opt,name=etag_parts,json=etagParts,proto3" json:"etag_parts,omitempty"`
-	ModifiedMs    int64                  `protobuf:"varint,6,opt,name=modified_ms,json=modifiedMs,proto3" json:"modified_ms,omitempty"`
-	ReplacedMs    int64                  `protobuf:"varint,7,opt,name=replaced_ms,json=replacedMs,proto3" json:"replaced_ms,omitempty"`
-	ExpiresMs     int64                  `protobuf:"varint,8,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
-	Checksum      *Checksum              `protobuf:"bytes,9,opt,name=checksum,proto3" json:"checksum,omitempty"`
-	Tags          []*Pair                `protobuf:"bytes,10,rep,name=tags,proto3" json:"tags,omitempty"`
-	Lock          *Lock                  `protobuf:"bytes,11,opt,name=lock,proto3" json:"lock,omitempty"`
-	StorageClass  string                 `protobuf:"bytes,12,opt,name=storage_class,json=storageClass,proto3" json:"storage_class,omitempty"`
-	Amended       []byte                 `protobuf:"bytes,13,opt,name=amended,proto3" json:"amended,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Version      []byte                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	NullVersion  bool                   `protobuf:"varint,2,opt,name=null_version,json=nullVersion,proto3" json:"null_version,omitempty"`
+	DeleteMarker bool                   `protobuf:"varint,3,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"`
+	Etag         []byte                 `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
+	EtagParts    uint32                 `protobuf:"varint,5,opt,name=etag_parts,json=etagParts,proto3" json:"etag_parts,omitempty"`
+	ModifiedMs   int64                  `protobuf:"varint,6,opt,name=modified_ms,json=modifiedMs,proto3" json:"modified_ms,omitempty"`
+	ReplacedMs   int64                  `protobuf:"varint,7,opt,name=replaced_ms,json=replacedMs,proto3" json:"replaced_ms,omitempty"`
+	ExpiresMs    int64                  `protobuf:"varint,8,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	Checksum     *Checksum              `protobuf:"bytes,9,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	Tags         []*Pair                `protobuf:"bytes,10,rep,name=tags,proto3" json:"tags,omitempty"`
+	Lock         *Lock                  `protobuf:"bytes,11,opt,name=lock,proto3" json:"lock,omitempty"`
+	StorageClass string                 `protobuf:"bytes,12,opt,name=storage_class,json=storageClass,proto3" json:"storage_class,omitempty"`
+	Amended      []byte                 `protobuf:"bytes,13,opt,name=amended,proto3" json:"amended,omitempty"`
+	// Only imported versions and their copies have the remaining fields. A standby that does not know
+	// them refuses the version, so it never stores one under another ID.
+	Uuid          []byte `protobuf:"bytes,14,opt,name=uuid,proto3" json:"uuid,omitempty"`
+	OpaqueEtag    bool   `protobuf:"varint,15,opt,name=opaque_etag,json=opaqueEtag,proto3" json:"opaque_etag,omitempty"`
+	Split         bool   `protobuf:"varint,16,opt,name=split,proto3" json:"split,omitempty"`                             // see Import.split
+	ShortParts    bool   `protobuf:"varint,17,opt,name=short_parts,json=shortParts,proto3" json:"short_parts,omitempty"` // a part other than the last is below the minimum size
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -24134,6 +24343,34 @@ func (x *ReplicaVersion) GetAmended() []byte {
 		return x.Amended
 	}
 	return nil
+}
+
+func (x *ReplicaVersion) GetUuid() []byte {
+	if x != nil {
+		return x.Uuid
+	}
+	return nil
+}
+
+func (x *ReplicaVersion) GetOpaqueEtag() bool {
+	if x != nil {
+		return x.OpaqueEtag
+	}
+	return false
+}
+
+func (x *ReplicaVersion) GetSplit() bool {
+	if x != nil {
+		return x.Split
+	}
+	return false
+}
+
+func (x *ReplicaVersion) GetShortParts() bool {
+	if x != nil {
+		return x.ShortParts
+	}
+	return false
 }
 
 // AmendReplica gives the version in Command.replica the tags, lock and storage class that it has at
@@ -25612,6 +25849,480 @@ func (x *SuccessorQuery) GetBase() []byte {
 	return nil
 }
 
+// Import accompanies the commands that write a version from another store with its ID, time and
+// ETag: a PutObject, or the commands of a multipart upload. See coordinator/meta/import.go.
+type Import struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Origin uint64                 `protobuf:"varint,1,opt,name=origin,proto3" json:"origin,omitempty"` // BucketRow.origin as the gateway read it
+	List   []byte                 `protobuf:"bytes,2,opt,name=list,proto3" json:"list,omitempty"`      // a digest that identifies the key's list of versions
+	// The number of older versions in the list. Unless the key has exactly those, the command is
+	// refused with Conflict.
+	Position uint32 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
+	Count    uint32 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"` // length of the list
+	// This field and those up to checksum describe the version, as in its ObjectRow.
+	Uuid         []byte    `protobuf:"bytes,5,opt,name=uuid,proto3" json:"uuid,omitempty"`                                      // empty for the null version
+	DeleteMarker bool      `protobuf:"varint,6,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // the PutObject has only a bucket and a key
+	ModifiedMs   int64     `protobuf:"varint,7,opt,name=modified_ms,json=modifiedMs,proto3" json:"modified_ms,omitempty"`
+	ReplacedMs   int64     `protobuf:"varint,8,opt,name=replaced_ms,json=replacedMs,proto3" json:"replaced_ms,omitempty"`
+	Etag         []byte    `protobuf:"bytes,9,opt,name=etag,proto3" json:"etag,omitempty"`
+	EtagParts    uint32    `protobuf:"varint,10,opt,name=etag_parts,json=etagParts,proto3" json:"etag_parts,omitempty"`
+	OpaqueEtag   bool      `protobuf:"varint,11,opt,name=opaque_etag,json=opaqueEtag,proto3" json:"opaque_etag,omitempty"`
+	Checksum     *Checksum `protobuf:"bytes,12,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	// True if the object is uploaded in parts only because of its size. Clients see no parts.
+	Split         bool `protobuf:"varint,13,opt,name=split,proto3" json:"split,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Import) Reset() {
+	*x = Import{}
+	mi := &file_meta_proto_msgTypes[292]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Import) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Import) ProtoMessage() {}
+
+func (x *Import) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[292]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Import.ProtoReflect.Descriptor instead.
+func (*Import) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{292}
+}
+
+func (x *Import) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *Import) GetList() []byte {
+	if x != nil {
+		return x.List
+	}
+	return nil
+}
+
+func (x *Import) GetPosition() uint32 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *Import) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Import) GetUuid() []byte {
+	if x != nil {
+		return x.Uuid
+	}
+	return nil
+}
+
+func (x *Import) GetDeleteMarker() bool {
+	if x != nil {
+		return x.DeleteMarker
+	}
+	return false
+}
+
+func (x *Import) GetModifiedMs() int64 {
+	if x != nil {
+		return x.ModifiedMs
+	}
+	return 0
+}
+
+func (x *Import) GetReplacedMs() int64 {
+	if x != nil {
+		return x.ReplacedMs
+	}
+	return 0
+}
+
+func (x *Import) GetEtag() []byte {
+	if x != nil {
+		return x.Etag
+	}
+	return nil
+}
+
+func (x *Import) GetEtagParts() uint32 {
+	if x != nil {
+		return x.EtagParts
+	}
+	return 0
+}
+
+func (x *Import) GetOpaqueEtag() bool {
+	if x != nil {
+		return x.OpaqueEtag
+	}
+	return false
+}
+
+func (x *Import) GetChecksum() *Checksum {
+	if x != nil {
+		return x.Checksum
+	}
+	return nil
+}
+
+func (x *Import) GetSplit() bool {
+	if x != nil {
+		return x.Split
+	}
+	return false
+}
+
+// ImportRow is the progress of a key's import. It exists while the key is unfinished, or while the
+// import has an open upload.
+type ImportRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	List          []byte                 `protobuf:"bytes,1,opt,name=list,proto3" json:"list,omitempty"`        // see Import.list; empty once a DiscardImport has begun to remove the versions
+	Written       uint32                 `protobuf:"varint,2,opt,name=written,proto3" json:"written,omitempty"` // number of versions that the import has written
+	Upload        []byte                 `protobuf:"bytes,3,opt,name=upload,proto3" json:"upload,omitempty"`    // ID of the open upload for the next version, if any
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportRow) Reset() {
+	*x = ImportRow{}
+	mi := &file_meta_proto_msgTypes[293]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportRow) ProtoMessage() {}
+
+func (x *ImportRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[293]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportRow.ProtoReflect.Descriptor instead.
+func (*ImportRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{293}
+}
+
+func (x *ImportRow) GetList() []byte {
+	if x != nil {
+		return x.List
+	}
+	return nil
+}
+
+func (x *ImportRow) GetWritten() uint32 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
+func (x *ImportRow) GetUpload() []byte {
+	if x != nil {
+		return x.Upload
+	}
+	return nil
+}
+
+// DiscardImport aborts the upload of a key's import, and removes a limited number of the versions
+// that it has written. It leaves a finished key alone. Its result is a ReleaseResult.
+type DiscardImport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiscardImport) Reset() {
+	*x = DiscardImport{}
+	mi := &file_meta_proto_msgTypes[294]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiscardImport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiscardImport) ProtoMessage() {}
+
+func (x *DiscardImport) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[294]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiscardImport.ProtoReflect.Descriptor instead.
+func (*DiscardImport) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{294}
+}
+
+func (x *DiscardImport) GetBucket() *BucketRef {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *DiscardImport) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+// ImportsQuery reads the progress of one key's import, or the keys that have an ImportRow.
+type ImportsQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"` // if empty, the answer has only keys
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportsQuery) Reset() {
+	*x = ImportsQuery{}
+	mi := &file_meta_proto_msgTypes[295]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportsQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportsQuery) ProtoMessage() {}
+
+func (x *ImportsQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[295]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportsQuery.ProtoReflect.Descriptor instead.
+func (*ImportsQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{295}
+}
+
+func (x *ImportsQuery) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *ImportsQuery) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+type ImportsAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Progress      *ImportRow             `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"` // unset if the key has no ImportRow
+	Known         bool                   `protobuf:"varint,2,opt,name=known,proto3" json:"known,omitempty"`      // the key is known locally, so it cannot be imported
+	Keys          []string               `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`         // the first 1,000 keys
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportsAnswer) Reset() {
+	*x = ImportsAnswer{}
+	mi := &file_meta_proto_msgTypes[296]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportsAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportsAnswer) ProtoMessage() {}
+
+func (x *ImportsAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[296]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportsAnswer.ProtoReflect.Descriptor instead.
+func (*ImportsAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{296}
+}
+
+func (x *ImportsAnswer) GetProgress() *ImportRow {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *ImportsAnswer) GetKnown() bool {
+	if x != nil {
+		return x.Known
+	}
+	return false
+}
+
+func (x *ImportsAnswer) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// SetStoreDocument stores or removes a document that belongs to the whole store. The state machine
+// does not interpret it.
+type SetStoreDocument struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Document      []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"` // empty to remove the document
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetStoreDocument) Reset() {
+	*x = SetStoreDocument{}
+	mi := &file_meta_proto_msgTypes[297]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetStoreDocument) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetStoreDocument) ProtoMessage() {}
+
+func (x *SetStoreDocument) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[297]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetStoreDocument.ProtoReflect.Descriptor instead.
+func (*SetStoreDocument) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{297}
+}
+
+func (x *SetStoreDocument) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetStoreDocument) GetDocument() []byte {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+// StoreDocumentQuery reads a document that SetStoreDocument has stored.
+type StoreDocumentQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreDocumentQuery) Reset() {
+	*x = StoreDocumentQuery{}
+	mi := &file_meta_proto_msgTypes[298]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreDocumentQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreDocumentQuery) ProtoMessage() {}
+
+func (x *StoreDocumentQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[298]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreDocumentQuery.ProtoReflect.Descriptor instead.
+func (*StoreDocumentQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{298}
+}
+
+func (x *StoreDocumentQuery) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 var file_meta_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -25754,7 +26465,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tConfigRow\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12*\n" +
-	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\xd5\a\n" +
+	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\x8a\b\n" +
 	"\tObjectRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\fR\aversion\x12!\n" +
 	"\fnull_version\x18\x02 \x01(\bR\vnullVersion\x12#\n" +
@@ -25793,7 +26504,10 @@ const file_meta_proto_rawDesc = "" +
 	"\vafter_purge\x18\x1a \x01(\bR\n" +
 	"afterPurge\x12\x17\n" +
 	"\x06stored\x18\xfa\x01 \x01(\fR\x06stored\x12\x19\n" +
-	"\aamended\x18\xfb\x01 \x01(\fR\aamended\"O\n" +
+	"\aamended\x18\xfb\x01 \x01(\fR\aamended\x12\x12\n" +
+	"\x04uuid\x18\x1b \x01(\fR\x04uuid\x12\x1f\n" +
+	"\vopaque_etag\x18\x1c \x01(\bR\n" +
+	"opaqueEtag\"O\n" +
 	"\x06DueRow\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
 	"\tbucket_id\x18\x02 \x01(\fR\bbucketId\x12\x10\n" +
@@ -25817,10 +26531,13 @@ const file_meta_proto_rawDesc = "" +
 	"\amarkers\x18\x03 \x01(\x04R\amarkers\x12\x18\n" +
 	"\auploads\x18\x04 \x01(\x04R\auploads\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\x12\x12\n" +
-	"\x04kept\x18\x06 \x01(\x04R\x04kept\"Q\n" +
+	"\x04kept\x18\x06 \x01(\x04R\x04kept\"q\n" +
 	"\bStackRow\x121\n" +
 	"\x06marker\x18\x01 \x01(\v2\x19.minikv.meta.v1.ObjectRowR\x06marker\x12\x12\n" +
-	"\x04null\x18\x02 \x01(\fR\x04null\"\x85\x01\n" +
+	"\x04null\x18\x02 \x01(\fR\x04null\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\x03 \x01(\bR\n" +
+	"unfinished\"\x85\x01\n" +
 	"\tInlineRow\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x10\n" +
 	"\x03crc\x18\x02 \x01(\aR\x03crc\x12\x1c\n" +
@@ -25864,7 +26581,7 @@ const file_meta_proto_rawDesc = "" +
 	"parts_hold\x18\x05 \x01(\v2\x14.minikv.meta.v1.HoldR\tpartsHold\x123\n" +
 	"\n" +
 	"parts_next\x18\x06 \x01(\v2\x14.minikv.meta.v1.HoldR\tpartsNext\x12\x1b\n" +
-	"\tnext_part\x18\a \x01(\rR\bnextPart\"\xb6\x04\n" +
+	"\tnext_part\x18\a \x01(\rR\bnextPart\"\xd2\x04\n" +
 	"\tUploadRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -25884,7 +26601,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x04lock\x18\r \x01(\v2\x14.minikv.meta.v1.LockR\x04lock\x12(\n" +
 	"\x04seal\x18\x0e \x01(\v2\x14.minikv.meta.v1.SealR\x04seal\x128\n" +
 	"\n" +
-	"started_by\x18\x1e \x01(\v2\x19.minikv.meta.v1.PrincipalR\tstartedByB\b\n" +
+	"started_by\x18\x1e \x01(\v2\x19.minikv.meta.v1.PrincipalR\tstartedBy\x12\x1a\n" +
+	"\bimported\x18\x1f \x01(\bR\bimportedB\b\n" +
 	"\x06_bytes\";\n" +
 	"\tPrincipal\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\n" +
@@ -26110,7 +26828,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\x96*\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xf5+\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -26122,7 +26840,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06caller\x18\b \x01(\v2\x19.minikv.meta.v1.CallerRefB\x04\x88\xb5\x18\bR\x06caller\x12\x14\n" +
 	"\x02by\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x02by\x125\n" +
 	"\x06client\x18\xc8\x01 \x01(\v2\x16.minikv.meta.v1.ClientB\x04\x88\xb5\x18\rR\x06client\x128\n" +
-	"\areplica\x18\xfa\x01 \x01(\v2\x17.minikv.meta.v1.ReplicaB\x04\x88\xb5\x18\rR\areplica\x12@\n" +
+	"\areplica\x18\xfa\x01 \x01(\v2\x17.minikv.meta.v1.ReplicaB\x04\x88\xb5\x18\rR\areplica\x125\n" +
+	"\x06import\x18\xe8\x02 \x01(\v2\x16.minikv.meta.v1.ImportB\x04\x88\xb5\x18\x13R\x06import\x12@\n" +
 	"\fopen_session\x18\x14 \x01(\v2\x1b.minikv.meta.v1.OpenSessionH\x00R\vopenSession\x12C\n" +
 	"\rrenew_session\x18\x15 \x01(\v2\x1c.minikv.meta.v1.RenewSessionH\x00R\frenewSession\x12F\n" +
 	"\x0ecreate_cluster\x18\x16 \x01(\v2\x1d.minikv.meta.v1.CreateClusterH\x00R\rcreateCluster\x12:\n" +
@@ -26210,7 +26929,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x12update_replication\x18\xe7\x01 \x01(\v2!.minikv.meta.v1.UpdateReplicationB\x04\x88\xb5\x18\rH\x00R\x11updateReplication\x12;\n" +
 	"\bset_pair\x18\xfb\x01 \x01(\v2\x17.minikv.meta.v1.SetPairB\x04\x88\xb5\x18\rH\x00R\asetPair\x12J\n" +
 	"\ramend_replica\x18\xfc\x01 \x01(\v2\x1c.minikv.meta.v1.AmendReplicaB\x04\x88\xb5\x18\rH\x00R\famendReplica\x12J\n" +
-	"\rsave_versions\x18\xfd\x01 \x01(\v2\x1c.minikv.meta.v1.SaveVersionsB\x04\x88\xb5\x18\rH\x00R\fsaveVersionsB\x04\n" +
+	"\rsave_versions\x18\xfd\x01 \x01(\v2\x1c.minikv.meta.v1.SaveVersionsB\x04\x88\xb5\x18\rH\x00R\fsaveVersions\x12M\n" +
+	"\x0ediscard_import\x18\xe9\x02 \x01(\v2\x1d.minikv.meta.v1.DiscardImportB\x04\x88\xb5\x18\x13H\x00R\rdiscardImport\x12W\n" +
+	"\x12set_store_document\x18\xea\x02 \x01(\v2 .minikv.meta.v1.SetStoreDocumentB\x04\x88\xb5\x18\x13H\x00R\x10setStoreDocumentB\x04\n" +
 	"\x02op\"[\n" +
 	"\tCallerRef\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\x02id\x12\x1e\n" +
@@ -26667,7 +27388,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05value\"&\n" +
 	"\n" +
 	"MoveResult\x12\x18\n" +
-	"\askipped\x18\x01 \x03(\rR\askipped\"\x94\x03\n" +
+	"\askipped\x18\x01 \x03(\rR\askipped\"\xc9\x03\n" +
 	"\tPutResult\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\fR\aversion\x12!\n" +
 	"\fnull_version\x18\x02 \x01(\bR\vnullVersion\x12\x12\n" +
@@ -26685,14 +27406,18 @@ const file_meta_proto_rawDesc = "" +
 	"versioning\x18\n" +
 	" \x01(\x0e2\x1a.minikv.meta.v1.VersioningR\n" +
 	"versioning\x12(\n" +
-	"\x04seal\x18\v \x01(\v2\x14.minikv.meta.v1.SealR\x04seal\"\xb6\x01\n" +
+	"\x04seal\x18\v \x01(\v2\x14.minikv.meta.v1.SealR\x04seal\x12\x12\n" +
+	"\x04uuid\x18\f \x01(\fR\x04uuid\x12\x1f\n" +
+	"\vsource_uuid\x18\r \x01(\fR\n" +
+	"sourceUuid\"\xca\x01\n" +
 	"\fDeleteResult\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12#\n" +
 	"\rdelete_marker\x18\x03 \x01(\bR\fdeleteMarker\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\fR\aversion\x12\x16\n" +
 	"\x06failed\x18\x05 \x01(\bR\x06failed\x12!\n" +
-	"\fnull_version\x18\x06 \x01(\bR\vnullVersion\"\x83\x01\n" +
+	"\fnull_version\x18\x06 \x01(\bR\vnullVersion\x12\x12\n" +
+	"\x04uuid\x18\a \x01(\fR\x04uuid\"\x83\x01\n" +
 	"\rDeleteResults\x126\n" +
 	"\aresults\x18\x01 \x03(\v2\x1c.minikv.meta.v1.DeleteResultR\aresults\x12:\n" +
 	"\n" +
@@ -26706,7 +27431,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x1d.minikv.meta.v1.BatchOpResultR\aresults\"?\n" +
 	"\rReleaseResult\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\rR\breleased\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\xc0\x13\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\xc9\x14\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -26758,12 +27483,14 @@ const file_meta_proto_rawDesc = "" +
 	"\adeleted\x18\xca\x02 \x01(\v2\x1c.minikv.meta.v1.DeletedQueryH\x00R\adeleted\x126\n" +
 	"\x06losses\x18\x9b\x01 \x01(\v2\x1b.minikv.meta.v1.LossesQueryH\x00R\x06losses\x12E\n" +
 	"\vconvertible\x18\xde\x02 \x01(\v2 .minikv.meta.v1.ConvertibleQueryH\x00R\vconvertible\x12?\n" +
-	"\tsuccessor\x18\xdf\x02 \x01(\v2\x1e.minikv.meta.v1.SuccessorQueryH\x00R\tsuccessor\x12+\n" +
+	"\tsuccessor\x18\xdf\x02 \x01(\v2\x1e.minikv.meta.v1.SuccessorQueryH\x00R\tsuccessor\x129\n" +
+	"\aimports\x18\xe8\x02 \x01(\v2\x1c.minikv.meta.v1.ImportsQueryH\x00R\aimports\x12L\n" +
+	"\x0estore_document\x18\xe9\x02 \x01(\v2\".minikv.meta.v1.StoreDocumentQueryH\x00R\rstoreDocument\x12+\n" +
 	"\x05asker\x18d \x01(\v2\x15.minikv.meta.v1.AskerR\x05askerB\x03\n" +
 	"\x01q\"P\n" +
 	"\x05Asker\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\x94\x13\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\x95\x14\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12F\n" +
@@ -26814,7 +27541,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x06losses\x18\x9b\x01 \x01(\v2\x1c.minikv.meta.v1.LossesAnswerH\x00R\x06losses\x12F\n" +
 	"\vconvertible\x18\xde\x02 \x01(\v2!.minikv.meta.v1.ConvertibleAnswerH\x00R\vconvertible\x124\n" +
 	"\tsuccessor\x18\xdf\x02 \x01(\v2\x13.minikv.meta.v1.RunH\x00R\tsuccessor\x12F\n" +
-	"\vreplication\x18\xe6\x01 \x01(\v2!.minikv.meta.v1.ReplicationAnswerH\x00R\vreplication\x12\x14\n" +
+	"\vreplication\x18\xe6\x01 \x01(\v2!.minikv.meta.v1.ReplicationAnswerH\x00R\vreplication\x12:\n" +
+	"\aimports\x18\xe8\x02 \x01(\v2\x1d.minikv.meta.v1.ImportsAnswerH\x00R\aimports\x12C\n" +
+	"\x0estore_document\x18\xe9\x02 \x01(\v2\x19.minikv.meta.v1.ConfigRowH\x00R\rstoreDocument\x12\x14\n" +
 	"\x05stale\x18d \x01(\bR\x05staleB\x03\n" +
 	"\x01a\"$\n" +
 	"\x0eGetBucketQuery\x12\x12\n" +
@@ -26906,7 +27635,7 @@ const file_meta_proto_rawDesc = "" +
 	"partsLimit\x12&\n" +
 	"\x0foffset_from_end\x18\b \x01(\bR\roffsetFromEnd\x12\x1f\n" +
 	"\vwant_inline\x18\t \x01(\bR\n" +
-	"wantInline\"\x88\x02\n" +
+	"wantInline\"\xa8\x02\n" +
 	"\x0fGetObjectAnswer\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x12+\n" +
 	"\x03row\x18\x02 \x01(\v2\x19.minikv.meta.v1.ObjectRowR\x03row\x12-\n" +
@@ -26915,7 +27644,10 @@ const file_meta_proto_rawDesc = "" +
 	"more_parts\x18\x04 \x01(\bR\tmoreParts\x121\n" +
 	"\x06inline\x18\x05 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\x12\x14\n" +
 	"\x05known\x18\n" +
-	" \x01(\bR\x05known\"'\n" +
+	" \x01(\bR\x05known\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\v \x01(\bR\n" +
+	"unfinished\"'\n" +
 	"\vInlineQuery\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\fR\aversion\"*\n" +
 	"\fInlinesQuery\x12\x1a\n" +
@@ -26975,14 +27707,16 @@ const file_meta_proto_rawDesc = "" +
 	"\tListEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x10\n" +
 	"\x03row\x18\x02 \x01(\fR\x03row\x121\n" +
-	"\x06inline\x18\x03 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\"\xcf\x01\n" +
+	"\x06inline\x18\x03 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\"\xee\x01\n" +
 	"\x11ListVersionsQuery\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tdelimiter\x18\x03 \x01(\tR\tdelimiter\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\tR\x05after\x12#\n" +
 	"\rafter_version\x18\x05 \x01(\fR\fafterVersion\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x1b\n" +
+	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x1d\n" +
+	"\n" +
+	"after_uuid\x18\a \x01(\fR\tafterUuid\x12\x1b\n" +
 	"\twant_gone\x18\x14 \x01(\rR\bwantGone\"\xc7\x01\n" +
 	"\x12ListVersionsAnswer\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x126\n" +
@@ -27462,7 +28196,7 @@ const file_meta_proto_rawDesc = "" +
 	"\adeleted\x18\t \x01(\v2\x19.minikv.meta.v1.BucketRowR\adeleted\x12\x1d\n" +
 	"\n" +
 	"deleted_ms\x18\n" +
-	" \x01(\x03R\tdeletedMs\"\xa7\x05\n" +
+	" \x01(\x03R\tdeletedMs\"\xe2\x05\n" +
 	"\tChangeRow\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x17\n" +
@@ -27490,7 +28224,9 @@ const file_meta_proto_rawDesc = "" +
 	"\tlifecycle\x18\x14 \x01(\bR\tlifecycle\x12\x16\n" +
 	"\x06origin\x18\x15 \x01(\bR\x06origin\x12\x18\n" +
 	"\areplica\x18\x16 \x01(\bR\areplica\x12\x16\n" +
-	"\x06offset\x18\x17 \x01(\x04R\x06offset\"\x8c\x01\n" +
+	"\x06offset\x18\x17 \x01(\x04R\x06offset\x12\x12\n" +
+	"\x04uuid\x18\x18 \x01(\fR\x04uuid\x12%\n" +
+	"\x0eolder_versions\x18\x19 \x01(\rR\rolderVersions\"\x8c\x01\n" +
 	"\x06Client\x12\x1e\n" +
 	"\aaddress\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\aaddress\x12#\n" +
 	"\n" +
@@ -27676,7 +28412,7 @@ const file_meta_proto_rawDesc = "" +
 	"\bposition\x18\b \x01(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\bposition\x12/\n" +
 	"\x10standby_timeline\x18\t \x01(\x04B\x04\x88\xb5\x18\x10R\x0fstandbyTimeline\x12\x1e\n" +
 	"\areplace\x18\n" +
-	" \x01(\bB\x04\x88\xb5\x18\x10R\areplace\"\x9d\x04\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\areplace\"\xa1\x05\n" +
 	"\x0eReplicaVersion\x12\x1e\n" +
 	"\aversion\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\aversion\x12'\n" +
 	"\fnull_version\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\vnullVersion\x12)\n" +
@@ -27695,7 +28431,13 @@ const file_meta_proto_rawDesc = "" +
 	" \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\rR\x04tags\x12.\n" +
 	"\x04lock\x18\v \x01(\v2\x14.minikv.meta.v1.LockB\x04\x88\xb5\x18\rR\x04lock\x12)\n" +
 	"\rstorage_class\x18\f \x01(\tB\x04\x88\xb5\x18\rR\fstorageClass\x12\x1e\n" +
-	"\aamended\x18\r \x01(\fB\x04\x88\xb5\x18\rR\aamended\"\xc2\x01\n" +
+	"\aamended\x18\r \x01(\fB\x04\x88\xb5\x18\rR\aamended\x12\x18\n" +
+	"\x04uuid\x18\x0e \x01(\fB\x04\x88\xb5\x18\x13R\x04uuid\x12%\n" +
+	"\vopaque_etag\x18\x0f \x01(\bB\x04\x88\xb5\x18\x13R\n" +
+	"opaqueEtag\x12\x1a\n" +
+	"\x05split\x18\x10 \x01(\bB\x04\x88\xb5\x18\x13R\x05split\x12%\n" +
+	"\vshort_parts\x18\x11 \x01(\bB\x04\x88\xb5\x18\x13R\n" +
+	"shortParts\"\xc2\x01\n" +
 	"\fAmendReplica\x127\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\x12\x16\n" +
 	"\x03key\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x03key\x12\x1c\n" +
@@ -27808,7 +28550,45 @@ const file_meta_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x12\x12\n" +
 	"\x04pool\x18\x03 \x01(\rR\x04pool\"$\n" +
 	"\x0eSuccessorQuery\x12\x12\n" +
-	"\x04base\x18\x01 \x01(\fR\x04base*9\n" +
+	"\x04base\x18\x01 \x01(\fR\x04base\"\xcf\x03\n" +
+	"\x06Import\x12\x1c\n" +
+	"\x06origin\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x13R\x06origin\x12\x18\n" +
+	"\x04list\x18\x02 \x01(\fB\x04\x88\xb5\x18\x13R\x04list\x12 \n" +
+	"\bposition\x18\x03 \x01(\rB\x04\x88\xb5\x18\x13R\bposition\x12\x1a\n" +
+	"\x05count\x18\x04 \x01(\rB\x04\x88\xb5\x18\x13R\x05count\x12\x18\n" +
+	"\x04uuid\x18\x05 \x01(\fB\x04\x88\xb5\x18\x13R\x04uuid\x12)\n" +
+	"\rdelete_marker\x18\x06 \x01(\bB\x04\x88\xb5\x18\x13R\fdeleteMarker\x12%\n" +
+	"\vmodified_ms\x18\a \x01(\x03B\x04\x88\xb5\x18\x13R\n" +
+	"modifiedMs\x12%\n" +
+	"\vreplaced_ms\x18\b \x01(\x03B\x04\x88\xb5\x18\x13R\n" +
+	"replacedMs\x12\x18\n" +
+	"\x04etag\x18\t \x01(\fB\x04\x88\xb5\x18\x13R\x04etag\x12#\n" +
+	"\n" +
+	"etag_parts\x18\n" +
+	" \x01(\rB\x04\x88\xb5\x18\x13R\tetagParts\x12%\n" +
+	"\vopaque_etag\x18\v \x01(\bB\x04\x88\xb5\x18\x13R\n" +
+	"opaqueEtag\x12:\n" +
+	"\bchecksum\x18\f \x01(\v2\x18.minikv.meta.v1.ChecksumB\x04\x88\xb5\x18\x13R\bchecksum\x12\x1a\n" +
+	"\x05split\x18\r \x01(\bB\x04\x88\xb5\x18\x13R\x05split\"Q\n" +
+	"\tImportRow\x12\x12\n" +
+	"\x04list\x18\x01 \x01(\fR\x04list\x12\x18\n" +
+	"\awritten\x18\x02 \x01(\rR\awritten\x12\x16\n" +
+	"\x06upload\x18\x03 \x01(\fR\x06upload\"`\n" +
+	"\rDiscardImport\x127\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\x13R\x06bucket\x12\x16\n" +
+	"\x03key\x18\x02 \x01(\tB\x04\x88\xb5\x18\x13R\x03key\"8\n" +
+	"\fImportsQuery\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\"p\n" +
+	"\rImportsAnswer\x125\n" +
+	"\bprogress\x18\x01 \x01(\v2\x19.minikv.meta.v1.ImportRowR\bprogress\x12\x14\n" +
+	"\x05known\x18\x02 \x01(\bR\x05known\x12\x12\n" +
+	"\x04keys\x18\x03 \x03(\tR\x04keys\"N\n" +
+	"\x10SetStoreDocument\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\x13R\x04name\x12 \n" +
+	"\bdocument\x18\x02 \x01(\fB\x04\x88\xb5\x18\x13R\bdocument\"(\n" +
+	"\x12StoreDocumentQuery\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name*9\n" +
 	"\n" +
 	"Versioning\x12\x0f\n" +
 	"\vUNVERSIONED\x10\x00\x12\v\n" +
@@ -27873,7 +28653,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 293)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 300)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -28171,8 +28951,15 @@ var file_meta_proto_goTypes = []any{
 	(*ConvertibleAnswer)(nil),         // 293: minikv.meta.v1.ConvertibleAnswer
 	(*Convertible)(nil),               // 294: minikv.meta.v1.Convertible
 	(*SuccessorQuery)(nil),            // 295: minikv.meta.v1.SuccessorQuery
-	nil,                               // 296: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	(*descriptorpb.FieldOptions)(nil), // 297: google.protobuf.FieldOptions
+	(*Import)(nil),                    // 296: minikv.meta.v1.Import
+	(*ImportRow)(nil),                 // 297: minikv.meta.v1.ImportRow
+	(*DiscardImport)(nil),             // 298: minikv.meta.v1.DiscardImport
+	(*ImportsQuery)(nil),              // 299: minikv.meta.v1.ImportsQuery
+	(*ImportsAnswer)(nil),             // 300: minikv.meta.v1.ImportsAnswer
+	(*SetStoreDocument)(nil),          // 301: minikv.meta.v1.SetStoreDocument
+	(*StoreDocumentQuery)(nil),        // 302: minikv.meta.v1.StoreDocumentQuery
+	nil,                               // 303: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	(*descriptorpb.FieldOptions)(nil), // 304: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
@@ -28235,458 +29022,468 @@ var file_meta_proto_depIdxs = []int32{
 	55,  // 57: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
 	248, // 58: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
 	272, // 59: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
-	77,  // 60: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	78,  // 61: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	79,  // 62: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	80,  // 63: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	82,  // 64: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	85,  // 65: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	87,  // 66: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	89,  // 67: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	92,  // 68: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	95,  // 69: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	97,  // 70: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	99,  // 71: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	100, // 72: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	102, // 73: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	103, // 74: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	104, // 75: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	107, // 76: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	108, // 77: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	109, // 78: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	111, // 79: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	84,  // 80: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	94,  // 81: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	96,  // 82: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	56,  // 83: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	61,  // 84: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	62,  // 85: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	63,  // 86: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	64,  // 87: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	57,  // 88: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	65,  // 89: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	67,  // 90: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	68,  // 91: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	69,  // 92: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	70,  // 93: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	71,  // 94: minikv.meta.v1.Command.begin_load:type_name -> minikv.meta.v1.BeginLoad
-	289, // 95: minikv.meta.v1.Command.set_conversion:type_name -> minikv.meta.v1.SetConversion
-	290, // 96: minikv.meta.v1.Command.move_runs:type_name -> minikv.meta.v1.MoveRuns
-	59,  // 97: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	112, // 98: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	113, // 99: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	114, // 100: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	115, // 101: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	116, // 102: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	117, // 103: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	119, // 104: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	120, // 105: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	121, // 106: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	118, // 107: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	281, // 108: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	282, // 109: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	122, // 110: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	110, // 111: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	286, // 112: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
-	81,  // 113: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	123, // 114: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	124, // 115: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	125, // 116: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	250, // 117: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	251, // 118: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	252, // 119: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	220, // 120: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	221, // 121: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	223, // 122: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	224, // 123: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	225, // 124: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	227, // 125: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	229, // 126: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	265, // 127: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	266, // 128: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	278, // 129: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
-	274, // 130: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	279, // 131: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
-	33,  // 132: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	37,  // 133: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	60,  // 134: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	58,  // 135: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	41,  // 136: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	72,  // 137: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	72,  // 138: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 139: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	72,  // 140: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	66,  // 141: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	21,  // 142: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	72,  // 143: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	15,  // 144: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	72,  // 145: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	14,  // 146: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 147: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	74,  // 148: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	24,  // 149: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	75,  // 150: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	47,  // 151: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	48,  // 152: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 153: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	281, // 154: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	83,  // 155: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	9,   // 156: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	72,  // 157: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 158: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	249, // 159: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	262, // 160: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
-	72,  // 161: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 162: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	11,  // 163: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 164: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 165: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 166: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 167: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	72,  // 168: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	76,  // 169: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	86,  // 170: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	73,  // 171: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	88,  // 172: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	72,  // 173: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	90,  // 174: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	76,  // 175: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	72,  // 176: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	76,  // 177: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	91,  // 178: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	72,  // 179: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	76,  // 180: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	11,  // 181: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 182: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 183: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	12,  // 184: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 185: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 186: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	73,  // 187: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	76,  // 188: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	72,  // 189: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	76,  // 190: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	93,  // 191: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	72,  // 192: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 193: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	72,  // 194: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 195: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 196: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	72,  // 197: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 198: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 199: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 200: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 201: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 202: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	30,  // 203: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	72,  // 204: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	98,  // 205: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	10,  // 206: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	73,  // 207: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	98,  // 208: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	91,  // 209: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	10,  // 210: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	73,  // 211: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	10,  // 212: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	98,  // 213: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	101, // 214: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	76,  // 215: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	10,  // 216: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	88,  // 217: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	98,  // 218: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	72,  // 219: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	105, // 220: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	76,  // 221: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	106, // 222: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	93,  // 223: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	86,  // 224: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	73,  // 225: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	46,  // 226: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	46,  // 227: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	264, // 228: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
-	124, // 229: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	126, // 230: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	73,  // 231: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	16,  // 232: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	129, // 233: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	131, // 234: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	29,  // 235: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	133, // 236: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	134, // 237: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	38,  // 238: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	40,  // 239: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	39,  // 240: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	51,  // 241: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	48,  // 242: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 243: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	49,  // 244: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	47,  // 245: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	27,  // 246: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	128, // 247: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	222, // 248: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	213, // 249: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	219, // 250: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	10,  // 251: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 252: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	8,   // 253: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	130, // 254: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 255: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	18,  // 256: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	129, // 257: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	132, // 258: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	138, // 259: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	152, // 260: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	154, // 261: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	167, // 262: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	174, // 263: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	176, // 264: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	178, // 265: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	181, // 266: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	183, // 267: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	186, // 268: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	188, // 269: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	191, // 270: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	195, // 271: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	199, // 272: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	197, // 273: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	202, // 274: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	156, // 275: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	139, // 276: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	141, // 277: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	143, // 278: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	148, // 279: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	145, // 280: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	171, // 281: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	150, // 282: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	162, // 283: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	253, // 284: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	255, // 285: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	164, // 286: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	157, // 287: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	104, // 288: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	230, // 289: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	235, // 290: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	237, // 291: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	241, // 292: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	244, // 293: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	267, // 294: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	242, // 295: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	216, // 296: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
-	292, // 297: minikv.meta.v1.Query.convertible:type_name -> minikv.meta.v1.ConvertibleQuery
-	295, // 298: minikv.meta.v1.Query.successor:type_name -> minikv.meta.v1.SuccessorQuery
-	136, // 299: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	55,  // 300: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	16,  // 301: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	153, // 302: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	155, // 303: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	168, // 304: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	175, // 305: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	177, // 306: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	179, // 307: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	182, // 308: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	185, // 309: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	187, // 310: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	190, // 311: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	194, // 312: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	196, // 313: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	201, // 314: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	198, // 315: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	203, // 316: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	24,  // 317: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	140, // 318: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	142, // 319: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	144, // 320: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	149, // 321: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	146, // 322: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	172, // 323: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	151, // 324: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	163, // 325: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	254, // 326: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	256, // 327: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	165, // 328: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	158, // 329: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	160, // 330: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	233, // 331: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	236, // 332: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	238, // 333: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	243, // 334: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	245, // 335: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	217, // 336: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
-	293, // 337: minikv.meta.v1.Answer.convertible:type_name -> minikv.meta.v1.ConvertibleAnswer
-	5,   // 338: minikv.meta.v1.Answer.successor:type_name -> minikv.meta.v1.Run
-	268, // 339: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	16,  // 340: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	83,  // 341: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	37,  // 342: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	33,  // 343: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 344: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 345: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 346: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 347: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	37,  // 348: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	147, // 349: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	39,  // 350: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	16,  // 351: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	39,  // 352: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	40,  // 353: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	37,  // 354: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	42,  // 355: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	16,  // 356: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	16,  // 357: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	18,  // 358: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	31,  // 359: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	24,  // 360: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	159, // 361: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	24,  // 362: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	5,   // 363: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	16,  // 364: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	161, // 365: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	127, // 366: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	18,  // 367: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	24,  // 368: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	27,  // 369: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	287, // 370: minikv.meta.v1.WorkersAnswer.conversion:type_name -> minikv.meta.v1.ConversionRow
-	166, // 371: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	24,  // 372: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 373: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	170, // 374: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	169, // 375: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	24,  // 376: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 377: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	173, // 378: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	169, // 379: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	18,  // 380: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	16,  // 381: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 382: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	32,  // 383: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	16,  // 384: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 385: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	31,  // 386: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	16,  // 387: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	180, // 388: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	29,  // 389: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 390: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	31,  // 391: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	4,   // 392: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	184, // 393: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	51,  // 394: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	47,  // 395: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	45,  // 396: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	48,  // 397: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	49,  // 398: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	45,  // 399: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	44,  // 400: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	189, // 401: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	193, // 402: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
-	20,  // 403: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	27,  // 404: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	27,  // 405: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	283, // 406: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	192, // 407: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	16,  // 408: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
-	46,  // 409: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	46,  // 410: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	46,  // 411: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 412: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	200, // 413: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	204, // 414: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	205, // 415: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 416: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 417: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 418: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	9,   // 419: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
-	0,   // 420: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 421: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
-	285, // 422: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
-	208, // 423: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
-	249, // 424: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
-	211, // 425: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
-	206, // 426: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 427: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	206, // 428: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	39,  // 429: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	206, // 430: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	215, // 431: minikv.meta.v1.RestoreSpec.filter:type_name -> minikv.meta.v1.RestoreFilter
-	240, // 432: minikv.meta.v1.LossesAnswer.changes:type_name -> minikv.meta.v1.Change
-	214, // 433: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	218, // 434: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	214, // 435: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	226, // 436: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
-	228, // 437: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	231, // 438: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
-	234, // 439: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	232, // 440: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
-	16,  // 441: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	206, // 442: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	39,  // 443: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	213, // 444: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 445: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	206, // 446: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	83,  // 447: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	214, // 448: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	227, // 449: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	218, // 450: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	240, // 451: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	296, // 452: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	239, // 453: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
-	208, // 454: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
-	219, // 455: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	240, // 456: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 457: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 458: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 459: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	248, // 460: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	72,  // 461: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	246, // 462: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 463: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	247, // 464: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 465: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	83,  // 466: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	257, // 467: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	246, // 468: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	259, // 469: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	260, // 470: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	275, // 471: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
-	263, // 472: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	275, // 473: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
-	261, // 474: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	275, // 475: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
-	261, // 476: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	275, // 477: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
-	27,  // 478: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	261, // 479: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	275, // 480: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
-	2,   // 481: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	269, // 482: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	273, // 483: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	275, // 484: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
-	10,  // 485: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 486: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 487: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	72,  // 488: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	275, // 489: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
-	275, // 490: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
-	72,  // 491: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 492: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	269, // 493: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	277, // 494: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
-	72,  // 495: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	72,  // 496: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	280, // 497: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	285, // 498: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	288, // 499: minikv.meta.v1.ConversionRow.walk:type_name -> minikv.meta.v1.ConversionWalk
-	291, // 500: minikv.meta.v1.MoveRuns.moves:type_name -> minikv.meta.v1.RunMove
-	288, // 501: minikv.meta.v1.MoveRuns.walk:type_name -> minikv.meta.v1.ConversionWalk
-	73,  // 502: minikv.meta.v1.RunMove.written:type_name -> minikv.meta.v1.Written
-	294, // 503: minikv.meta.v1.ConvertibleAnswer.runs:type_name -> minikv.meta.v1.Convertible
-	5,   // 504: minikv.meta.v1.Convertible.run:type_name -> minikv.meta.v1.Run
-	297, // 505: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	297, // 506: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	507, // [507:507] is the sub-list for method output_type
-	507, // [507:507] is the sub-list for method input_type
-	507, // [507:507] is the sub-list for extension type_name
-	505, // [505:507] is the sub-list for extension extendee
-	0,   // [0:505] is the sub-list for field type_name
+	296, // 60: minikv.meta.v1.Command.import:type_name -> minikv.meta.v1.Import
+	77,  // 61: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	78,  // 62: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	79,  // 63: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	80,  // 64: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	82,  // 65: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	85,  // 66: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	87,  // 67: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	89,  // 68: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	92,  // 69: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	95,  // 70: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	97,  // 71: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	99,  // 72: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	100, // 73: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	102, // 74: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	103, // 75: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	104, // 76: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	107, // 77: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	108, // 78: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	109, // 79: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	111, // 80: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	84,  // 81: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	94,  // 82: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	96,  // 83: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	56,  // 84: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	61,  // 85: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	62,  // 86: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	63,  // 87: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	64,  // 88: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	57,  // 89: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	65,  // 90: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	67,  // 91: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	68,  // 92: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	69,  // 93: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	70,  // 94: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	71,  // 95: minikv.meta.v1.Command.begin_load:type_name -> minikv.meta.v1.BeginLoad
+	289, // 96: minikv.meta.v1.Command.set_conversion:type_name -> minikv.meta.v1.SetConversion
+	290, // 97: minikv.meta.v1.Command.move_runs:type_name -> minikv.meta.v1.MoveRuns
+	59,  // 98: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	112, // 99: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	113, // 100: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	114, // 101: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	115, // 102: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	116, // 103: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	117, // 104: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	119, // 105: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	120, // 106: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	121, // 107: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	118, // 108: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	281, // 109: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	282, // 110: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	122, // 111: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	110, // 112: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	286, // 113: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	81,  // 114: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	123, // 115: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	124, // 116: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	125, // 117: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	250, // 118: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	251, // 119: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	252, // 120: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	220, // 121: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	221, // 122: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	223, // 123: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	224, // 124: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	225, // 125: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	227, // 126: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	229, // 127: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	265, // 128: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	266, // 129: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	278, // 130: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	274, // 131: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	279, // 132: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	298, // 133: minikv.meta.v1.Command.discard_import:type_name -> minikv.meta.v1.DiscardImport
+	301, // 134: minikv.meta.v1.Command.set_store_document:type_name -> minikv.meta.v1.SetStoreDocument
+	33,  // 135: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 136: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	60,  // 137: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	58,  // 138: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	41,  // 139: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	72,  // 140: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	72,  // 141: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 142: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	72,  // 143: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	66,  // 144: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	21,  // 145: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	72,  // 146: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	15,  // 147: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	72,  // 148: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	14,  // 149: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 150: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	74,  // 151: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	24,  // 152: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	75,  // 153: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	47,  // 154: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	48,  // 155: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 156: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	281, // 157: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	83,  // 158: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	9,   // 159: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	72,  // 160: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 161: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	249, // 162: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	262, // 163: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	72,  // 164: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 165: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	11,  // 166: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 167: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 168: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 169: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 170: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	72,  // 171: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 172: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	86,  // 173: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	73,  // 174: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	88,  // 175: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	72,  // 176: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	90,  // 177: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	76,  // 178: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	72,  // 179: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 180: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	91,  // 181: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	72,  // 182: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 183: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	11,  // 184: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 185: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 186: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	12,  // 187: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 188: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 189: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	73,  // 190: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	76,  // 191: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	72,  // 192: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	76,  // 193: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	93,  // 194: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	72,  // 195: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 196: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	72,  // 197: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 198: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 199: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	72,  // 200: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 201: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 202: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 203: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 204: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 205: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 206: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	72,  // 207: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	98,  // 208: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	10,  // 209: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	73,  // 210: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	98,  // 211: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	91,  // 212: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	10,  // 213: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	73,  // 214: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	10,  // 215: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	98,  // 216: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	101, // 217: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	76,  // 218: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	10,  // 219: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	88,  // 220: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	98,  // 221: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	72,  // 222: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	105, // 223: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	76,  // 224: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	106, // 225: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	93,  // 226: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	86,  // 227: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	73,  // 228: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	46,  // 229: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 230: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	264, // 231: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	124, // 232: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	126, // 233: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	73,  // 234: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	16,  // 235: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	129, // 236: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	131, // 237: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	29,  // 238: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	133, // 239: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	134, // 240: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	38,  // 241: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	40,  // 242: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	39,  // 243: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	51,  // 244: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	48,  // 245: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 246: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	49,  // 247: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	47,  // 248: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	27,  // 249: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	128, // 250: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	222, // 251: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	213, // 252: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	219, // 253: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	10,  // 254: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 255: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	8,   // 256: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	130, // 257: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 258: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	18,  // 259: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	129, // 260: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	132, // 261: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	138, // 262: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	152, // 263: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	154, // 264: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	167, // 265: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	174, // 266: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	176, // 267: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	178, // 268: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	181, // 269: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	183, // 270: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	186, // 271: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	188, // 272: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	191, // 273: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	195, // 274: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	199, // 275: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	197, // 276: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	202, // 277: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	156, // 278: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	139, // 279: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	141, // 280: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	143, // 281: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	148, // 282: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	145, // 283: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	171, // 284: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	150, // 285: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	162, // 286: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	253, // 287: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	255, // 288: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	164, // 289: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	157, // 290: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	104, // 291: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	230, // 292: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	235, // 293: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	237, // 294: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	241, // 295: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	244, // 296: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	267, // 297: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	242, // 298: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	216, // 299: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
+	292, // 300: minikv.meta.v1.Query.convertible:type_name -> minikv.meta.v1.ConvertibleQuery
+	295, // 301: minikv.meta.v1.Query.successor:type_name -> minikv.meta.v1.SuccessorQuery
+	299, // 302: minikv.meta.v1.Query.imports:type_name -> minikv.meta.v1.ImportsQuery
+	302, // 303: minikv.meta.v1.Query.store_document:type_name -> minikv.meta.v1.StoreDocumentQuery
+	136, // 304: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	55,  // 305: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	16,  // 306: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	153, // 307: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	155, // 308: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	168, // 309: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	175, // 310: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	177, // 311: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	179, // 312: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	182, // 313: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	185, // 314: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	187, // 315: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	190, // 316: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	194, // 317: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	196, // 318: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	201, // 319: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	198, // 320: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	203, // 321: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	24,  // 322: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	140, // 323: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	142, // 324: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	144, // 325: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	149, // 326: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	146, // 327: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	172, // 328: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	151, // 329: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	163, // 330: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	254, // 331: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	256, // 332: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	165, // 333: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	158, // 334: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	160, // 335: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	233, // 336: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	236, // 337: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	238, // 338: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	243, // 339: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	245, // 340: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	217, // 341: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
+	293, // 342: minikv.meta.v1.Answer.convertible:type_name -> minikv.meta.v1.ConvertibleAnswer
+	5,   // 343: minikv.meta.v1.Answer.successor:type_name -> minikv.meta.v1.Run
+	268, // 344: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	300, // 345: minikv.meta.v1.Answer.imports:type_name -> minikv.meta.v1.ImportsAnswer
+	17,  // 346: minikv.meta.v1.Answer.store_document:type_name -> minikv.meta.v1.ConfigRow
+	16,  // 347: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	83,  // 348: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	37,  // 349: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	33,  // 350: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 351: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 352: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 353: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 354: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	37,  // 355: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	147, // 356: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	39,  // 357: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	16,  // 358: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	39,  // 359: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	40,  // 360: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	37,  // 361: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	42,  // 362: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	16,  // 363: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	16,  // 364: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	18,  // 365: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	31,  // 366: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	24,  // 367: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	159, // 368: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	24,  // 369: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	5,   // 370: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	16,  // 371: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	161, // 372: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	127, // 373: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	18,  // 374: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	24,  // 375: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	27,  // 376: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	287, // 377: minikv.meta.v1.WorkersAnswer.conversion:type_name -> minikv.meta.v1.ConversionRow
+	166, // 378: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	24,  // 379: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 380: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	170, // 381: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	169, // 382: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	24,  // 383: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 384: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	173, // 385: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	169, // 386: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	18,  // 387: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	16,  // 388: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 389: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	32,  // 390: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	16,  // 391: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 392: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	31,  // 393: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	16,  // 394: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	180, // 395: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	29,  // 396: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 397: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	31,  // 398: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	4,   // 399: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	184, // 400: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	51,  // 401: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	47,  // 402: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	45,  // 403: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	48,  // 404: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	49,  // 405: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	45,  // 406: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	44,  // 407: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	189, // 408: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	193, // 409: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
+	20,  // 410: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 411: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 412: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	283, // 413: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	192, // 414: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	16,  // 415: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
+	46,  // 416: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	46,  // 417: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	46,  // 418: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 419: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	200, // 420: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	204, // 421: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	205, // 422: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 423: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 424: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 425: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	9,   // 426: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
+	0,   // 427: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 428: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
+	285, // 429: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
+	208, // 430: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
+	249, // 431: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
+	211, // 432: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	206, // 433: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 434: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	206, // 435: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	39,  // 436: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	206, // 437: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	215, // 438: minikv.meta.v1.RestoreSpec.filter:type_name -> minikv.meta.v1.RestoreFilter
+	240, // 439: minikv.meta.v1.LossesAnswer.changes:type_name -> minikv.meta.v1.Change
+	214, // 440: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	218, // 441: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	214, // 442: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	226, // 443: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
+	228, // 444: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	231, // 445: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
+	234, // 446: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	232, // 447: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
+	16,  // 448: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	206, // 449: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	39,  // 450: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	213, // 451: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 452: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	206, // 453: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	83,  // 454: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	214, // 455: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	227, // 456: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	218, // 457: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	240, // 458: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	303, // 459: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	239, // 460: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
+	208, // 461: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
+	219, // 462: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	240, // 463: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 464: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 465: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 466: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	248, // 467: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	72,  // 468: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	246, // 469: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 470: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	247, // 471: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 472: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	83,  // 473: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	257, // 474: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	246, // 475: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	259, // 476: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	260, // 477: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	275, // 478: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
+	263, // 479: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	275, // 480: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
+	261, // 481: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	275, // 482: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
+	261, // 483: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	275, // 484: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
+	27,  // 485: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	261, // 486: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	275, // 487: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
+	2,   // 488: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	269, // 489: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	273, // 490: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	275, // 491: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
+	10,  // 492: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 493: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 494: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	72,  // 495: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	275, // 496: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
+	275, // 497: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
+	72,  // 498: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 499: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	269, // 500: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	277, // 501: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
+	72,  // 502: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	72,  // 503: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	280, // 504: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	285, // 505: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	288, // 506: minikv.meta.v1.ConversionRow.walk:type_name -> minikv.meta.v1.ConversionWalk
+	291, // 507: minikv.meta.v1.MoveRuns.moves:type_name -> minikv.meta.v1.RunMove
+	288, // 508: minikv.meta.v1.MoveRuns.walk:type_name -> minikv.meta.v1.ConversionWalk
+	73,  // 509: minikv.meta.v1.RunMove.written:type_name -> minikv.meta.v1.Written
+	294, // 510: minikv.meta.v1.ConvertibleAnswer.runs:type_name -> minikv.meta.v1.Convertible
+	5,   // 511: minikv.meta.v1.Convertible.run:type_name -> minikv.meta.v1.Run
+	10,  // 512: minikv.meta.v1.Import.checksum:type_name -> minikv.meta.v1.Checksum
+	72,  // 513: minikv.meta.v1.DiscardImport.bucket:type_name -> minikv.meta.v1.BucketRef
+	297, // 514: minikv.meta.v1.ImportsAnswer.progress:type_name -> minikv.meta.v1.ImportRow
+	304, // 515: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	304, // 516: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	517, // [517:517] is the sub-list for method output_type
+	517, // [517:517] is the sub-list for method input_type
+	517, // [517:517] is the sub-list for extension type_name
+	515, // [515:517] is the sub-list for extension extendee
+	0,   // [0:515] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -28770,6 +29567,8 @@ func file_meta_proto_init() {
 		(*Command_SetPair)(nil),
 		(*Command_AmendReplica)(nil),
 		(*Command_SaveVersions)(nil),
+		(*Command_DiscardImport)(nil),
+		(*Command_SetStoreDocument)(nil),
 	}
 	file_meta_proto_msgTypes[72].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[98].OneofWrappers = []any{}
@@ -28844,6 +29643,8 @@ func file_meta_proto_init() {
 		(*Query_Losses)(nil),
 		(*Query_Convertible)(nil),
 		(*Query_Successor)(nil),
+		(*Query_Imports)(nil),
+		(*Query_StoreDocument)(nil),
 	}
 	file_meta_proto_msgTypes[133].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
@@ -28885,6 +29686,8 @@ func file_meta_proto_init() {
 		(*Answer_Convertible)(nil),
 		(*Answer_Successor)(nil),
 		(*Answer_Replication)(nil),
+		(*Answer_Imports)(nil),
+		(*Answer_StoreDocument)(nil),
 	}
 	file_meta_proto_msgTypes[139].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[204].OneofWrappers = []any{}
@@ -28898,7 +29701,7 @@ func file_meta_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   293,
+			NumMessages:   300,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -36,6 +36,10 @@ func (s *Survey) inCommand(x *Command) {
 		s.needs(13)
 		s.inReplica(x.Replica)
 	}
+	if x.Import != nil {
+		s.needs(19)
+		s.inImport(x.Import)
+	}
 	switch o := x.Op.(type) {
 	case *Command_OpenSession:
 		s.inOpenSession(o.OpenSession)
@@ -224,6 +228,12 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_SaveVersions:
 		s.needs(13)
 		s.inSaveVersions(o.SaveVersions)
+	case *Command_DiscardImport:
+		s.needs(19)
+		s.inDiscardImport(o.DiscardImport)
+	case *Command_SetStoreDocument:
+		s.needs(19)
+		s.inSetStoreDocument(o.SetStoreDocument)
 	}
 }
 
@@ -298,6 +308,53 @@ func (s *Survey) inReplica(x *Replica) {
 	}
 	if x.Replace {
 		s.needs(16)
+	}
+}
+
+func (s *Survey) inImport(x *Import) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Origin != 0 {
+		s.needs(19)
+	}
+	if len(x.List) > 0 {
+		s.needs(19)
+	}
+	if x.Position != 0 {
+		s.needs(19)
+	}
+	if x.Count != 0 {
+		s.needs(19)
+	}
+	if len(x.Uuid) > 0 {
+		s.needs(19)
+	}
+	if x.DeleteMarker {
+		s.needs(19)
+	}
+	if x.ModifiedMs != 0 {
+		s.needs(19)
+	}
+	if x.ReplacedMs != 0 {
+		s.needs(19)
+	}
+	if len(x.Etag) > 0 {
+		s.needs(19)
+	}
+	if x.EtagParts != 0 {
+		s.needs(19)
+	}
+	if x.OpaqueEtag {
+		s.needs(19)
+	}
+	if x.Checksum != nil {
+		s.needs(19)
+		s.inChecksum(x.Checksum)
+	}
+	if x.Split {
+		s.needs(19)
 	}
 }
 
@@ -1570,6 +1627,33 @@ func (s *Survey) inSaveVersions(x *SaveVersions) {
 	}
 }
 
+func (s *Survey) inDiscardImport(x *DiscardImport) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Bucket != nil {
+		s.needs(19)
+		s.inBucketRef(x.Bucket)
+	}
+	if len(x.Key) > 0 {
+		s.needs(19)
+	}
+}
+
+func (s *Survey) inSetStoreDocument(x *SetStoreDocument) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Name) > 0 {
+		s.needs(19)
+	}
+	if len(x.Document) > 0 {
+		s.needs(19)
+	}
+}
+
 func (s *Survey) inReplicaVersion(x *ReplicaVersion) {
 	if x == nil {
 		return
@@ -1619,6 +1703,18 @@ func (s *Survey) inReplicaVersion(x *ReplicaVersion) {
 	if len(x.Amended) > 0 {
 		s.needs(13)
 	}
+	if len(x.Uuid) > 0 {
+		s.needs(19)
+	}
+	if x.OpaqueEtag {
+		s.needs(19)
+	}
+	if x.Split {
+		s.needs(19)
+	}
+	if x.ShortParts {
+		s.needs(19)
+	}
 }
 
 func (s *Survey) inLogPosition(x *LogPosition) {
@@ -1631,6 +1727,16 @@ func (s *Survey) inLogPosition(x *LogPosition) {
 	}
 	if x.Index != 0 {
 		s.needs(16)
+	}
+}
+
+func (s *Survey) inChecksum(x *Checksum) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Algorithm > 5 {
+		s.needs(5)
 	}
 }
 
@@ -1808,16 +1914,6 @@ func (s *Survey) inPair(x *Pair) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
-}
-
-func (s *Survey) inChecksum(x *Checksum) {
-	if x == nil {
-		return
-	}
-	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
-	if x.Algorithm > 5 {
-		s.needs(5)
-	}
 }
 
 func (s *Survey) inAcl(x *Acl) {

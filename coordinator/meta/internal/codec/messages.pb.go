@@ -289,6 +289,10 @@ func (d *Decoder) decodeObjectRow(b []byte) *metapb.ObjectRow {
 			x.Stored = r.bytes()
 		case 2010:
 			x.Amended = r.bytes()
+		case 218:
+			x.Uuid = r.bytes()
+		case 224:
+			x.OpaqueEtag = r.varint() != 0
 		default:
 			d.failed = true
 		}
@@ -412,6 +416,14 @@ func (e *encoder) encodeObjectRow(x *metapb.ObjectRow) {
 	if x.AfterPurge {
 		e.varint(208)
 		e.bool(x.AfterPurge)
+	}
+	if len(x.Uuid) > 0 {
+		e.varint(218)
+		e.bytes(x.Uuid)
+	}
+	if x.OpaqueEtag {
+		e.varint(224)
+		e.bool(x.OpaqueEtag)
 	}
 	if x.LockClockMs != 0 {
 		e.varint(240)
@@ -604,6 +616,9 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 2002:
 			d.expect(x.Replica == nil)
 			x.Replica = decodeOther(d, r.bytes(), new(metapb.Replica))
+		case 2882:
+			d.expect(x.Import == nil)
+			x.Import = decodeOther(d, r.bytes(), new(metapb.Import))
 		case 162:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_OpenSession{OpenSession: decodeOther(d, r.bytes(), new(metapb.OpenSession))}
@@ -822,6 +837,12 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 2026:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_SaveVersions{SaveVersions: decodeOther(d, r.bytes(), new(metapb.SaveVersions))}
+		case 2890:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_DiscardImport{DiscardImport: decodeOther(d, r.bytes(), new(metapb.DiscardImport))}
+		case 2898:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_SetStoreDocument{SetStoreDocument: decodeOther(d, r.bytes(), new(metapb.SetStoreDocument))}
 		default:
 			d.failed = true
 		}
@@ -1160,6 +1181,14 @@ func (e *encoder) encodePutResult(x *metapb.PutResult) {
 		e.varint(90)
 		e.other(x.Seal)
 	}
+	if len(x.Uuid) > 0 {
+		e.varint(98)
+		e.bytes(x.Uuid)
+	}
+	if len(x.SourceUuid) > 0 {
+		e.varint(106)
+		e.bytes(x.SourceUuid)
+	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
 
@@ -1359,6 +1388,14 @@ func (e *encoder) encodeChangeRow(x *metapb.ChangeRow) {
 	if x.Offset != 0 {
 		e.varint(184)
 		e.varint(uint64(x.Offset))
+	}
+	if len(x.Uuid) > 0 {
+		e.varint(194)
+		e.bytes(x.Uuid)
+	}
+	if x.OlderVersions != 0 {
+		e.varint(200)
+		e.varint(uint64(x.OlderVersions))
 	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
