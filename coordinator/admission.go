@@ -41,7 +41,7 @@ func admissionOf(c *metapb.Command) admission {
 
 	case *metapb.Command_DeleteObjects, *metapb.Command_DeleteBucket, *metapb.Command_AbortUpload,
 		*metapb.Command_Expire, *metapb.Command_ExpireDue, *metapb.Command_ReleaseParts, *metapb.Command_CollectRuns,
-		*metapb.Command_PruneCompleted, *metapb.Command_DropUnnamed:
+		*metapb.Command_PruneCompleted, *metapb.Command_DropUnnamed, *metapb.Command_DiscardImport:
 		return admitted
 	case *metapb.Command_ClaimWorker, *metapb.Command_AdvanceWorker, *metapb.Command_MoveStaged: // moving staged objects shrinks the metadata
 		return admitted
@@ -61,7 +61,8 @@ func admissionOf(c *metapb.Command) admission {
 		*metapb.Command_SetRebalance, *metapb.Command_SetReplication, *metapb.Command_SetLoadSteps, *metapb.Command_DropPool:
 		return admitted
 
-	case *metapb.Command_ChangeIdentity, *metapb.Command_SetBucketConfig, *metapb.Command_PutAcl, *metapb.Command_SetRing:
+	case *metapb.Command_ChangeIdentity, *metapb.Command_SetBucketConfig, *metapb.Command_PutAcl, *metapb.Command_SetRing,
+		*metapb.Command_SetStoreDocument:
 		return metered
 
 	case *metapb.Command_SetConversion, *metapb.Command_MoveRuns: // a conversion watches the free space itself

@@ -135,7 +135,7 @@ func (a *auditor) reportIfLost(key []byte, o *metapb.ObjectRow) error {
 		name, err = a.describeKeyWithBucket(key)
 		// The user needs the version ID to delete this version and keep the others.
 		if key[0] == tableVersions {
-			name += ", version id " + object.VersionText(o.Version, o.NullVersion)
+			name += ", version id " + object.VersionID(o)
 		}
 		a.answer.Lost = append(a.answer.Lost, name)
 	}

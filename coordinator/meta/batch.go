@@ -82,6 +82,9 @@ func (t *txn) batchOp(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.BatchOpRe
 		return t.batchVersion(b, o)
 	}
 	cur, err := t.current(b.Id, o.Key)
+	if err == nil {
+		err = t.checkFinished(b, o.Key, cur)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +108,7 @@ func (t *txn) batchOp(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.BatchOpRe
 // batchVersion reads or removes the version that a batch operation names. A delete marker can be
 // removed, but a get reports it as not found.
 func (t *txn) batchVersion(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.BatchOpResult, error) {
-	p, err := placeOf(t, b, o.Key, o.Version)
+	p, err := placeOf(t, t.m.cluster, b, o.Key, o.Version)
 	if err != nil {
 		return nil, err
 	}

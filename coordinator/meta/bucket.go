@@ -136,7 +136,7 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 	if err := checkNotPaired(b, "be deleted"); err != nil {
 		return err
 	}
-	for _, table := range []byte{tableObjects, tableVersions, tableStacks} {
+	for _, table := range []byte{tableObjects, tableVersions, tableStacks, tableImports} {
 		if some, err := t.hasPrefix(tableKey(table, b.Id)); err != nil {
 			return err
 		} else if some {

@@ -36,7 +36,7 @@ func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) erro
 	if err := c.computeDigests(); err != nil {
 		return err
 	}
-	old, err := t.current(b.Id, up.Key)
+	old, err := t.currentFor(b, up.Key, op.Conditions)
 	if err != nil {
 		return err
 	}
@@ -59,6 +59,9 @@ func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) erro
 	}
 	put := putResult(b, c.row)
 	res.Value = &metapb.Result_Put{Put: put}
+	if up.Imported { // an import finds out from the key whether it has succeeded
+		return nil
+	}
 	t.put(expiryKey(t.now(), up.Id), []byte{})
 	return t.store(completedKey(up.Id), &metapb.CompletedRow{
 		BucketId: b.Id, Key: up.Key, Request: request, CompletedMs: t.now(), Result: put,
@@ -156,7 +159,7 @@ func (c *completion) loadParts() error {
 		return err
 	case len(want) > 0:
 		return invalidPart(want[0].Number)
-	case short != nil:
+	case short != nil && !c.up.Imported && !c.t.c.Replica.GetVersion().GetShortParts():
 		return refuse(errs.EntityTooSmall, "%s", object.RefusedPart{Number: short.Number, Short: true, Size: short.Size})
 	case c.op.ObjectSize != nil && *c.op.ObjectSize != c.row.Size:
 		return refuse(errs.InvalidRequest, "the object has %d bytes, x-amz-mp-object-size says %d", c.row.Size, *c.op.ObjectSize)

@@ -34,7 +34,7 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 	if op.Checksum != nil && len(op.Source.Expect) == 0 {
 		return refuse(errs.Invalid, "a checksum needs the version it was computed of")
 	}
-	old, err := t.current(b.Id, op.Key)
+	old, err := t.currentFor(b, op.Key, op.Conditions)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 		Version: t.version(), Size: src.Size, Etag: src.Etag, EtagParts: src.EtagParts, ModifiedMs: t.now(),
 		Checksum: src.Checksum, Owner: op.Owner, Attributes: src.Attributes, Tags: src.Tags,
 		Run: src.Run, Sealed: src.Sealed, Seal: op.Seal, BodyId: src.BodyId, Parts: src.Parts, Inline: src.Inline, Acl: op.Acl,
-		Lock: op.Lock, Staged: src.Staged,
+		Lock: op.Lock, Staged: src.Staged, OpaqueEtag: src.OpaqueEtag,
 	}
 	if op.ReplaceAttributes {
 		row.Attributes = op.Attributes
@@ -76,7 +76,7 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 		return err
 	}
 	put := putResult(b, row)
-	put.SourceVersion, put.SourceNull = src.Version, src.NullVersion
+	put.SourceVersion, put.SourceNull, put.SourceUuid = src.Version, src.NullVersion, src.Uuid
 	res.Value = &metapb.Result_Put{Put: put}
 	return nil
 }
@@ -98,7 +98,7 @@ func (t *txn) copyRewritten(op *metapb.CopyObject, row *metapb.ObjectRow) error 
 	}
 	row.Etag, row.EtagParts, row.Parts, row.BodyId, row.Run, row.Sealed = op.Etag, 0, 0, nil, nil, nil
 	object.SetRun(row, op.Written.GetRun())
-	row.Staged = op.Written.GetStaged()
+	row.Staged, row.OpaqueEtag = op.Written.GetStaged(), false
 	if row.Inline = op.Written.GetInline() != nil; row.Inline {
 		return t.storeInline(row.Version, op.Written.Inline)
 	}
@@ -123,7 +123,7 @@ func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.
 	if err != nil {
 		return err
 	}
-	p, err := placeOf(t, b, name, version)
+	p, err := placeOf(t, t.m.cluster, b, name, version)
 	// A delete marker is refused as such even if the request names no version.
 	if err == nil && p.row.GetDeleteMarker() {
 		err = refuse(errs.DeleteMarker, "the version is a delete marker")

@@ -42,7 +42,7 @@ func (t *txn) object(b *metapb.BucketRow, key, version string) (*metapb.ObjectRo
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
-	p, err := placeOf(t, b, key, version)
+	p, err := placeOf(t, t.m.cluster, b, key, version)
 	row := p.row
 	switch {
 	case err != nil:

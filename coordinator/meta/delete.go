@@ -1,11 +1,9 @@
 package meta
 
 import (
-	"bytes"
 	"errors"
 
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -54,11 +52,11 @@ func (t *txn) deleteKey(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb.Delet
 	if err := checkDelete(k.Conditions, k.Strict, cur); err != nil {
 		return nil, err
 	}
-	mine, err := matchesVersion(k.Version, cur)
-	if err == nil && cur == nil && (mine || k.Version == object.NullVersion) {
+	name, err := parseVersionName(t.m.cluster, k.Version)
+	if err == nil && cur == nil && (k.Version == "" || name.null) {
 		t.markGone(b, k.Key)
 	}
-	if err != nil || cur == nil || !mine {
+	if err != nil || !name.matches(cur) {
 		return &metapb.DeleteResult{}, err
 	}
 	return &metapb.DeleteResult{}, t.unpublish(b, k.Key, cur)
@@ -68,7 +66,7 @@ func (t *txn) deleteKey(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb.Delet
 // if k names none.
 func (t *txn) deleteVersioned(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb.DeleteResult, error) {
 	if k.Version == "" {
-		cur, err := t.current(b.Id, k.Key)
+		cur, err := t.currentFor(b, k.Key, k.Conditions)
 		if err == nil {
 			err = checkDelete(k.Conditions, k.Strict, cur)
 		}
@@ -81,7 +79,7 @@ func (t *txn) deleteVersioned(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb
 		}
 		return deleteResult(marker), t.flush()
 	}
-	p, err := placeOf(t, b, k.Key, k.Version)
+	p, err := placeOf(t, t.m.cluster, b, k.Key, k.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -101,21 +99,5 @@ func (t *txn) deleteVersioned(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb
 // deleteResult returns the result for a delete marker that was added, or for a version or delete
 // marker that was removed.
 func deleteResult(row *metapb.ObjectRow) *metapb.DeleteResult {
-	return &metapb.DeleteResult{DeleteMarker: row.DeleteMarker, Version: row.Version, NullVersion: row.NullVersion}
-}
-
-// matchesVersion reports whether a version ID, as the client wrote it, names row. An empty ID
-// always matches. A malformed ID is refused with errs.Invalid.
-func matchesVersion(version string, row *metapb.ObjectRow) (bool, error) {
-	if version == "" {
-		return true, nil
-	}
-	v, null, err := object.ParseVersion(version)
-	if err != nil {
-		return false, refuse(errs.Invalid, "%s", errs.Message(err))
-	}
-	if null {
-		return row.GetNullVersion(), nil
-	}
-	return row != nil && !row.NullVersion && bytes.Equal(v, row.Version), nil
+	return &metapb.DeleteResult{DeleteMarker: row.DeleteMarker, Version: row.Version, NullVersion: row.NullVersion, Uuid: row.Uuid}
 }

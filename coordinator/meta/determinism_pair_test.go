@@ -53,6 +53,9 @@ func (w *commandGenerator) pair(t *rapid.T, b *metapb.BucketRef, key string, siz
 	v := &metapb.ReplicaVersion{
 		Version: object.WithTerm(id, own.Term), Etag: newObject(key, size).Etag, DeleteMarker: step == 3, NullVersion: id[7] == 1,
 	}
+	if id[7] > 2 && w.h.m.cluster.Level >= object.LevelImport {
+		v.Uuid = testUUID(0)
+	}
 	c := putCommand(b, key, newObject(key, size), written, nil)
 	if step == 5 && len(entries) > 0 {
 		e := rapid.SampledFrom(entries).Draw(t, "version")

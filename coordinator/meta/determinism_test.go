@@ -21,6 +21,8 @@ type commandGenerator struct {
 	uploads  []*upload
 	gateways []*gateway
 	past     []*metapb.Command
+	// importsOneVersion is for the change feed, which has only a key's newest imported version.
+	importsOneVersion bool
 }
 
 func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
@@ -42,6 +44,9 @@ func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
 	lock := rapid.SampledFrom([]*metapb.Lock{nil, nil, {Hold: 1}, {Hold: 2}, {Mode: 1, UntilMs: testTime + hourMs}, {Mode: 2, UntilMs: testTime + dayMs}}).Draw(t, "lock")
 	lock = proto.Clone(lock).(*metapb.Lock)
 	if c := w.pair(t, b, key, size, written); c != nil {
+		return c
+	}
+	if c := w.importStep(t, b, key, size, written); c != nil {
 		return c
 	}
 	switch rapid.IntRange(0, 36).Draw(t, "op") {
@@ -118,7 +123,7 @@ func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
 	case 19, 20:
 		ids := []string{"null"}
 		for _, e := range h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Prefix: key, Limit: 100}).GetEntries() {
-			ids = append(ids, object.VersionText(e.Row.Version, e.Row.NullVersion))
+			ids = append(ids, object.VersionID(e.Row))
 		}
 		return deleteCommand(b, &metapb.DeleteKey{Key: key, Version: rapid.SampledFrom(ids).Draw(t, "version"), Bypass: size > 0}, &metapb.DeleteKey{Key: key, Version: "null"},
 			&metapb.DeleteKey{Key: key}, &metapb.DeleteKey{Key: key, Version: rapid.SampledFrom(ids).Draw(t, "another")})
@@ -397,6 +402,7 @@ func audit(t *rapid.T, h *harness) {
 	})
 	require.Empty(t, bodies, "M4")
 	auditDocuments(t, h)
+	auditImports(t, h)
 	s := h.stats()
 	require.Equal(t, []uint64{inlineObjects, inlineBytes}, []uint64{s.InlineObjects, s.InlineBytes})
 	require.Equal(t, []uint64{objects, bytes, uint64(h.countRows(tableQueue)), uint64(h.countRows(tableUploads)), uint64(h.countRows(tableBuckets)), uint64(h.countRows(tableSessions))},

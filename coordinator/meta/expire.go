@@ -331,12 +331,9 @@ func (e *expiry) expireUpload(i *metapb.ExpireItem) error {
 	if !found {
 		return e.refuseChanged()
 	}
-	if err := e.t.countPartBytes(e.b, -int64(row.GetBytes())); err != nil {
-		return err
-	}
 	e.counts.Uploads++
 	e.counts.Bytes += row.GetBytes()
-	return e.t.endUpload(key, row.Id)
+	return e.t.dropUpload(e.b, key, row)
 }
 
 // storeProgress adds the command's counts to the WalkRow. If w is not nil, it also stores w as the

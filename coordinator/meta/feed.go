@@ -167,7 +167,8 @@ func (t *txn) recordChange(b *metapb.BucketRow, kind metapb.ChangeKind, key stri
 		Versioned: b.Versioning != metapb.Versioning_UNVERSIONED, Version: o.Version, NullVersion: o.NullVersion,
 		DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag, EtagParts: o.EtagParts, Attributes: o.Attributes,
 		SealKind: o.Seal.GetKind(), By: t.by, Client: t.c.Client,
-		Lifecycle: t.c.GetExpire() != nil || t.c.GetExpireDue() != nil, Origin: t.originInfo() != nil, Replica: t.c.Replica != nil,
+		Lifecycle: t.c.GetExpire() != nil || t.c.GetExpireDue() != nil, Replica: t.c.Replica != nil,
+		Origin: t.originInfo() != nil || t.c.Import.GetOrigin() != 0, Uuid: o.Uuid, OlderVersions: t.c.Import.GetPosition(),
 	}
 	if o.Owner != b.Owner {
 		c.Owner = o.Owner

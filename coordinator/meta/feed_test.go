@@ -64,7 +64,7 @@ func (f *follower) applyChange(t require.TestingT, c *metapb.ChangeRow) {
 	require.Equal(t, f.at+1, c.Number)
 	require.False(t, stampBefore(c.Stamp, f.stamp))
 	f.at, f.stamp = c.Number, c.Stamp
-	id := c.Key + " " + object.VersionText(c.Version, c.NullVersion)
+	id := c.Key + " " + object.VersionID(c)
 	switch c.Kind {
 	case metapb.ChangeKind_CHANGE_DELETE, metapb.ChangeKind_CHANGE_DELETE_VERSION, metapb.ChangeKind_CHANGE_RENAME_SOURCE:
 		require.True(t, f.versions[id], "%v removes what is not there", c)
@@ -93,7 +93,7 @@ func (f *follower) follow(t require.TestingT, h *harness, b *metapb.BucketRef) {
 	}
 	current, versions := map[string]string{}, map[string]bool{}
 	for _, e := range h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 1000}).GetEntries() {
-		versions[e.Key+" "+object.VersionText(e.Row.Version, e.Row.NullVersion)] = true
+		versions[e.Key+" "+object.VersionID(e.Row)] = true
 		if e.Latest && !e.Row.DeleteMarker {
 			current[e.Key] = fmt.Sprintf("%x %x %d", e.Row.Version, e.Row.Etag, e.Row.Size)
 		}
@@ -118,7 +118,7 @@ func auditFeeds(t require.TestingT, h *harness) {
 func TestReplayingTheFeedGivesTheBucket(tb *testing.T) {
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
-		w, followers := &commandGenerator{h: h}, map[string]*follower{}
+		w, followers := &commandGenerator{h: h, importsOneVersion: true}, map[string]*follower{}
 		entries, answers := []*metapb.Entry{{Level: Level, Commands: []*metapb.Command{h.createClusterCommand()}}}, [][]*metapb.Result{nil}
 		var do func(c *metapb.Command) *metapb.Result
 		do = func(c *metapb.Command) *metapb.Result {

@@ -18,6 +18,8 @@ import (
 //	 u | bucket id (8) | key, escaped | upload id (16) UploadRow   open uploads, by key and then by age
 //	 c | bucket id (8) | name                        ConfigRow     documents of a bucket
 //	 g | bucket id (8) | key                         -             keys deleted while the bucket has an origin
+//	 3 | bucket id (8) | UUID (16) | key             version (12)  imported versions by their UUIDs
+//	 4 | bucket id (8) | key                         ImportRow     imports that have not ended
 //
 //	Identities and encryption keys
 //	 a | id                                          IdentityRow
@@ -76,6 +78,7 @@ import (
 //
 //	Cluster
 //	 C |                                             ClusterRow
+//	 5 | name                                        ConfigRow     documents of the store
 //	 P | pool (4)                                    PoolRow
 //	 V | volume (4)                                  VolumeRow
 //	 S | pool (4) | shard (4)                        ShardRow
@@ -144,6 +147,9 @@ const (
 	tableTimelines     = '0'
 	tableSuccessors    = '1'
 	tableConversion    = '2'
+	tableUUIDs         = '3'
+	tableImports       = '4'
+	tableStoreConfig   = '5'
 )
 
 // Lengths of the IDs and numbers in keys, in bytes.

@@ -26,7 +26,8 @@ import (
 //	16 histories include the configuration of buckets; purges of single keys; timelines
 //	17 passwords; users and groups of an LDAP directory; filters of restores
 //	18 restores from a backup repository; conversions between pools
-const Level = object.LevelLoad
+//	19 imported versions with their IDs, times and ETags; documents of the store
+const Level = object.LevelImport
 
 // LevelOf returns the format level that a command needs, which is the highest needs_level in
 // proto/meta.proto among the fields that are set.

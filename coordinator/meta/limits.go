@@ -88,6 +88,8 @@ func Weight(c *metapb.Command) int {
 		return len(op.PutBack.GetItems())
 	case *metapb.Command_SaveVersions:
 		return len(op.SaveVersions.GetVersions())
+	case *metapb.Command_DiscardImport:
+		return discardVersionsMax
 	case *metapb.Command_TrimHistory, *metapb.Command_PurgeHistory:
 		return trimRowsMax
 	case *metapb.Command_CompleteUpload, *metapb.Command_TrimFeed, *metapb.Command_CreatePool, *metapb.Command_DropPool:

@@ -62,6 +62,20 @@ func uploadPage(it *kv.Iter, bucket []byte, q *metapb.ListUploadsQuery, r *metap
 	table := tableKey(tableUploads, bucket)
 	ok := it.First()
 	for ok {
+		v, err := it.Value()
+		if err != nil {
+			return err
+		}
+		e := &metapb.UploadEntry{Upload: new(metapb.UploadRow)}
+		if err := decodeRow(v, e.Upload); err != nil {
+			return err
+		}
+		// Clients do not see the copy from an origin, whose uploads end with it at the latest. Other
+		// imports may never be resumed, so clients and lifecycle rules must be able to clean up.
+		if e.Upload.Imported && r.Bucket.Origin != 0 {
+			ok = it.Next()
+			continue
+		}
 		if len(r.Entries) == limit {
 			r.Truncated = true
 			return nil
@@ -75,14 +89,6 @@ func uploadPage(it *kv.Iter, bucket []byte, q *metapb.ListUploadsQuery, r *metap
 			past := prefixEnd(appendEscapedOpen(bytes.Clone(table), string(cp)))
 			ok = past != nil && it.SeekGE(past)
 			continue
-		}
-		v, err := it.Value()
-		if err != nil {
-			return err
-		}
-		e := &metapb.UploadEntry{Upload: new(metapb.UploadRow)}
-		if err := decodeRow(v, e.Upload); err != nil {
-			return err
 		}
 		r.Entries = append(r.Entries, e)
 		ok = it.Next()

@@ -3,6 +3,8 @@ package meta
 import (
 	"bytes"
 
+	"google.golang.org/protobuf/proto"
+
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
@@ -30,6 +32,17 @@ func (v *view) listVersions(q *metapb.ListVersionsQuery) (*metapb.ListVersionsAn
 	}
 	if q.Limit == 0 {
 		return a, nil
+	}
+	if len(q.AfterVersion) == 0 && len(q.AfterUuid) > 0 {
+		id, found, err := v.s.Get(nil, uuidKey(b.Id, q.After, q.AfterUuid))
+		if err != nil {
+			return nil, err
+		}
+		if !found {
+			id = bytes.Repeat([]byte{0xff}, versionLen)
+		}
+		q = proto.CloneOf(q) // a gateway in this process uses its query again
+		q.AfterVersion = id
 	}
 	// Each key has only one version, so the previous page has listed all versions of the marker key.
 	if b.Versioning == metapb.Versioning_UNVERSIONED {
@@ -143,34 +156,24 @@ func (m *versionMerge) run() error {
 		if first == nil {
 			return nil
 		}
+		row, unfinished, err := first.row()
+		if err != nil {
+			return err
+		}
+		if unfinished {
+			if err := m.skip(first.key, false); err != nil {
+				return err
+			}
+			continue
+		}
 		if cp := commonPrefix([]byte(first.key), m.q.Prefix, m.q.Delimiter); cp != nil {
 			if !m.add(&metapb.VersionEntry{Key: string(cp)}) {
 				return nil
 			}
-			for _, c := range m.cursors {
-				past := prefixEnd(m.keyPrefix(c.table, string(cp), true))
-				if c.ok && bytes.Compare(c.it.Key(), past) < 0 {
-					c.ok = c.it.SeekGE(past)
-					if err := c.decodeKey(len(m.bucket)); err != nil {
-						return err
-					}
-				}
+			if err := m.skip(string(cp), true); err != nil {
+				return err
 			}
 			continue
-		}
-		value, err := first.it.Value()
-		if err != nil {
-			return err
-		}
-		row := new(metapb.ObjectRow)
-		if first.table == tableStacks {
-			s := new(metapb.StackRow)
-			err, row = decodeRow(value, s), s.Marker
-		} else {
-			err = decodeRow(value, row)
-		}
-		if err != nil {
-			return err
 		}
 		shown := row != nil && (first.key != m.q.After || len(m.q.AfterVersion) == 0 || bytes.Compare(row.Version, m.q.AfterVersion) < 0)
 		if shown && !m.add(&metapb.VersionEntry{Key: first.key, Row: row, Latest: first.table != tableVersions}) {
@@ -181,6 +184,41 @@ func (m *versionMerge) run() error {
 			return err
 		}
 	}
+}
+
+// row returns the version that the cursor is at, which is nil for a StackRow without a marker.
+func (c *versionCursor) row() (_ *metapb.ObjectRow, unfinished bool, _ error) {
+	value, err := c.it.Value()
+	if err != nil {
+		return nil, false, err
+	}
+	if c.table == tableStacks {
+		s := new(metapb.StackRow)
+		err := decodeRow(value, s)
+		return s.Marker, s.Unfinished, err
+	}
+	row := new(metapb.ObjectRow)
+	return row, false, decodeRow(value, row)
+}
+
+// skip moves all cursors past the rows of an object key. If open is set, it also moves them past
+// all keys that begin with key.
+func (m *versionMerge) skip(key string, open bool) error {
+	for _, c := range m.cursors {
+		past := m.keyPrefix(c.table, key, open)
+		if open || c.table == tableVersions {
+			past = prefixEnd(past)
+		} else {
+			past = append(past, 0)
+		}
+		if c.ok && bytes.Compare(c.it.Key(), past) < 0 {
+			c.ok = c.it.SeekGE(past)
+			if err := c.decodeKey(len(m.bucket)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // add appends an entry and reports whether there was room. If not, it marks the page as truncated.

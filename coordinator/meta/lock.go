@@ -10,7 +10,8 @@ import (
 
 // A locked version cannot be removed, because every function that removes a version takes a
 // removalPermit, which only permitRemoval issues. A bucket with object lock keeps versioning
-// enabled permanently, so a write never replaces a version.
+// enabled permanently, so a write never replaces a version. The one exception is discardImport,
+// whose versions were never visible.
 
 // removalPermit is proof that no object lock prevents the permanent removal of a version.
 type removalPermit struct{ row *metapb.ObjectRow }
@@ -30,7 +31,7 @@ func (t *txn) retentionActive(l *metapb.Lock, bypass bool) bool {
 }
 
 // checkLock refuses a lock that is malformed or already expired, or that is for a bucket without
-// object lock.
+// object lock. An imported version may have an expired one.
 func (t *txn) checkLock(b *metapb.BucketRow, l *metapb.Lock) error {
 	switch {
 	case l == nil:
@@ -38,7 +39,7 @@ func (t *txn) checkLock(b *metapb.BucketRow, l *metapb.Lock) error {
 		return refuse(errs.InvalidRequest, "%s", object.NoLock)
 	case l.Mode > object.Compliance || l.Hold > object.HoldOff || l.Mode == 0 && l.UntilMs != 0:
 		return refuse(errs.Invalid, "the lock is of a kind that is not known")
-	case l.Mode != 0 && l.UntilMs <= t.lockTime():
+	case l.Mode != 0 && l.UntilMs <= t.lockTime() && t.c.Import == nil:
 		return refuse(errs.Invalid, "%s", object.PastRetention)
 	}
 	return nil

@@ -376,6 +376,10 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.amendReplica(op.AmendReplica)
 	case *metapb.Command_SaveVersions:
 		return t.saveVersions(op.SaveVersions)
+	case *metapb.Command_DiscardImport:
+		return t.discardImport(op.DiscardImport, res)
+	case *metapb.Command_SetStoreDocument:
+		return t.setStoreDocument(op.SetStoreDocument)
 	case *metapb.Command_ReleaseParts:
 		return t.releaseParts(op.ReleaseParts, res)
 	case *metapb.Command_CollectRuns:

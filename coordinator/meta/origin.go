@@ -29,6 +29,9 @@ func (t *txn) markGone(b *metapb.BucketRow, key string) {
 // their keys.
 func (t *txn) setOrigin(b *metapb.BucketRow, has bool) error {
 	if !has {
+		if some, err := t.hasPrefix(tableKey(tableImports, b.Id)); err != nil || some {
+			return cmp.Or(err, refuse(errs.InvalidBucketState, "keys of the bucket are still being copied from its origin: try again"))
+		}
 		b.Origin = 0
 		if t.keepsHistory(b) { // the history begins when the origin is removed
 			if err := t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.currentMoment() }); err != nil {

@@ -164,7 +164,7 @@ func (s *site) write(r *rand.Rand) {
 	key, version := modelKeys[r.IntN(len(modelKeys))], ""
 	if all := s.listing("photos"); len(all) > 0 && r.IntN(2) == 0 {
 		e := all[r.IntN(len(all))]
-		key, version = e.Key, object.VersionText(e.Row.Version, e.Row.NullVersion)
+		key, version = e.Key, object.VersionID(e.Row)
 	}
 	switch size := r.Uint64N(9); r.IntN(8) {
 	case 0, 1:

@@ -16,7 +16,12 @@ func (t *txn) putObject(op *metapb.PutObject, res *metapb.Result) error {
 	if err := t.checkOriginWrite(b, op.Key); err != nil {
 		return err
 	}
-	row, err := t.writeObject(b, op.Key, op.Conditions, op.Object, op.Written)
+	var row *metapb.ObjectRow
+	if t.c.Import.GetDeleteMarker() {
+		row, err = t.importMarker(b, op.Key)
+	} else {
+		row, err = t.writeObject(b, op.Key, op.Conditions, op.Object, op.Written)
+	}
 	if err != nil {
 		return err
 	}
@@ -51,7 +56,7 @@ func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions,
 	if err := t.checkUnpublished(w.GetRun()); err != nil {
 		return nil, err
 	}
-	old, err := t.current(b.Id, key)
+	old, err := t.currentFor(b, key, c)
 	if err != nil {
 		return nil, err
 	}

@@ -138,6 +138,15 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		r, err := v.successor(q.Successor.GetBase())
 		a.A = &metapb.Answer_Successor{Successor: r}
 		return a, err
+	case *metapb.Query_Imports:
+		r, err := v.imports(q.Imports)
+		a.A = &metapb.Answer_Imports{Imports: r}
+		return a, err
+	case *metapb.Query_StoreDocument:
+		r := new(metapb.ConfigRow)
+		_, err := load(v.s, storeConfigKey(q.StoreDocument.GetName()), r)
+		a.A = &metapb.Answer_StoreDocument{StoreDocument: r}
+		return a, err
 	case *metapb.Query_Layout:
 		r, err := v.layout()
 		a.A = &metapb.Answer_Layout{Layout: r}

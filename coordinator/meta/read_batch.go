@@ -55,7 +55,7 @@ func (v *view) batchGet(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.ObjectR
 	if err := checkKey(o.Key); err != nil {
 		return nil, err
 	}
-	p, err := placeOf(v.s, b, o.Key, o.Version)
+	p, err := placeOf(v.s, v.m.Cluster(), b, o.Key, o.Version)
 	if err != nil {
 		return nil, err
 	}

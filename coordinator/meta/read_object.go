@@ -20,7 +20,14 @@ func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, err
 	if b.At != nil {
 		p.row, err = aliasObject(v.s, b, q.Key, q.Version)
 	} else {
-		p, err = placeOf(v.s, b, q.Key, q.Version)
+		p, err = placeOf(v.s, v.m.Cluster(), b, q.Key, q.Version)
+	}
+	switch {
+	case err != nil && v.level >= object.LevelImport && isRefusal(err, errs.Unavailable):
+		r.Unfinished = b.Origin == 0 // the gateway authorizes the request before it tells the client
+		return r, nil
+	case err == nil && v.level < object.LevelImport && p.row == nil && q.Version != "":
+		err = v.refuseInternalID(b, q)
 	}
 	r.Row = p.row
 	if err == nil {
@@ -47,6 +54,17 @@ func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, err
 	}
 	r.Parts, r.MoreParts, err = partsFrom(v.s, r.Row.BodyId, from, q.PartsLimit)
 	return r, err
+}
+
+// refuseInternalID refuses the query of an older gateway that names an imported version by its
+// internal ID. The gateway would conclude that the version is gone, and remove it from a standby.
+func (v *view) refuseInternalID(b *metapb.BucketRow, q *metapb.GetObjectQuery) error {
+	id, _, _ := object.ParseVersion(q.Version)
+	p, err := placeByID(v.s, b, q.Key, id)
+	if len(p.row.GetUuid()) > 0 {
+		return refuse(errs.StaleIAM, "the version was imported, which the gateway's program is too old to know: update it")
+	}
+	return err
 }
 
 // partAt returns the number of the part of a completed body that contains the byte at offset, which

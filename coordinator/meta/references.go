@@ -127,6 +127,11 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 	if t.c.Replica != nil {
 		return t.publishReplica(b, key, row)
 	}
+	if t.c.Import != nil {
+		if err := t.prepareImported(b, key, row); err != nil {
+			return err
+		}
+	}
 	t.addTerm(b, row)
 	t.markCurrent(b, row)
 	t.countWritten(0, rowBytesWritten(key, row))
@@ -137,6 +142,9 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 		}
 	}
 	if b.Versioning != metapb.Versioning_UNVERSIONED {
+		if t.c.Import != nil {
+			return t.pushImported(b, key, row)
+		}
 		return t.push(b, key, row, old)
 	}
 	row.NullVersion = true
@@ -210,6 +218,6 @@ func (t *txn) countStats(o *metapb.ObjectRow, by int64) {
 func putResult(b *metapb.BucketRow, o *metapb.ObjectRow) *metapb.PutResult {
 	return &metapb.PutResult{
 		Version: o.Version, NullVersion: o.NullVersion, Etag: o.Etag, EtagParts: o.EtagParts, ModifiedMs: o.ModifiedMs,
-		Checksum: o.Checksum, Size: o.Size, Versioning: b.Versioning, Seal: o.Seal,
+		Checksum: o.Checksum, Size: o.Size, Versioning: b.Versioning, Seal: o.Seal, Uuid: o.Uuid,
 	}
 }

@@ -209,8 +209,11 @@ func noteConflict(job *metapb.RestoreRow, key string) {
 	}
 }
 
-// changedSince reports whether a key has changed at or after the stamp seen.
+// changedSince reports whether a key has changed at or after the stamp seen, or is being imported.
 func (t *txn) changedSince(b *metapb.BucketRow, key string, cur *metapb.ObjectRow, seen []byte) (changed bool, err error) {
+	if err = t.checkFinished(b, key, cur); isRefusal(err, errs.Unavailable) {
+		return true, nil
+	}
 	changed = cur != nil && !stampBefore(sinceOf(cur), seen)
 	for kind := byte(pastCurrent); kind <= pastVersion && !changed && err == nil; kind++ {
 		if kind == pastVersion && b.Versioning == metapb.Versioning_UNVERSIONED {
@@ -328,7 +331,7 @@ func (t *txn) republish(b *metapb.BucketRow, key string, row, cur *metapb.Object
 	if err != nil {
 		return err
 	}
-	row.Version, row.InlineOf, row.ModifiedMs, row.ReplacedMs = t.version(), nil, t.now(), 0
+	row.Version, row.Uuid, row.InlineOf, row.ModifiedMs, row.ReplacedMs = t.version(), nil, nil, t.now(), 0
 	row.Lock, row.LockClockMs, row.LockAheadMs, row.Stored, row.Amended = nil, 0, 0, nil, nil
 	return t.publish(b, key, row, cur)
 }
@@ -341,6 +344,10 @@ func (t *txn) reinsertVersion(b *metapb.BucketRow, key string, row, cur *metapb.
 	s, err := stackOf(t, b.Id, key)
 	if err != nil {
 		return nil, false, err
+	}
+	// A later import may have brought the same version again.
+	if taken, err := hasUUID(t, b.Id, key, row.Uuid); err != nil || taken {
+		return cur, false, err
 	}
 	if hasNullVersion(cur, s) && keepsItsID(t.m.cluster, row) {
 		row.NullVersion = false
@@ -375,14 +382,5 @@ func (t *txn) insertVersion(b *metapb.BucketRow, key string, s *metapb.StackRow,
 	if err := t.recordAdded(b, key, row, false); err != nil {
 		return nil, err
 	}
-	row.ReplacedMs = cmp.Or(row.ReplacedMs, t.now())
-	if row.NullVersion {
-		s.Null = row.Version
-	}
-	if !row.DeleteMarker {
-		if err := cmp.Or(t.countObject(b, key, row, 1), t.countNoncurrent(b, key, row, 1)); err != nil {
-			return nil, err
-		}
-	}
-	return cur, cmp.Or(t.store(versionKey(b.Id, key, row.Version), row), t.storeStack(b.Id, key, s))
+	return cur, t.putBelow(b, key, s, row)
 }

@@ -280,9 +280,9 @@ func (l *planner) reportChange(c *metapb.Change, r *changeStreak) {
 // were created, but no delete markers.
 func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.ObjectRow) error {
 	type removed struct {
-		at, version []byte
-		null, byID  bool
-		bytes       int
+		at, version, uuid []byte
+		null, byID        bool
+		bytes             int
 	}
 	var all []removed
 	hasData := false
@@ -292,7 +292,7 @@ func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb
 			l.noteActor(at, row.By)
 		}
 		if l.selects(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.selectsCreation(was)) {
-			all = append(all, removed{at, was.Version, was.NullVersion, keepsItsID(l.c, was), proto.Size(was)})
+			all = append(all, removed{at, was.Version, was.Uuid, was.NullVersion, keepsItsID(l.c, was), proto.Size(was)})
 			hasData = hasData || !was.DeleteMarker
 		}
 		return true
@@ -309,6 +309,9 @@ func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb
 	hasNull := hasNullVersion(cur, stack)
 	for _, v := range slices.CompactFunc(all, func(a, b removed) bool { return bytes.Equal(a.version, b.version) }) {
 		there, err := hasVersion(l.r, l.b.Id, w.key, v.version, cur, stack)
+		if err == nil && !there {
+			there, err = hasUUID(l.r, l.b.Id, w.key, v.uuid)
+		}
 		if err != nil {
 			return err
 		}

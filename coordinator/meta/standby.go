@@ -101,16 +101,6 @@ func (t *txn) noteAmended(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	}
 }
 
-// placeByID finds a version by its internal ID, even if clients know it as the null version.
-func placeByID(r getter, b *metapb.BucketRow, key string, id []byte) (versionPlace, error) {
-	for _, null := range []bool{false, true} {
-		if p, err := placeOf(r, b, key, object.VersionText(id, null)); err != nil || bytes.Equal(p.row.GetVersion(), id) {
-			return p, err
-		}
-	}
-	return versionPlace{}, nil
-}
-
 // acceptPrimaryRequest validates a request from the primary, and records it as the newest of its
 // lane. It refuses a request that is not newer than the last one. It returns the primary's
 // description of the version, and where this store has that version.
@@ -118,12 +108,18 @@ func (t *txn) acceptPrimaryRequest(b *metapb.BucketRow, key string) (v *metapb.R
 	r := t.c.Replica
 	switch v = r.GetVersion(); {
 	case len(v.GetVersion()) != versionLen || object.TermOf(v.Version) > r.Term || object.AtOrigin(&metapb.ObjectRow{Version: v.Version}),
-		len(v.Amended) != 0 && len(v.Amended) != versionLen, r.Lane >= object.ReplicaLanes:
+		len(v.Amended) != 0 && len(v.Amended) != versionLen, r.Lane >= object.ReplicaLanes,
+		len(v.Uuid) != 0 && (len(v.Uuid) != object.UUIDLen || v.NullVersion):
 		return nil, p, refuse(errs.Invalid, "the request of the primary has no valid version or lane")
 	case v.Lock != nil && !b.ObjectLock:
 		return nil, p, refuse(errs.InvalidRequest, "the version has an object lock, and object lock is off in the standby")
 	case v.Lock.GetMode() > object.Compliance || v.Lock.GetHold() > object.HoldOff:
 		return nil, p, refuse(errs.Invalid, "the lock is of a kind that is not known")
+	}
+	if t.c.Level >= object.LevelImport {
+		if err := t.announceLevel(); err != nil {
+			return nil, p, err
+		}
 	}
 	if err := t.holdPrimaryPosition(b, r); err != nil {
 		return nil, p, err
@@ -182,7 +178,10 @@ func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.Object
 	}
 	t.setVersionID(row, v.Version)
 	row.Etag, row.EtagParts, row.Checksum, row.Tags, row.Lock = v.Etag, v.EtagParts, v.Checksum, v.Tags, v.Lock
-	row.ExpiresMs = v.ExpiresMs
+	row.ExpiresMs, row.OpaqueEtag = v.ExpiresMs, v.OpaqueEtag
+	if v.Split {
+		row.Parts = 0
+	}
 	t.countWritten(0, rowBytesWritten(key, row))
 	t.noteWrittenRow(b, key, row)
 	if row.Staged {
@@ -194,11 +193,12 @@ func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.Object
 }
 
 // addReplica inserts a version from the primary among the versions of its key. A null version
-// replaces the key's existing null version.
+// replaces the key's existing null version, and an imported one any version with its UUID.
 func (t *txn) addReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow, v *metapb.ReplicaVersion) error {
 	row.NullVersion, row.ModifiedMs, row.ReplacedMs, row.Amended = v.NullVersion, v.ModifiedMs, v.ReplacedMs, v.Amended
-	if row.NullVersion {
-		p, err := placeOf(t, b, key, object.NullVersion)
+	row.Uuid = v.Uuid
+	if row.NullVersion || len(row.Uuid) > 0 {
+		p, err := findVersion(t, b, key, versionName{null: row.NullVersion, uuid: row.Uuid})
 		if err == nil && p.row != nil {
 			err = t.pop(b, key, p, false)
 		}
@@ -347,11 +347,16 @@ func (t *txn) saveVersion(from, b *metapb.BucketRow, v *metapb.VersionRef) error
 	if there, err := placeByID(t, b, v.Key, v.Version); err != nil || there.row != nil {
 		return err
 	}
-	null, err := placeOf(t, b, v.Key, object.NullVersion)
+	null, err := findVersion(t, b, v.Key, versionName{null: true})
 	if err != nil {
 		return err
 	}
 	row := source.row
+	if taken, err := hasUUID(t, b.Id, v.Key, row.Uuid); err != nil {
+		return err
+	} else if taken {
+		row.Uuid = nil
+	}
 	row.NullVersion = row.NullVersion && null.row == nil
 	row.Lock, row.LockClockMs, row.LockAheadMs, row.Acl, row.Owner, row.ExpiresMs = nil, 0, 0, nil, b.Owner, 0
 	row.Staged = false // both rows share the inline bytes, which are not moved

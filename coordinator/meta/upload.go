@@ -43,6 +43,11 @@ func (t *txn) createUpload(op *metapb.CreateUpload, res *metapb.Result) error {
 	} else if u != nil {
 		row.Bytes = new(uint64)
 	}
+	if t.c.Import != nil {
+		if err := t.beginImportUpload(b, row); err != nil {
+			return err
+		}
+	}
 	t.stats.uploads++
 	res.Value = &metapb.Result_Upload{Upload: row}
 	return t.store(uploadKey(b.Id, op.Key, row.Id), row)
@@ -78,7 +83,8 @@ func (t *txn) upload(ref *metapb.UploadRef) (b *metapb.BucketRow, row *metapb.Up
 	key = uploadKey(b.Id, ref.Key, ref.UploadId)
 	row = new(metapb.UploadRow)
 	found, err := t.load(key, row)
-	if err == nil && !found {
+	// Clients can abort the upload of an import, but neither change nor complete it.
+	if err == nil && (!found || row.Imported != (t.c.Import != nil) && t.c.GetAbortUpload() == nil) {
 		err = noSuchUpload()
 	}
 	return b, row, key, err
@@ -93,6 +99,16 @@ func (t *txn) abortUpload(op *metapb.AbortUpload) error {
 	b, row, key, err := t.upload(op.Upload)
 	if err != nil {
 		return err
+	}
+	return t.dropUpload(b, key, row)
+}
+
+// dropUpload aborts the upload whose row is stored under key.
+func (t *txn) dropUpload(b *metapb.BucketRow, key []byte, row *metapb.UploadRow) error {
+	if row.Imported {
+		if err := t.forgetImportUpload(b, row.Key); err != nil {
+			return err
+		}
 	}
 	if err := t.countPartBytes(b, -int64(row.GetBytes())); err != nil {
 		return err

@@ -25,7 +25,7 @@ func stackOf(r getter, bucket []byte, key string) (*metapb.StackRow, error) {
 }
 
 func (t *txn) storeStack(bucket []byte, key string, s *metapb.StackRow) error {
-	if s.Marker == nil && len(s.Null) == 0 {
+	if s.Marker == nil && len(s.Null) == 0 && !s.Unfinished {
 		if _, found, err := t.Get(nil, stackKey(bucket, key)); err != nil || !found {
 			return err
 		}
@@ -35,67 +35,18 @@ func (t *txn) storeStack(bucket []byte, key string, s *metapb.StackRow) error {
 	return t.store(stackKey(bucket, key), s)
 }
 
-// versionPlace is a version of a key, and where it is stored.
-type versionPlace struct {
-	row    *metapb.ObjectRow // nil if there is no such version
-	top    bool              // the version is the newest of its key
-	rowKey []byte            // nil for a current delete marker, which is in the StackRow
-}
-
-// placeOf finds a version by its ID as the client wrote it. An empty ID means the newest version,
-// which may be a delete marker. A malformed ID is refused with errs.Invalid.
-func placeOf(r getter, b *metapb.BucketRow, key, version string) (p versionPlace, err error) {
-	cur, at := new(metapb.ObjectRow), objectKey(b.Id, key)
-	found, err := load(r, at, cur)
-	if err != nil {
-		return p, err
-	}
-	if found {
-		if mine, err := matchesVersion(version, cur); err != nil || mine {
-			return versionPlace{cur, true, at}, err
-		}
-	} else if _, err := matchesVersion(version, nil); err != nil {
-		return p, err
-	}
-	if b.Versioning == metapb.Versioning_UNVERSIONED {
-		return p, nil
-	}
-	s, err := stackOf(r, b.Id, key)
-	if err != nil {
-		return p, err
-	}
-	if s.Marker != nil {
-		if mine, _ := matchesVersion(version, s.Marker); mine {
-			return versionPlace{row: s.Marker, top: true}, nil
-		}
-	}
-	id, null, _ := object.ParseVersion(version)
-	if null {
-		id = s.Null
-	}
-	if len(id) == 0 {
-		return p, nil
-	}
-	row, at := new(metapb.ObjectRow), versionKey(b.Id, key, id)
-	found, err = load(r, at, row)
-	if err != nil || !found || row.NullVersion != null {
-		return p, err
-	}
-	return versionPlace{row: row, rowKey: at}, nil
-}
-
 // push makes row the newest version of a key in a versioned bucket. old is the key's current
 // object, or nil if it has none.
 func (t *txn) push(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) error {
+	s, err := finishedStackOf(t, b.Id, key)
+	if err != nil {
+		return err
+	}
 	// Such a delete marker deletes nothing and only adds a row, so it counts as a write.
 	if row.DeleteMarker && old == nil {
 		t.noteWrittenRow(b, key, row)
 	}
 	t.applyDefaultRetention(b, row)
-	s, err := stackOf(t, b.Id, key)
-	if err != nil {
-		return err
-	}
 	// An object from the origin becomes the null version, because listings have shown it as that.
 	row.NullVersion = b.Versioning == metapb.Versioning_SUSPENDED || t.originInfo() != nil
 	if row.NullVersion {
@@ -130,6 +81,7 @@ func (t *txn) putOnTop(b *metapb.BucketRow, key string, s *metapb.StackRow, row,
 			return err
 		}
 	}
+	t.indexUUID(b, key, row)
 	s.Marker = nil
 	if row.DeleteMarker {
 		s.Marker = row
@@ -146,6 +98,21 @@ func (t *txn) putOnTop(b *metapb.BucketRow, key string, s *metapb.StackRow, row,
 		}
 	}
 	return t.storeStack(b.Id, key, s)
+}
+
+// putBelow adds row to the noncurrent versions of a key.
+func (t *txn) putBelow(b *metapb.BucketRow, key string, s *metapb.StackRow, row *metapb.ObjectRow) error {
+	row.ReplacedMs = cmp.Or(row.ReplacedMs, t.now())
+	t.indexUUID(b, key, row)
+	if row.NullVersion {
+		s.Null = row.Version
+	}
+	if !row.DeleteMarker {
+		if err := cmp.Or(t.countObject(b, key, row, 1), t.countNoncurrent(b, key, row, 1)); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(t.store(versionKey(b.Id, key, row.Version), row), t.storeStack(b.Id, key, s))
 }
 
 // dropNull removes the null version of a key, whether it is current or not. It returns the key's
@@ -196,6 +163,7 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p versionPlace, bypass bool) 
 		return err
 	}
 	t.markGone(b, key)
+	t.unindexUUID(b, key, p.row)
 	current := p.top && !p.row.DeleteMarker
 	if err := t.recordChange(b, metapb.ChangeKind_CHANGE_DELETE_VERSION, key, p.row, p.top); err != nil {
 		return err

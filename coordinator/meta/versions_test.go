@@ -70,18 +70,20 @@ func TestVersions(tb *testing.T) {
 		names := []string{"a", "a\x00", "a/b", "a/c", "b"}
 		for range rapid.IntRange(1, 30).Draw(t, "steps") {
 			key := rapid.SampledFrom(names).Draw(t, "key")
-			switch rapid.IntRange(0, 9).Draw(t, "op") {
+			switch rapid.IntRange(0, 11).Draw(t, "op") {
+			case 10, 11:
+				m.importKey(t, h, b, key, names)
 			case 0:
 				m.mode = rapid.SampledFrom([]metapb.Versioning{metapb.Versioning_ENABLED, metapb.Versioning_SUSPENDED}).Draw(t, "to")
 				row := h.do(setVersioning(b, m.mode)).GetBucket()
 				b.Revision = row.Revision
 			case 1, 2, 3, 4:
 				r := h.put(b, key, 3)
-				m.add(key, modelVersion{id: object.VersionText(r.Version, r.NullVersion)})
+				m.add(key, modelVersion{id: object.VersionID(r)})
 			case 5, 6:
 				r := h.do(deleteCommand(b, &metapb.DeleteKey{Key: key})).GetDeletes().Results[0]
 				require.Equal(t, m.mode != metapb.Versioning_UNVERSIONED, r.DeleteMarker)
-				m.add(key, modelVersion{id: object.VersionText(r.Version, r.NullVersion), marker: true})
+				m.add(key, modelVersion{id: object.VersionID(r), marker: true})
 			default:
 				ids := []string{"null", "0000000000000000000000ff"}
 				for _, v := range m.keys[key] {
@@ -107,7 +109,7 @@ func (m *versionModel) compare(t *rapid.T, h *harness, b *metapb.BucketRef, name
 		if l := m.keys[key]; len(l) == 0 {
 			require.Nil(t, row)
 		} else {
-			require.Equal(t, l[0].id, object.VersionText(row.Version, row.NullVersion))
+			require.Equal(t, l[0].id, object.VersionID(row))
 			require.Equal(t, l[0].marker, row.DeleteMarker)
 		}
 	}
@@ -117,8 +119,11 @@ func (m *versionModel) compare(t *rapid.T, h *harness, b *metapb.BucketRef, name
 		for more := true; more; {
 			a := h.versions(q)
 			for _, e := range a.Entries {
-				got = append(got, fmt.Sprintf("%q %s marker %v latest %v", e.Key, object.VersionText(e.Row.Version, e.Row.NullVersion), e.Row.DeleteMarker, e.Latest))
+				got = append(got, fmt.Sprintf("%q %s marker %v latest %v", e.Key, object.VersionID(e.Row), e.Row.DeleteMarker, e.Latest))
 				q.After, q.AfterVersion = e.Key, e.Row.Version
+				if q.AfterUuid = e.Row.Uuid; q.AfterUuid != nil {
+					q.AfterVersion = nil
+				}
 			}
 			more = a.Truncated
 		}
@@ -143,7 +148,7 @@ func TestListVersionsWhileDeletingEachPage(t *testing.T) {
 		a := h.versions(q)
 		var keys []*metapb.DeleteKey
 		for _, e := range a.Entries {
-			keys = append(keys, &metapb.DeleteKey{Key: e.Key, Version: object.VersionText(e.Row.Version, e.Row.NullVersion)})
+			keys = append(keys, &metapb.DeleteKey{Key: e.Key, Version: object.VersionID(e.Row)})
 			q.After, q.AfterVersion = e.Key, e.Row.Version
 		}
 		h.do(deleteCommand(b, keys...))

@@ -3,8 +3,10 @@ package kms
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"regexp"
 	"strings"
+	"time"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/objects"
@@ -88,6 +90,35 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 		return "", s3.NewError(s3.CodeKMSDisabled, arn+" is disabled.")
 	}
 	return arn, nil
+}
+
+// EnsureMaster implements objects.KeyCreator. With a Vault, it creates no key, because that would
+// hide the Vault's key of the same name.
+func (k *Keys) EnsureMaster(ctx context.Context, owner, name string) (string, error) {
+	const op = "kms.EnsureMaster"
+	ctx, name = object.WithCaller(ctx, nil), KeyName(name)
+	account := k.opt.Accounts.ByID(owner)
+	if account == nil {
+		return "", errs.E(op, errs.Unavailable, "the account that is to own the KMS key %s is not known", name)
+	}
+	for try := 1; ; try++ {
+		q := &metapb.IdentitiesQuery{Account: owner, Kind: object.KindMaster, Name: name}
+		a, err := k.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Identities{Identities: q}})
+		switch rows := a.GetIdentities().GetRows(); {
+		case err != nil:
+			return "", errs.Wrap(op, err)
+		case len(rows) > 0:
+			return ARN(k.opt.Region, account.AccountID, "key", rows[0].Id), nil
+		case k.opt.Vault != nil:
+			return ARN(k.opt.Region, account.AccountID, "key", name), nil
+		}
+		row := &metapb.IdentityRow{Id: "KMS" + rand.Text()[:16], Kind: object.KindMaster, Account: owner, Name: name, CreatedMs: time.Now().UnixMilli()}
+		change := &metapb.ChangeIdentity{Account: owner, Any: a.GetIdentities().GetAny(), Put: []*metapb.IdentityRow{row}}
+		_, err = k.meta.Do(ctx, &metapb.Command{Op: &metapb.Command_ChangeIdentity{ChangeIdentity: change}})
+		if !errs.Is(err, errs.Conflict) || try == triesMax {
+			return ARN(k.opt.Region, account.AccountID, "key", row.Id), errs.Wrap(op, err)
+		}
+	}
 }
 
 // NameOf returns the name of the key for which Master has returned this ARN. For a Vault key or a

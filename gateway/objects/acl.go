@@ -106,7 +106,7 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 			return nil, err
 		}
 		if to == nil && obj.Row.GetAcl() == nil {
-			return &metapb.PutResult{Versioning: obj.Bucket.Versioning, Version: obj.Row.GetVersion(), NullVersion: obj.Row.GetNullVersion()}, nil
+			return &metapb.PutResult{Versioning: obj.Bucket.Versioning, Version: obj.Row.GetVersion(), NullVersion: obj.Row.GetNullVersion(), Uuid: obj.Row.GetUuid()}, nil
 		}
 		res, _, err := o.propose(ctx, op, func() *metapb.Command {
 			cmd.Bucket, cmd.Seen = p.ref(), p.objectDigest(ctx, o)

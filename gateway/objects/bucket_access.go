@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -98,6 +99,9 @@ func (o *Objects) authorizeRead(ctx context.Context, ask *Ask, obj *Object) (err
 	}
 	if err == nil && ask.Action == iam.GetObjectTagging {
 		_, err = b.tagsOf(ask.object, ask.Key)
+	}
+	if obj.unfinished {
+		return cmp.Or(err, errUnfinished)
 	}
 	if obj.Row != nil && !obj.Row.DeleteMarker {
 		return err

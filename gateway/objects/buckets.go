@@ -87,9 +87,16 @@ func (o *Objects) DeleteBucket(ctx context.Context, p Permit) error {
 	if err := p.requireAction(iam.DeleteBucket); err != nil {
 		return errs.Wrap(op, err)
 	}
-	_, _, err := o.propose(ctx, op, func() *metapb.Command {
+	build := func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: p.ref()}}}
-	}, &p)
+	}
+	_, _, err := o.propose(ctx, op, build, &p)
+	// A client can neither see nor delete unfinished keys, so they must not keep the bucket.
+	if errs.Is(err, errs.BucketNotEmpty) && o.hasOnlyImports(ctx, p.bucket.Name) {
+		if err = o.discardImports(ctx, &p); err == nil {
+			_, _, err = o.propose(ctx, op, build, &p)
+		}
+	}
 	return err
 }
 

@@ -2,7 +2,6 @@ package objects
 
 import (
 	"context"
-	"encoding/hex"
 	"fmt"
 	"io"
 
@@ -84,11 +83,7 @@ type contentsVerifier struct {
 }
 
 func (v *contentsVerifier) finding(obj *Object, key, kind, text string) WrongContent {
-	version := hex.EncodeToString(obj.Row.Version)
-	if obj.Row.NullVersion {
-		version = "null"
-	}
-	return WrongContent{Bucket: obj.Bucket.GetName(), Key: key, Version: version, Kind: kind, Text: text}
+	return WrongContent{Bucket: obj.Bucket.GetName(), Key: key, Version: object.VersionID(obj.Row), Kind: kind, Text: text}
 }
 
 // reportMismatch marks the current object as wrong and passes the mismatch to the found callback.
@@ -116,7 +111,7 @@ func (v *contentsVerifier) body(ctx context.Context, obj *Object, key string, bo
 			return err
 		}
 	}
-	if obj.Row.EtagParts == 0 {
+	if obj.Row.EtagParts == 0 && !composite {
 		if err := v.read(ctx, body, obj.Size, whole); err != nil {
 			return err
 		}
@@ -128,12 +123,12 @@ func (v *contentsVerifier) body(ctx context.Context, obj *Object, key string, bo
 	if obj.Row.EtagParts > 0 {
 		got = etag.ETag()
 	}
-	if got != is && !object.HidesMD5(obj.Row.Seal) {
+	if got != is && object.HasMD5ETag(obj.Row) {
 		if err := v.reportMismatch(obj, key, "etag", "its data has the ETag %s, not %s", got, is); err != nil {
 			return err
 		}
 	}
-	if want.IsZero() {
+	if want.IsZero() || composite && want.Parts > 1 && obj.Row.Parts == 0 { // imported without its parts
 		return nil
 	}
 	sum := sums.Checksum(want.Algorithm)
@@ -150,7 +145,7 @@ func (v *contentsVerifier) body(ctx context.Context, obj *Object, key string, bo
 // whole run has a single part and no part row.
 func (v *contentsVerifier) parts(ctx context.Context, obj *Object, key string, body *payload.Reader, a digest.Algorithm, whole *digest.Hasher,
 	etag *digest.ETagJoiner, join *digest.Joiner) error {
-	if len(obj.Row.GetBodyId()) == 0 {
+	if len(obj.Row.GetBodyId()) == 0 && len(obj.parts) == 0 {
 		return v.part(ctx, obj, key, body, &metapb.PartRow{Number: 1, Size: obj.Size}, a, whole, etag, join)
 	}
 	read, after := uint64(0), uint32(0)

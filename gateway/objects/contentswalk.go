@@ -48,7 +48,7 @@ func (v *contentsVerifier) versions(ctx context.Context, name string) error {
 				continue
 			}
 			if !e.Row.DeleteMarker {
-				if err := v.next(ctx, name, e.Key, object.VersionText(e.Row.Version, e.Row.NullVersion)); err != nil {
+				if err := v.next(ctx, name, e.Key, object.VersionID(e.Row)); err != nil {
 					return err
 				}
 			}

@@ -211,6 +211,8 @@ func (o *Objects) sourceOf(ctx context.Context, s *CopySource, req GetRequest) (
 	switch {
 	case err != nil:
 		return nil, err
+	case src.unfinished:
+		return nil, errUnfinished
 	case src.Row == nil && s.Version == "", src.Row.GetDeleteMarker() && s.Version == "":
 		return nil, s.hideMissingKey(s.Key(), errs.E(op, errs.NoSuchKey, "the copy source does not exist"))
 	case src.Row == nil:

@@ -173,7 +173,7 @@ func (obj *Object) recordedDigests(off, n uint64, own digest.Algorithm) (*PartRe
 			return nil, false
 		}
 		etag, sums = p.Etag, p.Checksums
-	} else if off != 0 || n != obj.Size || obj.Row.EtagParts > 0 {
+	} else if off != 0 || n != obj.Size || obj.Row.EtagParts > 0 || obj.Row.OpaqueEtag {
 		return nil, false
 	}
 	made := &PartResult{Size: n}

@@ -61,6 +61,8 @@ type Object struct {
 	inline  *metapb.InlineRow // nil if the data was not requested or is not inline
 	parts   []*metapb.PartRow // the first page of parts, from about the requested offset
 	more    bool              // more parts follow that page
+
+	unfinished bool // Row is nil because the import of the key is unfinished
 }
 
 // Stat reads the row of an object version in one linearizable metadata read, and authorizes ask
@@ -97,7 +99,8 @@ func (o *Objects) stat(ctx context.Context, req GetRequest) (*Object, error) {
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", req.Bucket)
 	}
 	obj := &Object{Bucket: g.Bucket, Row: g.Row, Size: g.Row.GetSize(), objects: o, request: &req, inline: g.Inline, parts: g.Parts, more: g.MoreParts}
-	if req.PartNumber > 0 && len(g.Parts) > 0 && g.Parts[0].Number == req.PartNumber {
+	obj.unfinished = g.Unfinished
+	if req.PartNumber > 0 && !object.IsSplit(g.Row) && len(g.Parts) > 0 && g.Parts[0].Number == req.PartNumber {
 		obj.Part = g.Parts[0]
 	}
 	return obj, nil

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"slices"
 
 	"minikv/gateway/payload"
 	"minikv/internal/errs"
@@ -18,6 +19,10 @@ type PartsPage struct {
 // Parts returns up to limit (1 to 1,000) parts of a completed multipart object, starting after the
 // given part number. For any other object, the page is empty.
 func (obj *Object) Parts(ctx context.Context, after, limit uint32) (*PartsPage, error) {
+	if object.AtOrigin(obj.Row) { // an origin that knows the parts sends them all with the row
+		rest := slices.DeleteFunc(slices.Clone(obj.parts), func(p *metapb.PartRow) bool { return p.Number <= after })
+		return &PartsPage{Parts: rest[:min(len(rest), int(limit))], More: len(rest) > int(limit)}, nil
+	}
 	if len(obj.Row.GetBodyId()) == 0 {
 		return &PartsPage{}, nil
 	}

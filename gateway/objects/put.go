@@ -141,6 +141,8 @@ func (o *Objects) checkConditionsEarly(ctx context.Context, req *PutRequest) err
 	}
 	present := obj.Row != nil && !obj.Row.DeleteMarker
 	switch {
+	case obj.unfinished:
+		return errUnfinished
 	case c.IfNoneMatchAny && present:
 		return errs.E("", errs.Precondition, string(object.IfNoneMatch))
 	case len(c.IfMatch) > 0 && !present:

@@ -30,17 +30,67 @@ func (o *Objects) SetVersioning(ctx context.Context, p Permit, to metapb.Version
 // version. It is not a real version ID, but clients use the last ID that they saw as their marker.
 var AfterNull = []byte("null")
 
+// VersionMarker returns the marker with which a listing continues after a version. For a null
+// version in this store, that is its internal ID, which keeps its place if the version is deleted.
+// The internal ID of a version at an origin would not survive the copy.
+func VersionMarker(row *metapb.ObjectRow) string {
+	if row.NullVersion && !object.AtOrigin(row) {
+		return object.VersionText(row.Version, false)
+	}
+	return object.VersionID(row)
+}
+
+// SetVersionMarker makes a listing continue after a version of the key q.After. The marker is a
+// result of VersionMarker, a version ID, or empty. Any other text is errs.Invalid.
+func SetVersionMarker(q *metapb.ListVersionsQuery, marker string) (err error) {
+	uuid, isUUID := object.ParseUUID(marker)
+	q.AfterVersion, q.AfterUuid = nil, uuid
+	switch {
+	case marker == object.NullVersion:
+		q.AfterVersion = AfterNull
+	case marker != "" && !isUUID:
+		q.AfterVersion, _, err = object.ParseVersion(marker)
+	}
+	return err
+}
+
 // nullVersionPosition returns the internal version ID of a key's null version. If the key has none,
 // it returns an ID that is listed before all of the key's versions.
 func (o *Objects) nullVersionPosition(ctx context.Context, bucket object.Bucket, key object.Key) ([]byte, error) {
 	obj, err := o.stat(ctx, GetRequest{Bucket: bucket, Key: key, Version: object.NullVersion})
+	if errs.Is(err, errs.Unavailable) {
+		return o.listedNullPosition(ctx, bucket, key)
+	}
 	if err != nil {
 		return nil, err
 	}
 	if obj.Row == nil {
-		return bytes.Repeat([]byte{0xff}, object.VersionLen), nil
+		return beforeAllVersions, nil
 	}
 	return obj.Row.Version, nil
+}
+
+var beforeAllVersions = bytes.Repeat([]byte{0xff}, object.VersionLen)
+
+// listedNullPosition is like nullVersionPosition, but searches the key's listing. An origin lists
+// a damaged version although it cannot be read, and the listing must get past it.
+func (o *Objects) listedNullPosition(ctx context.Context, bucket object.Bucket, key object.Key) ([]byte, error) {
+	q := &metapb.ListVersionsQuery{Bucket: string(bucket), Prefix: string(key), Limit: contentsPage}
+	for {
+		page, err := o.versions(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page.Entries {
+			if e.Key == string(key) && e.Row.NullVersion {
+				return e.Row.Version, nil
+			}
+			q.After, q.AfterVersion = e.Key, e.Row.Version
+		}
+		if !page.Truncated || q.After != string(key) {
+			return beforeAllVersions, nil
+		}
+	}
 }
 
 // ListVersions returns a page of the versions and delete markers in the bucket that ask names.

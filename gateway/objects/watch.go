@@ -48,7 +48,7 @@ func (w *WatchRights) MayRead(c *metapb.ChangeRow) bool {
 	ask.Action, ask.Key = iam.GetObject, object.Key(c.Key)
 	ask.object = &objectAccess{read: true, row: &metapb.ObjectRow{Owner: c.Owner}, tagsUnknown: true}
 	if !c.Latest {
-		ask.Version = object.VersionText(c.Version, c.NullVersion)
+		ask.Version = object.VersionID(c)
 	}
 	return ask.authorize(w.bucket) == nil
 }

@@ -174,7 +174,7 @@ func (c *call) batchOp(in *batchOp, out *objects.BatchOp) error {
 		if in.Op != "get" && in.Op != "delete" {
 			return badRequest("Only a get or a delete has a version.")
 		}
-		if _, _, err := object.ParseVersion(in.Version); err != nil {
+		if err := object.CheckVersionID(in.Version); err != nil {
 			return err
 		}
 		out.Version = in.Version
@@ -263,7 +263,7 @@ func (c *call) batchResults(in []batchOp, res *objects.BatchResult) ([]batchResu
 			p := r.GetPut()
 			o.item = &item{Size: p.GetSize(), ETag: digest.ETagOf(p.GetEtag(), p.GetEtagParts()).String(), Modified: isoTime(p.GetModifiedMs())}
 			if p.GetVersioning() != metapb.Versioning_UNVERSIONED {
-				o.Version = object.VersionText(p.GetVersion(), p.GetNullVersion())
+				o.Version = object.VersionID(p)
 			}
 		case "delete":
 			o.Found = &found

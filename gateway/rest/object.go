@@ -54,7 +54,7 @@ func putObject(c *call) error {
 	c.w.Header()["ETag"] = []string{etag.Quoted()}
 	answer := putResponse{
 		Key: string(c.key), ETag: etag.String(), Size: res.Size, Modified: isoTime(res.ModifiedMs),
-		Version: c.setVersionHeader(res.Versioning, res.Version, res.NullVersion),
+		Version: c.setVersionHeader(res.Versioning, res),
 	}
 	if ttl > 0 {
 		answer.Expires = isoTime(res.ModifiedMs + ttl.Milliseconds())
@@ -225,7 +225,7 @@ func (g *getter) setHeaders(obj *objects.Object) int {
 	if due := obj.Expires(g.c.ctx(), g.c.key); !due.At.IsZero() && g.c.query[versionParam] == "" {
 		h[s3.HeaderExpiration] = []string{s3.Expiration(due.At.UnixMilli(), due.Rule)}
 	}
-	g.c.setVersionHeader(obj.Bucket.GetVersioning(), obj.Row.Version, obj.Row.NullVersion)
+	g.c.setVersionHeader(obj.Bucket.GetVersioning(), obj.Row)
 	h["Accept-Ranges"] = []string{"bytes"}
 	h["Content-Length"] = []string{strconv.FormatUint(g.rng.Length, 10)}
 	// The sandbox keeps stored HTML from running scripts in the origin of this server.
@@ -261,7 +261,7 @@ func deleteObject(c *call) error {
 	} else if len(r) != 1 {
 		return errors.New("one delete has one result")
 	} else if len(r[0].Version) > 0 {
-		c.setVersionHeader(metapb.Versioning_ENABLED, r[0].Version, r[0].NullVersion)
+		c.setVersionHeader(metapb.Versioning_ENABLED, r[0])
 	}
 	c.w.WriteHeader(http.StatusNoContent)
 	return nil
@@ -282,11 +282,11 @@ func (c *call) version() (string, error) {
 
 // setVersionHeader sets x-amz-version-id to the version that was read, written or deleted, and
 // returns that version ID. In an unversioned bucket it only returns "".
-func (c *call) setVersionHeader(v metapb.Versioning, version []byte, null bool) string {
+func (c *call) setVersionHeader(v metapb.Versioning, version object.Versioned) string {
 	if v == metapb.Versioning_UNVERSIONED {
 		return ""
 	}
-	text := object.VersionText(version, null)
+	text := object.VersionID(version)
 	c.w.Header()["x-amz-version-id"] = []string{text}
 	return text
 }

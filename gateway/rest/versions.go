@@ -3,9 +3,11 @@ package rest
 import (
 	"encoding/base64"
 	"net/http"
+	"strings"
 	"unicode/utf8"
 
 	"minikv/gateway/iam"
+	"minikv/gateway/objects"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -30,7 +32,7 @@ func (c *call) rangeVersions(p map[string]string) error {
 	out := &page{Items: make([]item, len(list.Entries)), Count: len(list.Entries), Truncated: list.Truncated}
 	for i, e := range list.Entries {
 		it := itemOf(e.Key, e.Row)
-		it.Version, it.Latest, it.Deleted = object.VersionText(e.Row.Version, e.Row.NullVersion), e.Latest, e.Row.DeleteMarker
+		it.Version, it.Latest, it.Deleted = object.VersionID(e.Row), e.Latest, e.Row.DeleteMarker
 		if it.Deleted {
 			it.ETag = ""
 		}
@@ -38,7 +40,7 @@ func (c *call) rangeVersions(p map[string]string) error {
 	}
 	if out.Truncated && out.Count > 0 {
 		last := list.Entries[out.Count-1]
-		out.NextCursor = cursorAfterVersion(last.Key, last.Row.Version)
+		out.NextCursor = cursorAfterEntry(last)
 	}
 	return c.json(http.StatusOK, out)
 }
@@ -54,7 +56,9 @@ func parseVersions(p map[string]string) (*metapb.ListVersionsQuery, error) {
 		return nil, badRequest("The versions parameter can only be combined with prefix, limit and cursor.")
 	}
 	q := &metapb.ListVersionsQuery{Prefix: req.query.Prefix, Limit: req.query.Limit}
-	if cursor != "" {
+	if marker, key, ok := parseMarkerCursor(cursor); ok {
+		q.After, err = key, objects.SetVersionMarker(q, marker)
+	} else if cursor != "" {
 		q.After, q.AfterVersion, err = parseVersionCursor(cursor)
 	}
 	return q, err
@@ -75,4 +79,23 @@ func parseVersionCursor(s string) (key string, version []byte, err error) {
 		return "", nil, badRequest("The cursor does not belong to this range.")
 	}
 	return string(b[head:]), b[1:head], nil
+}
+
+// cursorMarker begins the cursor after a version that is still at the bucket's origin, and so has
+// no lasting internal ID. Its objects.VersionMarker, a slash and its key follow.
+const cursorMarker = "m"
+
+func cursorAfterEntry(e *metapb.VersionEntry) string {
+	if !object.AtOrigin(e.Row) {
+		return cursorAfterVersion(e.Key, e.Row.Version)
+	}
+	return base64.RawURLEncoding.EncodeToString([]byte(cursorMarker + objects.VersionMarker(e.Row) + "/" + e.Key))
+}
+
+func parseMarkerCursor(s string) (marker, key string, ok bool) {
+	b, err := base64.RawURLEncoding.DecodeString(s)
+	rest, ok := strings.CutPrefix(string(b), cursorMarker)
+	marker, key, _ = strings.Cut(rest, "/")
+	_, badKey := object.ParseKey(key)
+	return marker, key, ok && err == nil && badKey == nil && object.CheckVersionID(marker) == nil
 }

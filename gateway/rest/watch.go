@@ -119,7 +119,7 @@ func describeChange(c *metapb.ChangeRow, feed [16]byte, bucket string) *changest
 		out.Size, out.ETag, out.StorageClass = &c.Size, digest.ETagOf(c.Etag, c.EtagParts).String(), c.Attributes.GetStorageClass()
 	}
 	if c.Versioned {
-		out.Version = object.VersionText(c.Version, c.NullVersion)
+		out.Version = object.VersionID(c)
 	}
 	switch {
 	case c.Lifecycle:

@@ -92,7 +92,7 @@ func versionMarker(q Query, keyMarker string) (string, error) {
 	if keyMarker == "" {
 		return "", InvalidArgument(name, v, "A version-id marker cannot be specified without a key marker.")
 	}
-	if _, _, err := object.ParseVersion(v); err != nil {
+	if err := object.CheckVersionID(v); err != nil {
 		return "", InvalidArgument(name, v, object.BadVersion)
 	}
 	return v, nil

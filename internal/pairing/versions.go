@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -15,6 +16,7 @@ func VersionOf(o *metapb.ObjectRow) *metapb.ReplicaVersion {
 		Version: o.Version, NullVersion: o.NullVersion, DeleteMarker: o.DeleteMarker, Etag: o.Etag, EtagParts: o.EtagParts,
 		ModifiedMs: o.ModifiedMs, ReplacedMs: o.ReplacedMs, ExpiresMs: o.ExpiresMs, Checksum: o.Checksum, Tags: o.Tags,
 		Lock: o.Lock, StorageClass: o.Attributes.GetStorageClass(), Amended: o.Amended,
+		Uuid: o.Uuid, OpaqueEtag: o.OpaqueEtag, Split: object.IsSplit(o),
 	}
 }
 
@@ -27,7 +29,7 @@ const OtherContent = "content"
 func Differs(a, b *metapb.ObjectRow) string {
 	switch {
 	case a.DeleteMarker != b.DeleteMarker || a.NullVersion != b.NullVersion || a.Size != b.Size || a.ModifiedMs != b.ModifiedMs,
-		!bytes.Equal(a.Etag, b.Etag) || a.EtagParts != b.EtagParts || !proto.Equal(a.Checksum, b.Checksum):
+		!bytes.Equal(a.Etag, b.Etag) || a.EtagParts != b.EtagParts || !proto.Equal(a.Checksum, b.Checksum) || !bytes.Equal(a.Uuid, b.Uuid):
 		return OtherContent
 	case !SameTags(a, b):
 		return "tags"

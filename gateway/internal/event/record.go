@@ -137,7 +137,7 @@ func commonRecord(c *metapb.ChangeRow, s Source) Record {
 		o.Size, o.ETag = &c.Size, digest.ETagOf(c.Etag, c.EtagParts).String()
 	}
 	if c.Versioned {
-		r.S3.Object.VersionID = object.VersionText(c.Version, c.NullVersion)
+		r.S3.Object.VersionID = object.VersionID(c)
 	}
 	return r
 }

@@ -156,7 +156,7 @@ func (l *link) stat(ctx context.Context, key, version string) (*objects.Object, 
 		Version: version, WantBody: true, ReadOptions: payload.ReadOptions{Account: object.Replicator},
 	})
 	switch {
-	case errs.Is(err, errs.NoSuchBucket):
+	case errs.Is(err, errs.NoSuchBucket), err != nil && object.RefusalOf(err).Unfinished:
 		return nil, nil
 	case err != nil:
 		return nil, outageError{err}

@@ -81,7 +81,7 @@ func (m *mirror) statWithRule(ctx context.Context, key, version string) (*object
 // overwritten, sendObject sends the newer object, so that a key that is overwritten constantly
 // still reaches the remote.
 func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) error {
-	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
+	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionID(c))
 	if err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (m *mirror) sendRestoredOrRevealed(ctx context.Context, c *metapb.ChangeRow
 	if c.DeleteMarker {
 		return m.sendDelete(ctx, c, (*documents.ReplicationRule).Deletes)
 	}
-	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
+	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionID(c))
 	if err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ func (m *mirror) sendRestoredOrRevealed(ctx context.Context, c *metapb.ChangeRow
 
 // sendProperties copies the current tags and object lock of a version to its replicas.
 func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error {
-	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
+	obj, rule, err := m.statWithRule(ctx, c.Key, object.VersionID(c))
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ func (s *standby) merge(ctx context.Context, r sites.Range, each func(sites.Vers
 
 // differenceOf returns how a version differs between the listings of the two sites.
 func differenceOf(v sites.Version) difference {
-	id := object.VersionText(v.Row().Version, v.Row().NullVersion)
+	id := object.VersionID(v.Row())
 	switch {
 	case v.There == nil:
 		return difference{"missing", "the other site lacks version " + id}
@@ -76,7 +76,7 @@ func (s *standby) repair(ctx context.Context, lane int, key string, walk *metapb
 	}
 	return s.merge(ctx, sites.Range{Key: key}, func(v sites.Version) (bool, error) {
 		row := v.Row()
-		t := &transfer{standby: s, lane: lane, key: key, id: row.Version, null: row.NullVersion, isNew: v.There == nil, keepLocked: true}
+		t := &transfer{standby: s, lane: lane, key: key, id: row, isNew: v.There == nil, keepLocked: true}
 		if err := t.repair(ctx, v, walk.Deep); !errors.Is(err, feed.Ignored) {
 			return true, err
 		}
@@ -154,7 +154,7 @@ func (t *transfer) replace(ctx context.Context, v sites.Version, wrong bool) (bo
 }
 
 func (t *transfer) removeIfSendable(ctx context.Context) error {
-	obj, err := t.version(ctx, t.key, t.id, t.null)
+	obj, err := t.version(ctx, t.key, t.id)
 	if err == nil && obj != nil && !obj.Row.DeleteMarker {
 		if err = t.checkTransport(obj.Row); err == nil {
 			_, err = t.digestOf(ctx, t.key, obj)
@@ -177,11 +177,11 @@ func (s *standby) compare(ctx context.Context, key string, deep bool) (found dif
 }
 
 func (s *standby) compareData(ctx context.Context, key string, row *metapb.ObjectRow) (difference, error) {
-	obj, err := s.version(ctx, key, row.Version, row.NullVersion)
+	obj, err := s.version(ctx, key, row)
 	if err != nil || obj == nil {
 		return difference{}, err
 	}
-	id := object.VersionText(row.Version, row.NullVersion)
+	id := object.VersionID(row)
 	same, err := s.sameBytes(ctx, key, obj, id)
 	if err != nil || same {
 		return difference{}, err

@@ -178,7 +178,7 @@ func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
 		return nil
 	}
 	lost := ops.LostWrite{
-		Key: v.Key, Version: object.VersionText(row.Version, row.NullVersion), Kind: kind, Size: row.Size, ModifiedMs: row.ModifiedMs,
+		Key: v.Key, Version: object.VersionID(row), Kind: kind, Size: row.Size, ModifiedMs: row.ModifiedMs,
 		Superseded: r.superseded,
 		Stays:      (kind == ops.LostPut || kind == ops.LostDelete) && (retentionActive(row.Lock) || row.Lock.GetHold() == object.HoldOn || r.omitReason(row, standbyRules[0]) != ""),
 	}

@@ -34,8 +34,7 @@ type transfer struct {
 	*standby
 	lane int
 	key  string
-	id   []byte
-	null bool
+	id   object.Versioned
 
 	isNew bool // true if the standby is unlikely to have the version
 	// keepLocked is true if a removal must spare a locked version, because the primary may never have
@@ -57,7 +56,7 @@ func (s *standby) checkSending() error {
 }
 
 func (s *standby) send(ctx context.Context, lane int, c *metapb.ChangeRow) error {
-	t := &transfer{standby: s, lane: lane, key: c.Key, id: c.Version, null: c.NullVersion}
+	t := &transfer{standby: s, lane: lane, key: c.Key, id: c}
 	switch c.Kind {
 	// ACLs are not replicated, and the standby reveals an older version automatically when the newest
 	// one is removed.
@@ -73,22 +72,27 @@ func (s *standby) send(ctx context.Context, lane int, c *metapb.ChangeRow) error
 	if err := s.checkSending(); err != nil {
 		return err
 	}
+	if c.OlderVersions > 0 { // an import has added all versions of the key with this one change
+		return s.repair(ctx, lane, c.Key, new(metapb.ReplicationWalk))
+	}
 	return t.run(ctx)
 }
 
 // version reads a local version or delete marker, and returns nil if it is gone. Unlike link.stat,
 // it returns an error if the bucket was deleted, because a nil result makes the standby remove the
 // version.
-func (s *standby) version(ctx context.Context, key string, id []byte, null bool) (*objects.Object, error) {
+func (s *standby) version(ctx context.Context, key string, id object.Versioned) (*objects.Object, error) {
 	obj, err := s.objects.Stat(object.WithCaller(ctx, nil), s.ask(iam.GetObject, key), objects.GetRequest{
-		Version: object.VersionText(id, null), WantBody: true, ReadOptions: payload.ReadOptions{Account: object.Replicator},
+		Version: object.VersionID(id), WantBody: true, ReadOptions: payload.ReadOptions{Account: object.Replicator},
 	})
 	switch {
+	case err != nil && object.RefusalOf(err).Unfinished: // an import begins only in a key without versions
+		return nil, nil
 	case err != nil:
 		return nil, outageError{err}
 	case !bytes.Equal(obj.Bucket.Id, s.bucket.Id):
 		return nil, outageError{errors.New("the bucket was deleted")}
-	case !bytes.Equal(obj.Row.GetVersion(), id):
+	case !bytes.Equal(obj.Row.GetVersion(), id.GetVersion()):
 		return nil, nil
 	}
 	return obj, nil
@@ -98,12 +102,12 @@ func (s *standby) version(ctx context.Context, key string, id []byte, null bool)
 // because an earlier request may still be in flight, and only a later request of the lane makes the
 // standby refuse that one.
 func (t *transfer) run(ctx context.Context) error {
-	obj, err := t.version(ctx, t.key, t.id, t.null)
+	obj, err := t.version(ctx, t.key, t.id)
 	if err == nil && obj != nil {
 		err = t.store(ctx, obj)
 	}
 	if errors.Is(err, errGone) {
-		if obj, err = t.version(ctx, t.key, t.id, t.null); obj != nil {
+		if obj, err = t.version(ctx, t.key, t.id); obj != nil {
 			err = errors.New("cannot read the object")
 		}
 	}
@@ -157,7 +161,7 @@ func classifyPairError(err error) error {
 
 // removeVersion removes the version at the standby.
 func (t *transfer) removeVersion(ctx context.Context) error {
-	q := t.request(standbypb.Operation_REMOVE, &metapb.ReplicaVersion{Version: t.id})
+	q := t.request(standbypb.Operation_REMOVE, &metapb.ReplicaVersion{Version: t.id.GetVersion()})
 	q.KeepLocked = t.keepLocked
 	_, err := t.apply(ctx, q, nil)
 	return err
@@ -203,11 +207,13 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 		}
 	}
 	var a *standbypb.Response
-	if row.Parts > 0 {
+	if len(row.BodyId) > 0 {
 		a, err = t.storeParts(ctx, obj, q)
 	} else {
 		if c := objects.DigestChecksum(row.Checksum); !c.IsZero() && c.Type != digest.Composite {
 			q.Checksums = []*metapb.Checksum{row.Checksum}
+		} else if row.EtagParts == 0 && object.HasMD5ETag(row) { // an imported version may have no checksum
+			q.Checksums = []*metapb.Checksum{{Algorithm: uint32(digest.MD5), Type: uint32(digest.FullObject), Value: row.Etag}}
 		}
 		a, err = t.apply(ctx, q, obj)
 	}
@@ -245,7 +251,7 @@ func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *sta
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(partConcurrency)
 	end := t.request(standbypb.Operation_COMPLETE, put.Replica.Version)
-	end.UploadId = a.UploadId
+	end.UploadId, end.Replica.Version.ShortParts = a.UploadId, hasShortParts(parts)
 	for _, p := range parts {
 		end.Parts = append(end.Parts, &metapb.CompletePart{Number: p.Number, Etag: hex.EncodeToString(p.Etag)})
 		group.Go(func() error {

@@ -138,7 +138,16 @@ func partsOf(ctx context.Context, obj *objects.Object) ([]*metapb.PartRow, error
 	if obj.Row.EtagParts == 0 && obj.Size <= object.PartBytesMax {
 		return nil, nil
 	}
-	return allParts(ctx, obj)
+	parts, err := allParts(ctx, obj)
+	if hasShortParts(parts) && obj.Size <= object.PartBytesMax {
+		return nil, nil
+	}
+	return parts, err
+}
+
+// hasShortParts reports whether S3 would refuse the parts as too small, which imported ones can be.
+func hasShortParts(parts []*metapb.PartRow) bool {
+	return slices.ContainsFunc(parts[:max(0, len(parts)-1)], func(p *metapb.PartRow) bool { return p.Size < object.PartBytesMin })
 }
 
 func allParts(ctx context.Context, obj *objects.Object) (parts []*metapb.PartRow, err error) {
@@ -237,7 +246,7 @@ func (u *upload) attempt() *s3client.Upload {
 		a.Condition = u.condition
 	}
 	switch {
-	case len(u.parts) == 0 && row.EtagParts == 0:
+	case len(u.parts) == 0 && row.EtagParts == 0 && !row.OpaqueEtag:
 		a.Digests = u.digests(row.Etag, sum)
 	case len(u.parts) == 0 || sum.Type == digest.FullObject:
 		a.Digests = u.digests(nil, sum)

@@ -123,7 +123,7 @@ func (c *call) getObjectACL() error {
 	if err != nil {
 		return err
 	}
-	c.setVersionHeader(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, obj.Row)
 	c.sendACL(obj.ACL, obj.Owner)
 	return nil
 }

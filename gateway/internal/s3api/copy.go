@@ -134,7 +134,7 @@ func (c *call) copyObject() error {
 		c.setChangedVersionHeader(res)
 	}
 	c.setEncryptionHeaders(res.Seal)
-	c.setSourceVersionHeader(&req.Source, res.SourceVersion, res.SourceNull)
+	c.setSourceVersionHeader(&req.Source, &metapb.PutResult{Version: res.SourceVersion, NullVersion: res.SourceNull, Uuid: res.SourceUuid})
 	c.SendXML(func(dst []byte) []byte {
 		return s3.AppendCopyObject(dst, digest.ETagOf(res.Etag, res.EtagParts), res.ModifiedMs, objects.DigestChecksum(res.Checksum))
 	})
@@ -143,9 +143,9 @@ func (c *call) copyObject() error {
 
 // setSourceVersionHeader sets x-amz-copy-source-version-id, unless the source bucket is
 // unversioned.
-func (c *call) setSourceVersionHeader(src *objects.CopySource, version []byte, null bool) {
-	if len(version) > 0 && src.Bucket().GetVersioning() != metapb.Versioning_UNVERSIONED {
-		c.Set("x-amz-copy-source-version-id", object.VersionText(version, null))
+func (c *call) setSourceVersionHeader(src *objects.CopySource, version object.Versioned) {
+	if len(version.GetVersion()) > 0 && src.Bucket().GetVersioning() != metapb.Versioning_UNVERSIONED {
+		c.Set("x-amz-copy-source-version-id", object.VersionID(version))
 	}
 }
 
@@ -223,7 +223,7 @@ func (c *call) uploadPartCopy() error {
 	if err != nil {
 		return c.copyError(err, src)
 	}
-	c.setSourceVersionHeader(&src, res.Source.GetVersion(), res.Source.GetNullVersion())
+	c.setSourceVersionHeader(&src, res.Source)
 	c.setEncryptionHeaders(res.Upload.Seal)
 	c.SendXML(func(dst []byte) []byte {
 		return s3.AppendCopyPart(dst, digest.ETagOf(res.ETag[:], 0), res.ModifiedMs, partChecksum(res.Checksums, res.Upload))

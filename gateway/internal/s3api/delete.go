@@ -51,7 +51,7 @@ func (c *call) deleteObject() error {
 		return err
 	}
 	if r := res.Results[0]; len(r.Version) > 0 {
-		c.Set("x-amz-version-id", object.VersionText(r.Version, r.NullVersion))
+		c.Set("x-amz-version-id", object.VersionID(r))
 	} else if c.version != "" && permit.Bucket().GetVersioning() != metapb.Versioning_UNVERSIONED {
 		c.Set("x-amz-version-id", c.version)
 	}
@@ -190,7 +190,7 @@ func (c *call) deleteItems(permit objects.Permit, items []s3.DeleteItem) ([]s3.D
 		}
 		results[at[n]].DeleteMarker = r.DeleteMarker
 		if r.DeleteMarker {
-			results[at[n]].MarkerVersionID = object.VersionText(r.Version, r.NullVersion)
+			results[at[n]].MarkerVersionID = object.VersionID(r)
 		}
 	}
 	return results, nil

@@ -196,7 +196,7 @@ func (r *objectRead) setHeaders(obj *objects.Object) {
 	r.overrides.Apply(h)
 	c.Set("ETag", r.etag.Quoted())
 	c.Set("Last-Modified", s3.FormatHTTPTime(row.ModifiedMs))
-	c.setVersionHeader(obj.Bucket.Versioning, row.Version, row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, row)
 	if c.version == "" {
 		c.setExpirationHeader(obj.Expires(c.HTTP.Context(), c.key))
 	}
@@ -284,7 +284,7 @@ func (c *call) getObjectAttributes() error {
 		}
 	}
 	c.Set("Last-Modified", s3.FormatHTTPTime(obj.Row.ModifiedMs))
-	c.setVersionHeader(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, obj.Row)
 	c.SendXML(func(dst []byte) []byte { return s3.AppendAttributes(dst, &a) })
 	return nil
 }

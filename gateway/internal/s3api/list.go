@@ -3,7 +3,6 @@ package s3api
 import (
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -58,7 +57,7 @@ func (s *Server) fillList(res *s3.ListResult, page *objects.Names) {
 			continue
 		}
 		out := s3.Entry{
-			Key: e.Key, ModifiedMS: e.ModifiedMS, Size: e.Size, ETag: e.ETag, VersionID: object.VersionText(e.Version, e.NullVersion),
+			Key: e.Key, ModifiedMS: e.ModifiedMS, Size: e.Size, ETag: e.ETag,
 			ChecksumAlgorithm: e.ChecksumAlgorithm, ChecksumType: e.ChecksumType, StorageClass: e.StorageClass,
 		}
 		if res.Params.FetchOwner {

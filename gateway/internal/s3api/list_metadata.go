@@ -44,7 +44,7 @@ func (s *Server) entryOf(key string, row *metapb.ObjectRow) s3.Entry {
 	sum := objects.DigestChecksum(row.Checksum)
 	return s3.Entry{
 		Key: key, ModifiedMS: row.ModifiedMs, Size: row.Size, ETag: objects.RowETag(row),
-		VersionID: object.VersionText(row.Version, row.NullVersion), ChecksumAlgorithm: sum.Algorithm, ChecksumType: sum.Type,
+		VersionID: object.VersionID(row), ChecksumAlgorithm: sum.Algorithm, ChecksumType: sum.Type,
 		StorageClass: row.GetAttributes().GetStorageClass(), OwnerID: row.Owner, OwnerName: s.ownerName(row.Owner),
 	}
 }

@@ -77,7 +77,7 @@ func (c *call) getLock(set func(s3.ObjectLock) bool, write func([]byte, s3.Objec
 	case !set(l):
 		return s3.NewError(s3.CodeNoSuchObjectLockConfiguration, "")
 	}
-	c.setVersionHeader(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, obj.Row)
 	c.SendXML(func(dst []byte) []byte { return write(dst, l) })
 	return nil
 }

@@ -222,11 +222,11 @@ func (c *call) requireObject(row *metapb.ObjectRow) error {
 	case row == nil:
 		return s3.NewError(s3.CodeNoSuchKey, "").With("Key", string(c.key))
 	case row.DeleteMarker && (c.version != "" || versionSubresources[c.op.Query] || c.op.Action == iam.PutObjectACL):
-		return s3.IsDeleteMarker(c.HTTP.Method, object.VersionText(row.Version, row.NullVersion)).
+		return s3.IsDeleteMarker(c.HTTP.Method, object.VersionID(row)).
 			WithHeader("Last-Modified", s3.FormatHTTPTime(row.ModifiedMs))
 	case row.DeleteMarker:
 		return s3.NewError(s3.CodeNoSuchKey, "").With("Key", string(c.key)).WithHeader("x-amz-delete-marker", "true").
-			WithHeader("x-amz-version-id", object.VersionText(row.Version, row.NullVersion))
+			WithHeader("x-amz-version-id", object.VersionID(row))
 	}
 	return nil
 }

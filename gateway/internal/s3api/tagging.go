@@ -11,7 +11,7 @@ func (c *call) getObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	c.setVersionHeader(obj.Bucket.Versioning, obj.Row.Version, obj.Row.NullVersion)
+	c.setVersionHeader(obj.Bucket.Versioning, obj.Row)
 	c.SendXML(func(dst []byte) []byte { return s3.AppendTagging(dst, tagsOf(obj.Row.Tags)) })
 	return nil
 }

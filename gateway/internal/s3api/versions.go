@@ -11,15 +11,15 @@ import (
 )
 
 // setVersionHeader sets x-amz-version-id, unless the bucket is unversioned.
-func (c *call) setVersionHeader(v metapb.Versioning, version []byte, null bool) {
-	if v != metapb.Versioning_UNVERSIONED && len(version) > 0 {
-		c.Set("x-amz-version-id", object.VersionText(version, null))
+func (c *call) setVersionHeader(v metapb.Versioning, version object.Versioned) {
+	if v != metapb.Versioning_UNVERSIONED && len(version.GetVersion()) > 0 {
+		c.Set("x-amz-version-id", object.VersionID(version))
 	}
 }
 
 // setChangedVersionHeader sets x-amz-version-id after a write that modified an existing version.
 func (c *call) setChangedVersionHeader(res *metapb.PutResult) {
-	c.setVersionHeader(res.GetVersioning(), res.GetVersion(), res.GetNullVersion())
+	c.setVersionHeader(res.GetVersioning(), res)
 }
 
 // setNewVersionHeader sets x-amz-version-id after a write that created an object. As in S3, the
@@ -76,14 +76,8 @@ func (c *call) listVersions() error {
 		return nil
 	}
 	q := &metapb.ListVersionsQuery{Prefix: p.Prefix, Delimiter: p.Delimiter, After: p.After, Limit: uint32(p.MaxKeys)}
-	switch version, null, err := object.ParseVersion(p.VersionMarker); {
-	case p.VersionMarker == "":
-	case err != nil:
+	if err := objects.SetVersionMarker(q, p.VersionMarker); err != nil {
 		return err
-	case null:
-		q.AfterVersion = objects.AfterNull
-	default:
-		q.AfterVersion = version
 	}
 	page, err := c.s.objects.ListVersions(c.HTTP.Context(), c.ask(), q)
 	if err != nil {
@@ -102,7 +96,7 @@ func (s *Server) fillVersions(res *s3.ListResult, page *metapb.ListVersionsAnswe
 			res.Prefixes = append(res.Prefixes, e.Key)
 			continue
 		}
-		res.NextVersion = object.VersionText(e.Row.Version, false)
+		res.NextVersion = objects.VersionMarker(e.Row)
 		out := s.entryOf(e.Key, e.Row)
 		out.DeleteMarker, out.Old = e.Row.DeleteMarker, !e.Latest
 		res.Entries = append(res.Entries, out)

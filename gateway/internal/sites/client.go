@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/gateway/internal/sites/standbypb"
+	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
@@ -38,6 +40,11 @@ const (
 	requestTimeout = time.Minute
 )
 
+// IsImported reports whether a request has a version that needs object.LevelImport.
+func IsImported(q *standbypb.Request) bool {
+	return metapb.SurveyOf(&metapb.Command{Replica: q.Replica}).Level >= object.LevelImport
+}
+
 // Upload is like Call, but sends size bytes from data after the request.
 func (r *Remote) Upload(ctx context.Context, q *standbypb.Request, data io.Reader, size uint64) (*standbypb.Response, error) {
 	text, err := proto.Marshal(q)
@@ -58,6 +65,10 @@ func (r *Remote) Upload(ctx context.Context, q *standbypb.Request, data io.Reade
 		req.Stream = io.MultiReader(req.Stream, data)
 	}
 	resp, err := r.Client.Send(ctx, req)
+	if s3client.Status(err) == http.StatusNotImplemented && IsImported(q) {
+		return nil, errs.E("", errs.InvalidRequest,
+			"an imported version needs format level %d at the standby: update it, and run minikv format raise there", object.LevelImport)
+	}
 	if err != nil {
 		return nil, err
 	}

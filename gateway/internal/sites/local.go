@@ -104,7 +104,7 @@ func comparableRow(o *metapb.ObjectRow) *metapb.ObjectRow {
 	row := &metapb.ObjectRow{
 		Version: o.Version, NullVersion: o.NullVersion, DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag,
 		EtagParts: o.EtagParts, ModifiedMs: o.ModifiedMs, Checksum: o.Checksum, Attributes: o.Attributes, Tags: o.Tags,
-		Lock: o.Lock, Amended: o.Amended,
+		Lock: o.Lock, Amended: o.Amended, Uuid: o.Uuid,
 	}
 	if o.Seal != nil {
 		row.Seal = &metapb.Seal{Kind: o.Seal.Kind, Master: o.Seal.Master}

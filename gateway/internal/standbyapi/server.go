@@ -5,6 +5,7 @@
 package standbyapi
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -114,7 +115,7 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	if r.Permit, err = c.allow(key); err != nil {
 		return nil, err
 	}
-	if err := c.addPosition(); err != nil {
+	if err := cmp.Or(c.addPosition(), c.checkLevel()); err != nil {
 		return nil, err
 	}
 	switch q.Operation {
@@ -132,6 +133,10 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 		err = o.CompleteReplica(ctx, r, q.Parts)
 	case standbypb.Operation_ABORT:
 		err = o.AbortReplica(ctx, r)
+	}
+	// An import from this site's time as the primary must not block the key. The primary retries.
+	if err != nil && object.RefusalOf(err).Unfinished {
+		err = cmp.Or(o.DiscardImport(ctx, string(c.bucket), q.Key), err)
 	}
 	if err == nil {
 		answer.Position, err = sites.Position(ctx, c.meta)
@@ -155,6 +160,19 @@ func (c *call) addPosition() error {
 	}
 	r.Position, r.StandbyTimeline, r.Replace = sites.Known(c.q.Position), c.q.StandbyTimeline, c.q.Replace
 	return nil
+}
+
+// checkLevel refuses an imported version if it would raise this store's format level. That prevents
+// a downgrade, so the other site must not cause it.
+func (c *call) checkLevel() error {
+	o := c.Port.Objects
+	if o.HasLevel(object.LevelImport) || !sites.IsImported(c.q) {
+		return nil
+	}
+	if err := c.meta.RefreshLayout(c.HTTP.Context()); err != nil || o.HasLevel(object.LevelImport) {
+		return err
+	}
+	return s3.Errorf(s3.CodeNotImplemented, "The standby is below format level %d.", object.LevelImport)
 }
 
 // allow authorizes the request. It refuses a write that does not carry the id of the bucket's pair,
@@ -264,6 +282,9 @@ func (c *call) Describe(r audit.Record) audit.Record {
 	if c.q.GetReplica().GetVersion() != nil {
 		v := c.q.Replica.Version
 		r.Version = object.VersionText(v.Version[:min(len(v.Version), object.VersionLen)], v.NullVersion)
+		if len(v.Uuid) == object.UUIDLen {
+			r.Version = object.VersionID(v)
+		}
 	}
 	return r
 }
