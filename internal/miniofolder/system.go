@@ -1,0 +1,158 @@
+package miniofolder
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/tinylib/msgp/msgp"
+)
+
+const (
+	systemBytesMax = 16 << 20 // far more than all settings of a bucket take
+	poolsMax       = 4096     // far more than one machine can mount
+)
+
+func systemError(name string, err error) error {
+	return fmt.Errorf("cannot read %s/%s: %w", systemBucket, name, err)
+}
+
+// systemFile returns the content of an object of the system bucket, or nil if there is none.
+func (d *Deployment) systemFile(name string) ([]byte, error) {
+	k, err := d.lookup(systemBucket, name)
+	if err != nil || !k.exists() {
+		return nil, err
+	}
+	text, err := k.content()
+	if err != nil {
+		return nil, systemError(name, err)
+	}
+	return text, nil
+}
+
+func (k *Key) content() ([]byte, error) {
+	if k.Loss != nil {
+		return nil, k.Loss
+	}
+	v := k.Versions[0]
+	if v.Size > systemBytesMax {
+		return nil, lost(LostUnsupported, "it is larger than %d bytes", systemBytesMax)
+	}
+	r, err := v.Open(0, v.Size)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return io.ReadAll(r)
+}
+
+// readConfig decrypts and decodes a JSON object of the system bucket.
+func (d *Deployment) readConfig(k *Key, into any) error {
+	text, err := k.content()
+	if err == nil {
+		text, err = d.secrets.openConfig(k.Name, text)
+	}
+	if err == nil && json.Unmarshal(text, into) != nil { // The error could quote a secret.
+		err = errMalformed
+	}
+	return err
+}
+
+// binaryDecoder returns a decoder for the map in a system object whose name ends in ".bin".
+func binaryDecoder(text []byte) *decoder {
+	rest, ok := bytes.CutPrefix(text, []byte{1, 0, 1, 0})
+	d := &decoder{rest: rest}
+	d.require(ok)
+	return d
+}
+
+// parsePools returns the number of pools in pool.bin.
+func parsePools(text []byte) (pools int, err error) {
+	d := binaryDecoder(text)
+	for name := range d.fields() {
+		if string(name) == "pls" {
+			pools = len(array(d, poolsMax, func() bool { d.skip(); return true }))
+		} else {
+			d.skip()
+		}
+	}
+	return pools, d.err
+}
+
+// Settings holds the documents of a bucket as MinIO has stored them. Policy and Quota are JSON, and
+// the others are S3's XML. A document that is not set is nil.
+type Settings struct {
+	Created time.Time
+
+	Policy, Quota, Versioning, ObjectLock, Lifecycle, Encryption, Tagging, Notification, Replication []byte
+}
+
+func settingsPath(bucket string) string { return "buckets/" + bucket + "/.metadata.bin" }
+
+// Settings returns the settings of a bucket. If they are damaged, the error wraps a *Loss.
+func (d *Deployment) Settings(bucket string) (*Settings, error) {
+	if !isBucketName(bucket) {
+		return nil, errNoDirectory(bucket)
+	}
+	text, err := d.systemFile(settingsPath(bucket))
+	if err != nil {
+		return nil, err
+	}
+	s := new(Settings)
+	if text != nil { // A bucket that was made with mkdir has no file.
+		if err := s.parse(text); err != nil {
+			return nil, systemError(settingsPath(bucket), lost(LostDamaged, "%v", err))
+		}
+	}
+	if s.Created.Unix() <= 0 {
+		s.Created, _ = d.modified(bucket)
+	}
+	return s, nil
+}
+
+func (s *Settings) parse(text []byte) error {
+	documents := map[string]*[]byte{
+		"PolicyConfigJSON": &s.Policy, "QuotaConfigJSON": &s.Quota, "VersioningConfigXML": &s.Versioning,
+		"ObjectLockConfigXML": &s.ObjectLock, "LifecycleConfigXML": &s.Lifecycle, "EncryptionConfigXML": &s.Encryption,
+		"TaggingConfigXML": &s.Tagging, "NotificationConfigXML": &s.Notification, "ReplicationConfigXML": &s.Replication,
+	}
+	d := binaryDecoder(text)
+	for name := range d.fields() {
+		if into := documents[string(name)]; into != nil {
+			*into = append([]byte(nil), d.bytes()...)
+		} else if string(name) == "Created" {
+			s.Created = decode(d, msgp.ReadTimeBytes).UTC()
+		} else {
+			d.skip()
+		}
+	}
+	return d.err
+}
+
+// IncompleteUploads counts the multipart uploads that were neither completed nor aborted. Each is a
+// directory below the hash of its key.
+func (d *Deployment) IncompleteUploads() (int, error) {
+	n, err := d.resolve(d.root(), systemBucket+"/multipart")
+	if err != nil {
+		return 0, err
+	}
+	keys, err := d.scan(n, everyEntry)
+	if err != nil {
+		return 0, err
+	}
+	count := 0
+	for name := range keys.entries {
+		uploads, err := d.scan(keys.child(name), everyEntry)
+		if err != nil {
+			return 0, err
+		}
+		for _, ks := range uploads.entries {
+			if ks.has(isDirectory) {
+				count++
+			}
+		}
+	}
+	return count, nil
+}
