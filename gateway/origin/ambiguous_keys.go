@@ -37,7 +37,7 @@ func isUnsafeSegment(s string) bool {
 // Otherwise it returns true. Listing such a prefix directly proves nothing: for "/private/", MinIO
 // lists the directory private and prepends the slash to each key. hasPrefix therefore lists the
 // enclosing safe prefix, starting just before prefix.
-func (s *source) hasPrefix(ctx context.Context, prefix string) (bool, error) {
+func (s *server) hasPrefix(ctx context.Context, prefix string) (bool, error) {
 	rest := prefix
 	for {
 		segment, below, isFolder := strings.Cut(rest, "/")
@@ -70,7 +70,7 @@ func (s *source) hasPrefix(ctx context.Context, prefix string) (bool, error) {
 const probePage = 100
 
 // listed returns the entry of exactly this key in the origin's listing, or nil.
-func (s *source) listed(ctx context.Context, key string) (*listEntry, error) {
+func (s *server) listed(ctx context.Context, key string) (*listEntry, error) {
 	if some, err := s.hasPrefix(ctx, key); !some {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ type originBody struct {
 	ctx  context.Context
 	left uint64
 
-	src *source
+	src *server
 	key string
 	row *metapb.ObjectRow
 

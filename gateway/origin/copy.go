@@ -87,7 +87,7 @@ func (s *Store) CopyReporting(ctx context.Context, bucket string, progress func(
 // confirmDeleted handles a key that the origin has listed but then not found. It returns nil if the
 // key has since been deleted there, and an error if the origin still lists it.
 func (s *Store) confirmDeleted(ctx context.Context, b *metapb.BucketRow, key string) error {
-	src, err := s.source(ctx, b)
+	src, err := s.server(ctx, b)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (s *Store) retryWhileUnavailable(ctx context.Context, b *metapb.BucketRow) 
 
 // pingOrigin checks that the origin responds to a HEAD request for its bucket.
 func (s *Store) pingOrigin(ctx context.Context, b *metapb.BucketRow) error {
-	src, err := s.source(ctx, b)
+	src, err := s.server(ctx, b)
 	if err != nil {
 		return err
 	}

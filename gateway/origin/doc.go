@@ -28,6 +28,9 @@
 // keep is recorded as a [Loss], and [Store.End] refuses a bucket with losses that were not
 // accepted.
 //
+// The origin can also be the data folder of a stopped MinIO; begin with folder.go. It then has all
+// versions of a key, which are copied together, and a worker copies them without being asked.
+//
 // The origin is never written to, and is assumed not to change. A write to the origin after the
 // switch may be seen late or not at all.
 package origin

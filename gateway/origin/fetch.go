@@ -58,21 +58,22 @@ func (s *Store) fetch(ctx context.Context, b *metapb.BucketRow, key string) (out
 // copyObject makes one attempt to copy a key's object from the origin, and records the properties
 // that the copy lacks.
 func (s *Store) copyObject(ctx context.Context, bucket, key string) (outcome, error) {
-	q := &metapb.GetObjectQuery{Bucket: bucket, Key: key}
-	answer, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}})
-	a := answer.GetGetObject()
+	a, err := s.localVersion(ctx, bucket, key, "")
 	if err != nil || a.GetRow() != nil || a.GetKnown() {
 		return knownLocally, err
 	}
-	c := &objectCopy{s: s, key: key}
-	c.header, err = s.lookupAtOrigin(ctx, q, a)
-	if a.GetRow() == nil {
+	if a.GetBucket().GetOrigin() == 0 {
+		return notAtOrigin, nil
+	}
+	src, err := s.server(ctx, a.Bucket)
+	if err != nil {
 		return notAtOrigin, err
 	}
-	c.row, c.brought = a.Row, &metapb.Brought{Origin: a.Bucket.Origin, ModifiedMs: a.Row.ModifiedMs}
-	if c.src, err = s.source(ctx, a.Bucket); err != nil {
+	d, err := src.lookup(ctx, key, 0)
+	if d.row == nil {
 		return notAtOrigin, err
 	}
+	c := &objectCopy{s: s, src: src, key: key, row: d.row, header: d.header, brought: &metapb.Brought{Origin: a.Bucket.Origin, ModifiedMs: d.row.ModifiedMs}}
 	c.permit, err = s.objects.Allow(ctx, objects.Ask{Who: iam.OriginService, Action: iam.PutObject, Bucket: object.Bucket(bucket), Key: object.Key(key)})
 	if err != nil {
 		return notAtOrigin, err
@@ -101,7 +102,7 @@ func (s *Store) copyObject(ctx context.Context, bucket, key string) (outcome, er
 // objectCopy holds the state of copying one object from the origin.
 type objectCopy struct {
 	s       *Store
-	src     *source
+	src     *server
 	key     string
 	row     *metapb.ObjectRow
 	header  http.Header  // the origin's response to HEAD

@@ -16,6 +16,7 @@ type keyRange struct {
 	prefix, delimiter string
 	after             string // the key or common prefix after which the listing starts
 	start, end        string // inclusive start and exclusive end of a range; empty if unbounded
+	versions          bool   // whether keys with a current delete marker count
 }
 
 // localPage is the result of one listing query to the local metadata.
@@ -52,8 +53,10 @@ type lister[E any] struct {
 	// readLocal reads up to limit local entries that follow the key after.
 	readLocal func(ctx context.Context, after string, limit int) (localPage[E], error)
 	key       func(E) string
-	// convert converts an entry of the origin's listing to an E.
-	convert func(listEntry) (E, error)
+	// convert converts an entry of the origin's listing to Es.
+	convert func(listEntry) ([]E, error)
+	// below returns a lister that finds out whether there is any entry with a prefix.
+	below func(prefix string) *lister[E]
 }
 
 // page returns up to l.limit merged entries. more reports whether further entries follow.
@@ -92,19 +95,20 @@ func (l *lister[E]) page(ctx context.Context) (all []E, more bool, err error) {
 }
 
 // readOrigin returns the next page of the origin's listing, limited to the range in l.want.
-func (l *lister[E]) readOrigin(ctx context.Context, src *source, after string) (page []listEntry, more bool, err error) {
+func (l *lister[E]) readOrigin(ctx context.Context, src source, after string) (page []listEntry, more bool, err error) {
 	var first []listEntry
 	if l.want.start > after {
 		after = l.want.start
-		d, err := src.lookup(ctx, after, 0) // a listing excludes its start key, so look it up separately
-		if err != nil {
+		// A listing excludes its start key, so look it up separately.
+		a := &metapb.GetObjectAnswer{Bucket: l.b}
+		if err := src.find(ctx, &metapb.GetObjectQuery{Key: after}, a); err != nil {
 			return nil, false, err
 		}
-		if d.row != nil && strings.HasPrefix(after, l.want.prefix) {
-			first = []listEntry{{Key: after, row: d.row}}
+		if a.Row != nil && !a.Row.DeleteMarker && strings.HasPrefix(after, l.want.prefix) {
+			first = []listEntry{{Key: after, row: a.Row}}
 		}
 	}
-	if page, more, err = src.list(ctx, l.want.prefix, l.want.delimiter, after); err != nil {
+	if page, more, err = src.page(ctx, l.want, after, l.limit+1); err != nil {
 		return nil, false, err
 	}
 	page = append(first, page...)
@@ -144,7 +148,7 @@ func (l *lister[E]) merge(ctx context.Context, local localPage[E], remote []list
 			if !f.isPrefix {
 				continue
 			}
-			if _, some, err := l.s.objectLister(l.b, &metapb.ListObjectsQuery{Bucket: l.b.Name, Prefix: f.Key}, 0).page(ctx); err != nil {
+			if _, some, err := l.below(f.Key).page(ctx); err != nil {
 				return nil, err
 			} else if !some { // all keys below this common prefix were deleted locally
 				continue
@@ -155,7 +159,7 @@ func (l *lister[E]) merge(ctx context.Context, local localPage[E], remote []list
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, e)
+		all = append(all, e...)
 	}
 	upTo("")
 	return all, nil
@@ -179,12 +183,15 @@ func (s *Store) objectLister(b *metapb.BucketRow, q *metapb.ListObjectsQuery, li
 			return localPage[*metapb.ListEntry]{a.GetListObjects().GetEntries(), a.GetListObjects().GetTruncated(), a.GetListObjects().GetGone()}, err
 		},
 		key: (*metapb.ListEntry).GetKey,
-		convert: func(f listEntry) (*metapb.ListEntry, error) {
+		below: func(prefix string) *lister[*metapb.ListEntry] {
+			return s.objectLister(b, &metapb.ListObjectsQuery{Bucket: b.Name, Prefix: prefix}, 0)
+		},
+		convert: func(f listEntry) ([]*metapb.ListEntry, error) {
 			if f.isPrefix {
-				return &metapb.ListEntry{Key: f.Key}, nil
+				return []*metapb.ListEntry{{Key: f.Key}}, nil
 			}
 			row, err := proto.Marshal(f.rowIn(b))
-			return &metapb.ListEntry{Key: f.Key, Row: row}, err
+			return []*metapb.ListEntry{{Key: f.Key, Row: row}}, err
 		},
 	}
 }
@@ -196,7 +203,7 @@ func (s *Store) checkSameOrigin(b, now *metapb.BucketRow) error {
 		return nil
 	}
 	s.rememberBucket(now)
-	return errs.E("origin.list", errs.Unavailable, "the origin of the bucket %s was changed or removed during the listing", b.Name)
+	return errOriginChanged
 }
 
 // rowIn returns the object row that represents the origin's entry in bucket b.
@@ -224,18 +231,42 @@ func (s *Store) listObjects(ctx context.Context, b *metapb.BucketRow, q *metapb.
 	return &metapb.Answer{A: &metapb.Answer_ListObjects{ListObjects: a}}, err
 }
 
-// listVersions lists versions from both stores. An object that is only at the origin appears as the
-// null version of its key.
+// listVersions lists versions from both stores. An object that is only on an S3 server appears as
+// the null version of its key.
 func (s *Store) listVersions(ctx context.Context, b *metapb.BucketRow, q *metapb.ListVersionsQuery) (*metapb.Answer, error) {
 	a := &metapb.ListVersionsAnswer{Bucket: b}
-	at, version := q.After, q.AfterVersion // position of the last local entry that was read
-	l := &lister[*metapb.VersionEntry]{
-		s: s, b: b, limit: int(q.Limit), want: keyRange{prefix: q.Prefix, delimiter: q.Delimiter, after: q.After},
+	f, err := s.folderOf(ctx, b)
+	if f != nil && resumesWithinKey(q) {
+		q = proto.CloneOf(q)
+		a.Entries, err = f.resumeKey(ctx, q)
+	}
+	switch limit := int(q.Limit); {
+	case err != nil:
+	case len(a.Entries) > limit:
+		a.Entries, a.Truncated = a.Entries[:limit], true
+	case limit > 0:
+		var rest []*metapb.VersionEntry
+		rest, a.Truncated, err = s.versionLister(b, q, limit-len(a.Entries)).page(ctx)
+		a.Entries = append(a.Entries, rest...)
+	}
+	return &metapb.Answer{A: &metapb.Answer_ListVersions{ListVersions: a}}, err
+}
+
+// resumesWithinKey reports whether a listing includes the older versions of its marker key.
+func resumesWithinKey(q *metapb.ListVersionsQuery) bool {
+	rest, selected := strings.CutPrefix(q.After, q.Prefix)
+	return len(q.AfterVersion)+len(q.AfterUuid) > 0 && selected && (q.Delimiter == "" || !strings.Contains(rest, q.Delimiter))
+}
+
+func (s *Store) versionLister(b *metapb.BucketRow, q *metapb.ListVersionsQuery, limit int) *lister[*metapb.VersionEntry] {
+	at, version, uuid := q.After, q.AfterVersion, q.AfterUuid // position of the last local entry that was read
+	return &lister[*metapb.VersionEntry]{
+		s: s, b: b, limit: limit, want: keyRange{prefix: q.Prefix, delimiter: q.Delimiter, after: q.After, versions: true},
 		readLocal: func(ctx context.Context, after string, limit int) (h localPage[*metapb.VersionEntry], err error) {
 			part := proto.CloneOf(q)
-			part.After, part.AfterVersion, part.Limit, part.WantGone = after, nil, uint32(limit), goneMax
+			part.After, part.AfterVersion, part.AfterUuid, part.Limit, part.WantGone = after, nil, nil, uint32(limit), goneMax
 			if after == at { // continue within the key only if the last read stopped there
-				part.AfterVersion = version
+				part.AfterVersion, part.AfterUuid = version, uuid
 			}
 			r, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: part}})
 			if err == nil {
@@ -243,23 +274,24 @@ func (s *Store) listVersions(ctx context.Context, b *metapb.BucketRow, q *metapb
 			}
 			h = localPage[*metapb.VersionEntry]{r.GetListVersions().GetEntries(), r.GetListVersions().GetTruncated(), r.GetListVersions().GetGone()}
 			if n := len(h.entries); h.more && n > 0 {
-				at, version = h.entries[n-1].Key, h.entries[n-1].Row.GetVersion()
+				at, version, uuid = h.entries[n-1].Key, h.entries[n-1].Row.GetVersion(), nil
 			}
 			return h, err
 		},
 		key: (*metapb.VersionEntry).GetKey,
-		convert: func(f listEntry) (*metapb.VersionEntry, error) {
-			if f.isPrefix {
-				return &metapb.VersionEntry{Key: f.Key}, nil
+		below: func(prefix string) *lister[*metapb.VersionEntry] {
+			return s.versionLister(b, &metapb.ListVersionsQuery{Bucket: b.Name, Prefix: prefix}, 0)
+		},
+		convert: func(f listEntry) ([]*metapb.VersionEntry, error) {
+			switch {
+			case f.isPrefix:
+				return []*metapb.VersionEntry{{Key: f.Key}}, nil
+			case f.versions != nil:
+				return f.versions, nil
 			}
-			return &metapb.VersionEntry{Key: f.Key, Row: f.rowIn(b), Latest: true}, nil
+			return []*metapb.VersionEntry{{Key: f.Key, Row: f.rowIn(b), Latest: true}}, nil
 		},
 	}
-	var err error
-	if q.Limit > 0 {
-		a.Entries, a.Truncated, err = l.page(ctx)
-	}
-	return &metapb.Answer{A: &metapb.Answer_ListVersions{ListVersions: a}}, err
 }
 
 // decodeRow returns the object row of a list entry, or nil if the entry is a common prefix.

@@ -82,7 +82,7 @@ func mergeLosses(all, more []Loss) []Loss {
 func (s *Store) allLosses(ctx context.Context, b *metapb.BucketRow, try retryFunc, seen []Loss) ([]Loss, error) {
 	var versions []Loss
 	err := try(func() error {
-		src, err := s.source(ctx, b)
+		src, err := s.server(ctx, b)
 		if err == nil {
 			versions, err = src.olderVersions(ctx)
 		}

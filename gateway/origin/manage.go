@@ -25,12 +25,16 @@ type Origin struct {
 	AccessKey string `json:"access_key,omitempty"` // empty for anonymous access
 	// when the origin was set, in Unix milliseconds
 	SinceMs int64 `json:"since_ms"`
+	// Deployment is set instead of Endpoint if the origin is the folder of a MinIO with this ID.
+	Deployment string `json:"deployment,omitempty"`
 }
 
 // document is the stored form of a bucket's origin.
 type document struct {
 	Origin
 	Secret []byte `json:"secret,omitempty"` // the secret key, encrypted by the key ring
+	// LastWrite is the time that changes when MinIO runs on its folder.
+	LastWrite time.Time `json:"last_write,omitzero"`
 }
 
 // secretPurpose returns the key ring's purpose string for an origin's secret key, which binds the
@@ -151,7 +155,7 @@ func (s *Store) Set(ctx context.Context, bucket string, o Origin, secret string)
 	}
 	o.Region = cmp.Or(o.Region, "us-east-1")
 	d := &document{Origin: o}
-	if _, _, err := newSource(d, secret, s.http).list(ctx, "", "", ""); err != nil {
+	if _, _, err := newServer(d, secret, s.http).list(ctx, "", "", ""); err != nil {
 		if errors.Is(err, reach.ErrForbidden) {
 			err = errs.E(op, errs.InvalidRequest, "%s: %v", o.Endpoint, reach.ErrForbidden)
 		}
@@ -162,7 +166,10 @@ func (s *Store) Set(ctx context.Context, bucket string, o Origin, secret string)
 	}
 	d.SinceMs = time.Now().UnixMilli()
 	return retryIfStale(func() error {
-		_, row, err := s.document(ctx, bucket)
+		old, row, err := s.document(ctx, bucket)
+		if old != nil && old.Deployment != "" {
+			return errs.E(op, errs.InvalidRequest, "the bucket %s is still served from MinIO's folder: see minikv origin list", bucket)
+		}
 		if err == nil && secret != "" {
 			d.Secret, err = s.ring.SealStored(ctx, secretPurpose(row), []byte(secret))
 		}
@@ -184,6 +191,11 @@ func (s *Store) End(ctx context.Context, bucket string, force bool) error {
 // losses, even when they cause errs.Conflict.
 func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, accepted []string) (lost []Loss, err error) {
 	const op = "origin.End"
+	if f, err := s.folderNamed(ctx, bucket); err != nil {
+		return nil, err
+	} else if f != nil && !force {
+		return s.endFolder(ctx, bucket, accepted)
+	}
 	err = retryIfStale(func() error {
 		d, row, err := s.document(ctx, bucket)
 		switch {
@@ -202,6 +214,11 @@ func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, acc
 		for _, l := range lost {
 			if !force && !l.Accepted && !slices.Contains(accepted, l.Property) {
 				return errs.E(op, errs.Conflict, "the bucket %s lacks the %s of its origin: %s", bucket, l.Property, l.Reason)
+			}
+		}
+		if d.Deployment != "" {
+			if err := s.objects.DiscardImports(ctx, bucket); err != nil {
+				return err
 			}
 		}
 		return s.storeDocument(ctx, row, nil)

@@ -25,10 +25,26 @@ type objectInfo struct {
 	header http.Header
 }
 
+// find knows only the current object of a key, which it takes for the null version.
+func (s *server) find(ctx context.Context, q *metapb.GetObjectQuery, a *metapb.GetObjectAnswer) error {
+	if q.Version != "" && q.Version != object.NullVersion {
+		return nil
+	}
+	d, err := s.lookup(ctx, q.Key, q.PartNumber)
+	if d.row == nil {
+		return err
+	}
+	a.Row, d.row.Owner = d.row, a.Bucket.Owner
+	if d.part != nil {
+		a.Parts = []*metapb.PartRow{d.part}
+	}
+	return nil
+}
+
 // lookup reads the metadata of a key from the origin, and that of a part if number is not 0. It
 // never returns the object of a different key, even if the key's path is ambiguous. Every row for
 // an object at the origin comes from lookup or from a listing.
-func (s *source) lookup(ctx context.Context, key string, number uint32) (d objectInfo, err error) {
+func (s *server) lookup(ctx context.Context, key string, number uint32) (d objectInfo, err error) {
 	var entry *listEntry
 	if ambiguous(key) {
 		if entry, err = s.listed(ctx, key); entry == nil {
@@ -61,7 +77,7 @@ func (s *source) lookup(ctx context.Context, key string, number uint32) (d objec
 
 // head sends a HEAD request for a key, or for one of its parts. Unlike lookup, it does not guard
 // against ambiguous keys.
-func (s *source) head(ctx context.Context, key string, number uint32) (d objectInfo, err error) {
+func (s *server) head(ctx context.Context, key string, number uint32) (d objectInfo, err error) {
 	a, err := s.bucket.Stat(ctx, key, "", int(number))
 	switch {
 	case err != nil:
@@ -150,7 +166,7 @@ func versionOf(etag string) []byte { return object.OriginVersion(s3client.PlainE
 // open returns a reader for n bytes at offset off of the object that row describes. If that is the
 // whole object, the reader verifies its checksum. open returns errs.SourceChanged if the object has
 // since been replaced or deleted at the origin.
-func (s *source) open(ctx context.Context, key string, row *metapb.ObjectRow, off, n uint64) (io.ReadCloser, error) {
+func (s *server) open(ctx context.Context, key string, row *metapb.ObjectRow, off, n uint64) (io.ReadCloser, error) {
 	a, err := s.get(ctx, key, row, off, n)
 	if err != nil {
 		return nil, err
@@ -164,7 +180,7 @@ func (s *source) open(ctx context.Context, key string, row *metapb.ObjectRow, of
 
 // get requests a range of an object, and checks that the response has exactly that range of the
 // version in row.
-func (s *source) get(ctx context.Context, key string, row *metapb.ObjectRow, off, n uint64) (*http.Response, error) {
+func (s *server) get(ctx context.Context, key string, row *metapb.ObjectRow, off, n uint64) (*http.Response, error) {
 	const op = "origin.open"
 	h := http.Header{}
 	if off != 0 || n != row.Size {

@@ -20,7 +20,8 @@ type listEntry struct {
 	StorageClass string
 
 	isPrefix bool
-	row      *metapb.ObjectRow // if nil, rowIn builds the row from the fields above
+	row      *metapb.ObjectRow      // if nil, rowIn builds the row from the fields above
+	versions []*metapb.VersionEntry // if nil, the key has only that row
 }
 
 // pageMax is the page size of listings. Every S3 server supports it.
@@ -33,10 +34,10 @@ const afterAll = "\U0010FFFF"
 // cursor reads a listing of the origin page by page.
 type cursor struct {
 	*s3client.Listing
-	src *source
+	src *server
 }
 
-func (s *source) cursor(prefix, delimiter, after string, limit int) cursor {
+func (s *server) cursor(prefix, delimiter, after string, limit int) cursor {
 	return cursor{s.bucket.List(s3client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, PageSize: limit}), s}
 }
 
@@ -51,10 +52,14 @@ func (c cursor) next(ctx context.Context) ([]listEntry, error) {
 	return page, c.src.convertError(ctx, "a listing", err)
 }
 
+func (s *server) page(ctx context.Context, want keyRange, after string, _ int) ([]listEntry, bool, error) {
+	return s.list(ctx, want.prefix, want.delimiter, after)
+}
+
 // list returns a sorted page of the origin's entries that follow after. If more is true, further
 // entries follow and the page is not empty. A listing that is not in byte order is an error,
 // because it would hide keys.
-func (s *source) list(ctx context.Context, prefix, delimiter, after string) (page []listEntry, more bool, err error) {
+func (s *server) list(ctx context.Context, prefix, delimiter, after string) (page []listEntry, more bool, err error) {
 	if some, err := s.hasPrefix(ctx, prefix); !some {
 		return nil, false, err
 	}
@@ -88,7 +93,7 @@ func (s *source) list(ctx context.Context, prefix, delimiter, after string) (pag
 // beginsAfter checks the first page of a listing that should start after the key after. The page
 // may repeat that key or its common prefix. Earlier keys are harmless only if the origin ignores
 // start-after. Otherwise the origin sorts differently, and previous pages have missed those keys.
-func (s *source) beginsAfter(ctx context.Context, page []listEntry, prefix, delimiter, after string) error {
+func (s *server) beginsAfter(ctx context.Context, page []listEntry, prefix, delimiter, after string) error {
 	i := slices.IndexFunc(page, func(f listEntry) bool { return f.Key < after && !(f.isPrefix && strings.HasPrefix(after, f.Key)) })
 	if i < 0 {
 		return nil

@@ -18,7 +18,7 @@ import (
 // ignoreAbsent converts the error from reading a subresource, such as tags or an ACL. It returns
 // nil if the origin does not support the subresource or does not find it, so that it counts as not
 // set. Use isDenied to test the remaining errors for missing permissions.
-func (s *source) ignoreAbsent(ctx context.Context, name string, err error) error {
+func (s *server) ignoreAbsent(ctx context.Context, name string, err error) error {
 	switch status := s3client.Status(err); {
 	case errors.Is(err, s3client.ErrUnsupported), status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented,
 		status == http.StatusNotFound && s3client.Code(err) != "NoSuchBucket", status == http.StatusBadRequest && !s3client.Temporary(err):
@@ -29,7 +29,7 @@ func (s *source) ignoreAbsent(ctx context.Context, name string, err error) error
 
 // properties returns an accessor for the subresources of an object, or of the bucket if key is
 // empty.
-func (s *source) properties(key, etag string) s3client.Properties {
+func (s *server) properties(key, etag string) s3client.Properties {
 	return s.bucket.Properties(s3client.Entry{Key: key, ETag: s3client.PlainETag(etag)}, nil)
 }
 
@@ -45,7 +45,7 @@ func hasTags(h http.Header) bool {
 
 // tags requests the tags of an object. Not every origin reports in its HEAD response that an object
 // has tags.
-func (s *source) tags(ctx context.Context, key, etag string) ([]*metapb.Pair, error) {
+func (s *server) tags(ctx context.Context, key, etag string) ([]*metapb.Pair, error) {
 	read, err := s.properties(key, etag).Tags(ctx)
 	if err != nil {
 		return nil, s.ignoreAbsent(ctx, "tagging", err)
@@ -67,10 +67,13 @@ func (s *source) tags(ctx context.Context, key, etag string) ([]*metapb.Pair, er
 // Tags implements objects.OriginTags.
 func (s *Store) Tags(ctx context.Context, b *metapb.BucketRow, key string, row *metapb.ObjectRow) ([]*metapb.Pair, error) {
 	src, err := s.source(ctx, b)
-	if err != nil {
-		return nil, err
+	if server, ok := src.(*server); ok {
+		return server.tags(ctx, key, objects.RowETag(row).String())
 	}
-	return src.tags(ctx, key, objects.RowETag(row).String())
+	if err == errOriginChanged && s.folder != nil { // the worker has just finished the bucket
+		err = nil
+	}
+	return row.Tags, err // a row from a folder has its tags
 }
 
 // sealOf returns the kind of server-side encryption that an object has at the origin, or nil if it
@@ -87,7 +90,7 @@ func sealOf(h http.Header) *metapb.Seal {
 
 // mayLock reports whether objects at the origin may have object locks. If the credentials may not
 // read the bucket's lock configuration, it assumes that they may. The result is cached.
-func (s *source) mayLock(ctx context.Context) (bool, error) {
+func (s *server) mayLock(ctx context.Context) (bool, error) {
 	if known := s.locks.Load(); known != nil {
 		return *known, nil
 	}
@@ -223,7 +226,7 @@ func (c *objectCopy) readMetadata(context.Context) error {
 
 // olderVersions returns a Loss if the origin has noncurrent versions, or if the credentials may not
 // list them.
-func (s *source) olderVersions(ctx context.Context) ([]Loss, error) {
+func (s *server) olderVersions(ctx context.Context) ([]Loss, error) {
 	key, err := s.firstOlderVersion(ctx)
 	switch {
 	case isDenied(err):
@@ -234,7 +237,7 @@ func (s *source) olderVersions(ctx context.Context) ([]Loss, error) {
 	return nil, err
 }
 
-func (s *source) firstOlderVersion(ctx context.Context) (key string, err error) {
+func (s *server) firstOlderVersion(ctx context.Context) (key string, err error) {
 	var versioning struct{ Status string }
 	err = s.ignoreAbsent(ctx, "versioning", s.properties("", "").Decode(ctx, "versioning", "VersioningConfiguration", &versioning))
 	if !isDenied(err) && versioning.Status != "Enabled" && versioning.Status != "Suspended" {

@@ -2,126 +2,73 @@ package origin
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net/http"
-	"strings"
-	"sync/atomic"
-	"time"
+	"io"
 
 	"minikv/internal/errs"
-	"minikv/internal/reach"
-	"minikv/internal/s3client"
-	"minikv/internal/tracing"
-	"minikv/sigv4"
+	"minikv/proto/metapb"
 )
 
-// A source is the S3 client for one bucket's origin.
-type source struct {
-	base     string // URL of the origin's bucket, for error messages
-	bucket   *s3client.Bucket
-	revision uint64 // the local bucket's revision when its origin document was read
-
-	bucketSeenAt atomic.Int64         // when the origin's bucket was last seen, in Unix nanoseconds
-	locks        atomic.Pointer[bool] // cached result of mayLock, or nil
-
-	// Of the ETags that look like an MD5, md5ETags counts those that were the MD5 of their object, and
-	// otherETags those that were not.
-	md5ETags, otherETags atomic.Int64
+// A source reads the origin of one bucket. It is a *server or a *folderBucket.
+type source interface {
+	// find fills in a with the version that q names, if the origin has it.
+	find(ctx context.Context, q *metapb.GetObjectQuery, a *metapb.GetObjectAnswer) error
+	// page returns sorted entries with the prefix and delimiter of want that follow after. If more is
+	// true, further entries follow and the page is not empty. size is how many the caller needs.
+	page(ctx context.Context, want keyRange, after string, size int) (page []listEntry, more bool, err error)
+	// open returns n bytes of an object that find or page has returned.
+	open(ctx context.Context, key string, row *metapb.ObjectRow, off, n uint64) (io.ReadCloser, error)
 }
 
-// bucketCheckInterval is how long checkBucketExists relies on its last successful check.
-const bucketCheckInterval = 10 * time.Second
+// cachedSource is the source of a bucket at one of its revisions.
+type cachedSource struct {
+	source
+	revision uint64
+}
 
-// checkBucketExists returns an error if the origin's bucket does not exist. It is needed because a
-// 404 response to HEAD has no body that would distinguish a missing key from a missing bucket.
-func (s *source) checkBucketExists(ctx context.Context) error {
-	if now := time.Now().UnixNano(); now-s.bucketSeenAt.Load() < int64(bucketCheckInterval) {
-		return nil
+// errOriginChanged means that the caller must read the bucket's row again.
+var errOriginChanged = errs.E("origin", errs.SourceChanged, "the origin of the bucket was changed or removed")
+
+// source returns the source of a bucket. It is cached until the bucket's revision changes.
+func (s *Store) source(ctx context.Context, b *metapb.BucketRow) (source, error) {
+	s.mu.Lock()
+	cached, found := s.sources[string(b.Id)]
+	s.mu.Unlock()
+	if found && cached.revision == b.Revision {
+		return cached.source, nil
 	}
-	a, err := s.do(ctx, http.MethodHead, "", nil)
+	d, row, err := s.document(ctx, b.Name)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s.bucketSeenAt.Store(time.Now().UnixNano())
-	return a.Body.Close()
-}
-
-func newSource(d *document, secret string, client *reach.Client) *source {
-	return &source{
-		base: strings.TrimSuffix(d.Endpoint, "/") + "/" + sigv4.EncodePath(d.Bucket),
-		bucket: &s3client.Bucket{
-			Name: d.Bucket, Around: traced,
-			Client: s3client.New(s3client.Config{URL: d.Endpoint, Region: d.Region, Credentials: s3client.Static(d.AccessKey, secret, ""), HTTP: client.Stream}),
-		},
+	if d == nil || string(row.Id) != string(b.Id) {
+		return nil, errOriginChanged
 	}
-}
-
-func traced(ctx context.Context, q *s3client.Request, send func(context.Context) error) error {
-	ctx, span := tracing.Start(ctx, "origin.request")
-	span.Text("http.request.method", q.Method)
-	err := send(ctx)
-	if s3client.Status(err) == http.StatusNotFound { // a 404 is a normal result, so do not mark the span as failed
-		span.End(nil)
-	} else {
-		span.End(err)
+	var src source = &folderBucket{s, row, d}
+	if d.Deployment == "" {
+		secret, err := s.decryptSecret(ctx, row, d)
+		if err != nil {
+			return nil, err
+		}
+		src = newServer(d, secret, s.http)
 	}
-	return err
+	s.mu.Lock()
+	s.sources[string(b.Id)] = cachedSource{src, row.Revision}
+	s.mu.Unlock()
+	return src, nil
 }
 
-// do sends a request to the origin. The caller must close the response's body. do returns nil and
-// no error if the key does not exist.
-func (s *source) do(ctx context.Context, method, key string, header http.Header) (a *http.Response, err error) {
-	q := s3client.Request{Method: method, Bucket: s.bucket.Name, Key: key, Header: header}
-	err = traced(ctx, &q, func(ctx context.Context) (err error) {
-		a, err = s.bucket.Client.Send(ctx, q)
-		return err
-	})
-	switch {
-	case err == nil && a.StatusCode != http.StatusOK && a.StatusCode != http.StatusPartialContent:
-		a.Body.Close()
-		a, err = nil, &s3client.Error{Status: a.StatusCode}
-	case s3client.Status(err) == http.StatusNotFound && key != "" && s3client.Code(err) != "NoSuchBucket":
-		return nil, nil
+// server returns the source of a bucket whose origin is known to be an S3 server.
+func (s *Store) server(ctx context.Context, b *metapb.BucketRow) (*server, error) {
+	src, err := s.source(ctx, b)
+	if server, ok := src.(*server); ok || err != nil {
+		return server, err
 	}
-	return a, s.convertError(ctx, method, err)
+	return nil, errOriginChanged
 }
 
-// convertError converts the error of a request to the origin into an error of package errs, usually
-// errs.Unavailable.
-func (s *source) convertError(ctx context.Context, request string, err error) error {
-	const op = "origin"
-	refused, answered := errors.AsType[*s3client.Error](err)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, s3client.ErrGarbled):
-		return errs.WrapKind(op, errs.Unavailable, fmt.Errorf("cannot use the origin: %w", err))
-	case !answered:
-		return unavailable(ctx, err)
-	case refused.Status == http.StatusRequestedRangeNotSatisfiable:
-		return errs.E(op, errs.InvalidPartNumber, "the object at the origin has no such part")
-	}
-	err = errs.E(op, errs.Unavailable, "the origin %s answers %d %s %s to %s", s.base, refused.Status, http.StatusText(refused.Status), refused.Code, request)
-	return &responseError{err, refused}
+// folderOf returns the source of a bucket if its origin is a MinIO folder, and otherwise nil.
+func (s *Store) folderOf(ctx context.Context, b *metapb.BucketRow) (*folderBucket, error) {
+	src, err := s.source(ctx, b)
+	f, _ := src.(*folderBucket)
+	return f, err
 }
-
-// unavailable wraps err as errs.Unavailable. If ctx is done, it returns ctx's error instead,
-// because the origin is then not at fault.
-func unavailable(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return errs.WrapKind("origin", errs.Unavailable, fmt.Errorf("cannot reach the origin: %w", err))
-}
-
-// responseError is an errs error that also carries the origin's error response, so that
-// s3client.Code and s3client.Status work on it.
-type responseError struct {
-	error
-	origin *s3client.Error
-}
-
-func (r *responseError) Unwrap() error       { return r.error }
-func (r *responseError) ErrorCode() string   { return r.origin.Code }
-func (r *responseError) HTTPStatusCode() int { return r.origin.Status }

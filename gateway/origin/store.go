@@ -2,7 +2,6 @@ package origin
 
 import (
 	"context"
-	"net/http"
 	"sync"
 	"sync/atomic"
 
@@ -11,7 +10,6 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/internal/reach"
 	"minikv/proto/metapb"
 )
@@ -24,22 +22,24 @@ type Store struct {
 	ring    *keyring.Ring
 	http    *reach.Client
 	objects *objects.Objects // the object layer that uses this Store; set by Serve
+	folder  *folder          // nil unless UseFolder was called
 
 	anyOrigin atomic.Bool // true if buckets is not empty
 	mu        sync.Mutex
 	buckets   map[string]*metapb.BucketRow // the latest known rows of buckets with an origin, by ID
-	sources   map[string]*source           // by bucket ID
+	sources   map[string]cachedSource      // by bucket ID
 
-	ctx    context.Context // the context of copies, which outlive the requests that start them
-	cancel context.CancelFunc
-	copies singleflight.Group
-	wg     sync.WaitGroup
+	ctx       context.Context // the context of copies, which outlive the requests that start them
+	cancel    context.CancelFunc
+	copies    singleflight.Group
+	importing sync.Map // see folderBucket.lockKey
+	wg        sync.WaitGroup
 }
 
 // Over returns a Store that wraps meta. ring decrypts the secret keys of origins, and client sends
 // the requests to them. The caller must call Serve before using the Store, and Close afterwards.
 func Over(meta objects.Metadata, ring *keyring.Ring, client *reach.Client) *Store {
-	s := &Store{Metadata: meta, ring: ring, http: client, buckets: make(map[string]*metapb.BucketRow), sources: make(map[string]*source)}
+	s := &Store{Metadata: meta, ring: ring, http: client, buckets: make(map[string]*metapb.BucketRow), sources: make(map[string]cachedSource)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	ring.Also(s.reseal)
 	return s
@@ -88,37 +88,20 @@ func (s *Store) bucketOf(ref *metapb.BucketRef) *metapb.BucketRow {
 	return nil
 }
 
-// source returns the client for a bucket's origin. It is cached until the bucket's revision
-// changes.
-func (s *Store) source(ctx context.Context, b *metapb.BucketRow) (*source, error) {
-	s.mu.Lock()
-	src := s.sources[string(b.Id)]
-	s.mu.Unlock()
-	if src != nil && src.revision == b.Revision {
-		return src, nil
-	}
-	d, row, err := s.document(ctx, b.Name)
-	if err != nil {
-		return nil, err
-	}
-	if d == nil || string(row.Id) != string(b.Id) {
-		return nil, errs.E("origin.source", errs.SourceChanged, "the bucket %s has no origin any more", b.Name)
-	}
-	secret, err := s.decryptSecret(ctx, row, d)
-	if err != nil {
-		return nil, err
-	}
-	src = newSource(d, secret, s.http)
-	src.revision = row.Revision
-	s.mu.Lock()
-	s.sources[string(b.Id)] = src
-	s.mu.Unlock()
-	return src, nil
-}
-
 // Read runs a metadata query. If the bucket has an origin, object lookups and listings include the
 // origin's objects.
 func (s *Store) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
+	for try := 1; ; try++ {
+		switch a, err := s.read(ctx, q); {
+		case err != errOriginChanged:
+			return a, err
+		case try == fetchTriesMax:
+			return nil, errs.WrapKind("origin.Read", errs.Unavailable, err)
+		}
+	}
+}
+
+func (s *Store) read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	a, err := s.Metadata.Read(ctx, q)
 	if err != nil {
 		return a, err
@@ -130,8 +113,13 @@ func (s *Store) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, erro
 	}
 	switch q := q.Q.(type) {
 	case *metapb.Query_GetObject:
-		_, err := s.lookupAtOrigin(ctx, q.GetObject, a.GetGetObject())
-		return a, err
+		if local := a.GetGetObject(); local.Row == nil && !local.Known {
+			src, err := s.source(ctx, b)
+			if err == nil {
+				err = src.find(ctx, q.GetObject, local)
+			}
+			return a, err
+		}
 	case *metapb.Query_ListObjects:
 		return s.listObjects(ctx, b, q.ListObjects)
 	case *metapb.Query_ListVersions:
@@ -156,28 +144,14 @@ func bucketOfAnswer(a *metapb.Answer) *metapb.BucketRow {
 		return a.GetObjects.GetBucket()
 	case *metapb.Answer_GetUpload:
 		return a.GetUpload.GetBucket()
+	case *metapb.Answer_GetConfig:
+		return a.GetConfig.GetBucket()
 	}
 	return nil
 }
 
-// lookupAtOrigin fills in a with the origin's object if the key is not known locally. It does so
-// only for the current or the null version, because the origin's other versions are not served. It
-// returns the headers of the origin's response if the object was found there.
-func (s *Store) lookupAtOrigin(ctx context.Context, q *metapb.GetObjectQuery, a *metapb.GetObjectAnswer) (http.Header, error) {
-	if a.GetBucket().GetOrigin() == 0 || a.Row != nil || a.Known || q.Version != "" && q.Version != object.NullVersion {
-		return nil, nil
-	}
-	src, err := s.source(ctx, a.Bucket)
-	if err != nil {
-		return nil, err
-	}
-	d, err := src.lookup(ctx, q.Key, q.PartNumber)
-	if d.row == nil {
-		return nil, err
-	}
-	a.Row, d.row.Owner = d.row, a.Bucket.Owner
-	if d.part != nil {
-		a.Parts = []*metapb.PartRow{d.part}
-	}
-	return d.header, nil
+// localVersion reads a version without asking the origin.
+func (s *Store) localVersion(ctx context.Context, bucket, key, version string) (*metapb.GetObjectAnswer, error) {
+	a, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: bucket, Key: key, Version: version}}})
+	return a.GetGetObject(), err
 }

@@ -13,7 +13,7 @@ import (
 // if the origin's listing is not sorted. try retries the reads of each page. The result has a Loss
 // if an object was replaced at the origin after it was copied.
 func (s *Store) eachUncopied(ctx context.Context, b *metapb.BucketRow, try retryFunc, f func(listEntry) bool) (lost []Loss, err error) {
-	src, err := s.source(ctx, b)
+	src, err := s.server(ctx, b)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (s *Store) knownKeys(ctx context.Context, b *metapb.BucketRow, page []listE
 	slices.Sort(keys)
 	known := make(map[string]*metapb.ObjectRow, len(keys))
 	for len(keys) > 0 {
-		local, err := s.objectLister(b, &metapb.ListObjectsQuery{Bucket: b.Name, Start: keys[0]}, 0).readLocal(ctx, "", pageMax)
+		local, err := s.objectLister(b, &metapb.ListObjectsQuery{Bucket: b.Name, Start: keys[0]}, 0).readLocal(ctx, "", len(page))
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/internal/errs"
+	"minikv/internal/miniofolder"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -17,7 +18,7 @@ const fetchConcurrency = 8
 // Do proposes a command. It first copies the objects that the command depends on, if they are still
 // only at the origin.
 func (s *Store) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
-	if s.anyOrigin.Load() {
+	if s.anyOrigin.Load() && !object.IsImport(cmd) {
 		if err := s.fetchNeeded(ctx, cmd); err != nil {
 			return nil, err
 		}
@@ -44,20 +45,22 @@ type neededKeys struct {
 type neededKey struct {
 	b   *metapb.BucketRow
 	key string
+	// olderOnly is set if only versions other than the null version matter. An S3 server gives none.
+	olderOnly bool
 }
 
 // addRead adds a key whose existing object the command reads or modifies.
 func (n *neededKeys) addRead(ref *metapb.BucketRef, key, version string) {
-	if b := n.s.bucketOf(ref); b != nil && (version == "" || version == object.NullVersion) {
-		n.keys = append(n.keys, neededKey{b, key})
+	if b := n.s.bucketOf(ref); b != nil {
+		n.keys = append(n.keys, neededKey{b, key, version != "" && version != object.NullVersion})
 	}
 }
 
 // addWrite adds a key that the command overwrites or deletes, if its old object matters. That is
 // the case if the write is conditional, or if versioning must keep the old object.
 func (n *neededKeys) addWrite(ref *metapb.BucketRef, key string, c *metapb.Conditions) {
-	if b := n.s.bucketOf(ref); c != nil || b.GetVersioning() == metapb.Versioning_ENABLED {
-		n.addRead(ref, key, "")
+	if b := n.s.bucketOf(ref); b != nil && (c != nil || b.Versioning != metapb.Versioning_UNVERSIONED) {
+		n.keys = append(n.keys, neededKey{b, key, c == nil && b.Versioning == metapb.Versioning_SUSPENDED})
 	}
 }
 
@@ -109,12 +112,24 @@ func (s *Store) fetchNeeded(ctx context.Context, cmd *metapb.Command) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(fetchConcurrency)
 	for _, k := range n.keys {
-		g.Go(func() error {
-			_, err := s.fetch(gctx, k.b, k.key)
-			return err
-		})
+		g.Go(func() error { return s.fetchKey(gctx, k) })
 	}
 	return g.Wait()
+}
+
+func (s *Store) fetchKey(ctx context.Context, k neededKey) error {
+	f, err := s.folderOf(ctx, k.b)
+	switch {
+	case f != nil:
+		err = f.fetch(ctx, k.key)
+	case err == nil && !k.olderOnly:
+		_, err = s.fetch(ctx, k.b, k.key)
+		return err
+	}
+	if errs.Is(err, errs.SourceChanged) { // the caller reads the bucket again, and retries
+		return errs.E("origin", errs.StaleBucket, "the origin of the bucket %s has changed", k.b.Name)
+	}
+	return err
 }
 
 // checkAbsent fails a write with If-None-Match: * if the key has an object at the origin. This
@@ -125,7 +140,7 @@ func (s *Store) checkAbsent(ctx context.Context, ref *metapb.BucketRef, key stri
 		return nil
 	}
 	a, err := s.Read(ctx, &metapb.Query{Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: b.Name, Key: key}}})
-	if err == nil && object.AtOrigin(a.GetGetObject().GetRow()) {
+	if row := a.GetGetObject().GetRow(); err == nil && object.AtOrigin(row) && !row.DeleteMarker {
 		err = errs.E("origin.free", errs.Precondition, "%s", object.IfNoneMatch)
 	}
 	return err
@@ -153,10 +168,19 @@ func (s *Store) checkEmpty(ctx context.Context, ref *metapb.BucketRef) error {
 	if b == nil {
 		return nil
 	}
+	notEmpty := errs.E("origin.empty", errs.BucketNotEmpty, "the bucket %s has objects that are still at its origin", b.Name)
+	f, err := s.folderOf(ctx, b)
 	some := false
-	_, err := s.eachUncopied(ctx, b, noRetry, func(listEntry) bool { some = true; return false })
-	if err == nil && some {
-		err = errs.E("origin.empty", errs.BucketNotEmpty, "the bucket %s has objects that are still at its origin", b.Name)
+	if f != nil {
+		err = f.eachUncopied(ctx, func(*miniofolder.Key) error { return notEmpty })
+	} else if err == nil {
+		_, err = s.eachUncopied(ctx, b, noRetry, func(listEntry) bool { some = true; return false })
+	}
+	switch {
+	case err == errOriginChanged: // the coordinator refuses the outdated command
+		return nil
+	case err == nil && some:
+		return notEmpty
 	}
 	return err
 }

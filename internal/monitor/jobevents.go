@@ -24,10 +24,14 @@ func applyEvent(job *ops.JobInfo, event []byte) (finding json.RawMessage) {
 	case ops.OriginCopy.Name: // the event has the totals and only the latest failure
 		var now ops.OriginCopied
 		_ = json.Unmarshal(event, &now)
+		if now.Finding != nil {
+			finding, _ = json.Marshal(now.Finding)
+			break
+		}
 		if int64(now.Failed) > job.FindingCount {
 			finding, _ = json.Marshal(map[string]string{"key": now.Key, "cause": now.Cause})
 		}
-		job.Progress, job.FindingCount = event, int64(now.Failed)
+		job.Progress, job.FindingCount = event, max(job.FindingCount, int64(now.Failed))
 		return finding
 	default: // the event has one field: progress, or a finding
 		var fields map[string]json.RawMessage
@@ -63,7 +67,7 @@ func hasProblems(operation string, result []byte) bool {
 		})
 	}
 	return resultIsBad(result, func(a *ops.OriginCopied) bool {
-		return a.Failed > 0 || slices.ContainsFunc(a.Losses, func(l ops.OriginLoss) bool { return !l.Accepted })
+		return a.Failed+a.MissingBytes > 0 || slices.ContainsFunc(a.Losses, func(l ops.OriginLoss) bool { return !l.Accepted })
 	})
 }
 

@@ -43,6 +43,8 @@ type Origin struct {
 	From     string `json:"from"`               // name of the bucket at the origin
 	Region   string `json:"region,omitempty"`   // region of the origin
 	SinceMs  int64  `json:"since_ms,omitempty"` // when the origin was set, in Unix milliseconds; ignored in requests
+
+	Folder *FolderCopy `json:"folder,omitempty"` // set instead of the endpoint if the origin is MinIO's data folder; ignored in requests
 }
 
 // OriginListAnswer lists the buckets that have an origin.
@@ -67,7 +69,8 @@ func (r *OriginRequest) Check() error {
 
 // OriginCopyRequest copies the objects that exist only at a bucket's origin.
 type OriginCopyRequest struct {
-	Bucket string `json:"bucket"` // bucket name
+	Bucket     string   `json:"bucket"`                // bucket name
+	AcceptLoss []string `json:"accept_loss,omitempty"` // for MinIO's folder: copy the readable versions of keys with these losses
 }
 
 // OriginCopied counts the objects that origin/copy has copied. It is also the job's progress event.
@@ -79,6 +82,10 @@ type OriginCopied struct {
 	Cause      string       `json:"cause,omitempty"`       // cause of the last failure
 	OtherETags uint64       `json:"other_etags,omitempty"` // copies whose ETag differs because the origin's was not an MD5
 	Losses     []OriginLoss `json:"losses,omitempty"`      // all properties of the origin that the bucket lacks; only in the final result
+
+	Finding      *OriginFinding `json:"finding,omitempty"`       // for MinIO's folder, in an event: a key or a path to name
+	MissingBytes uint64         `json:"missing_bytes,omitempty"` // for MinIO's folder: the disk space that is missing for the rest
+	Ended        bool           `json:"ended,omitempty"`         // for MinIO's folder: everything is copied, so the origin was removed
 }
 
 // OriginLoss is a property that the origin has, or may have, and that the local bucket lacks.

@@ -8,6 +8,14 @@ type Problem struct {
 	Remedy  string      `json:"remedy,omitempty"` // shell command that resolves the problem; absent if no command does
 }
 
+// AddProblem adds a problem to a status, whose health is that of its worst problem.
+func (a *StatusAnswer) AddProblem(p Problem) {
+	a.Problems, a.Reasons = append(a.Problems, p), append(a.Reasons, p.Message)
+	if a.Health != Unavailable {
+		a.Health = p.Health
+	}
+}
+
 // ProblemCode names a kind of problem. Scripts depend on the codes, so a released code never
 // changes its meaning.
 type ProblemCode string
@@ -171,6 +179,15 @@ var (
 		"Changes of a bucket cannot be delivered to a notification or replication target.", "Resolve the cause in the message.")
 	ProblemMoreWorkers = newProblem("more-workers", Degraded,
 		"More workers of buckets have problems than the status lists.", "`minikv worker ls` lists all of them.")
+
+	ProblemOriginSpace = newProblem("origin-space", Degraded,
+		"A bucket is served from MinIO's folder, because its copy does not fit.", "See [too little space](../guides/migrate-from-minio.md#too-little-space).")
+	ProblemOriginLosses = newProblem("origin-losses", Degraded,
+		"Objects or settings of a bucket cannot be copied from MinIO's folder.", "[Resolve or accept the losses](../guides/migrate-from-minio.md#losses).")
+	ProblemOriginChanged = newProblem("origin-changed", Degraded,
+		"MinIO has run on its folder since minikv took it over, or the folder was moved.", "See [going back](../guides/migrate-from-minio.md#go-back-to-minio).")
+	ProblemOriginFailing = newProblem("origin-failing", Degraded,
+		"MinIO's folder cannot be read, or the copy of a bucket fails.", "Resolve the cause in the message or the log. The copy is retried.")
 
 	ProblemBackupFailing = newProblem("backup-failing", Degraded,
 		"The backup repository cannot be used, or the last backup has failed.",

@@ -44,7 +44,8 @@ type StatusAnswer struct {
 
 	Pools []StatusPool `json:"pools,omitempty"` // erasure-coded pools
 
-	Backup *RepoStatusAnswer `json:"backup,omitempty"` // state of the backups; absent if no repository is configured
+	Backup       *RepoStatusAnswer `json:"backup,omitempty"`        // state of the backups; absent if no repository is configured
+	FolderCopies []FolderCopy      `json:"folder_copies,omitempty"` // the buckets that are still served from MinIO's data folder
 
 	ExpiryPaused     bool `json:"expiry_paused,omitempty"`     // whether expiration is paused after a restore
 	CollectionPaused bool `json:"collection_paused,omitempty"` // whether unreferenced blobs are kept after a restore

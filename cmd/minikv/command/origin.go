@@ -16,6 +16,7 @@ import (
 	"minikv/cmd/minikv/progress"
 	"minikv/cmd/minikv/transfer"
 	"minikv/gateway/origin"
+	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
 
@@ -26,16 +27,22 @@ func newOrigin(e *env) *cobra.Command {
 	}, func(a *ops.OriginListAnswer) error {
 		var rows [][]string
 		for _, o := range a.Origins {
-			rows = append(rows, []string{o.Bucket, o.Endpoint, o.From, time.UnixMilli(o.SinceMs).UTC().Format(time.RFC3339)})
+			rows = append(rows, []string{o.Bucket, cmp.Or(o.Endpoint, "folder"), o.From, time.UnixMilli(o.SinceMs).UTC().Format(time.RFC3339)})
 		}
-		return table(e.out, "BUCKET ENDPOINT FROM SINCE", rows)
+		err := table(e.out, "BUCKET ENDPOINT FROM SINCE", rows)
+		for _, o := range a.Origins {
+			if o.Folder != nil {
+				fmt.Fprintln(e.out, o.Folder.Text())
+			}
+		}
+		return err
 	})
 	end := &cobra.Command{
 		Use: "end BUCKET", Short: "Stop reading through to a bucket's origin", Args: oneArg("bucket"), Example: "  minikv origin end photos",
 		Long: "Stop reading through to a bucket's origin. The origin keeps all of its objects.\n\n" +
 			"The command is refused while some objects exist only at the origin; copy them with minikv " +
 			"origin copy. It is also refused, with exit code 8, if the copies lack a property that " +
-			"--accept-loss does not name.",
+			"--accept-loss does not name.\n\nFrom MinIO's folder, it first copies what is left, also the readable versions of keys with accepted losses.",
 	}
 	force := end.Flags().Bool("force", false, "abandon objects that exist only at the origin, and accept every lost property")
 	accepted := addOriginLosses(end)
@@ -53,7 +60,7 @@ func newOrigin(e *env) *cobra.Command {
 	})
 	return parentCommand("origin", "Manage read-through migration from another S3 server",
 		"Manage the origins of buckets. An origin is a bucket on another S3 server, set by minikv "+
-			"import --read-through. The local bucket serves the origin's objects until they are copied.\n\n"+
+			"import --read-through, or the data folder on which the MinIO-compatible image was started. The local bucket serves the origin's objects until they are copied.\n\n"+
 			"Objects that are deleted here stay deleted, and minikv never writes to the origin. These "+
 			"commands require root credentials; admin:ServerInfo allows those that change nothing.",
 		list, newOriginCopy(e), end)
@@ -67,7 +74,8 @@ func newOriginCopy(e *env) *cobra.Command {
 			"data passes through the gateway at --endpoint. An interrupted copy continues where it " +
 			"stopped when you run the command again.\n\n" +
 			"The report lists the properties that the copies lack. Exits with 8 unless --accept-loss " +
-			"names all of them.",
+			"names all of them.\n\nFrom MinIO's folder, it copies what fits while a tenth of the disk stays free, reads the copies back, and " +
+			"prints the paths that you may then delete. It exits with 8 if more is left, and removes the origin if nothing is left or lost.",
 	}
 	accepted := addOriginLosses(c)
 	conn.add(c, e)
@@ -76,7 +84,7 @@ func newOriginCopy(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a, err := copyFromOrigin(cmd.Context(), e, cl, args[0])
+		a, err := copyFromOrigin(cmd.Context(), e, cl, args[0], *accepted...)
 		if a == nil {
 			return err
 		}
@@ -111,14 +119,31 @@ func (e originLossError) Error() string { return string(e) }
 
 // copyFromOrigin has the server copy the objects that exist only at a bucket's origin. If some
 // objects fail, it returns both the totals and an error.
-func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket string) (*ops.OriginCopied, error) {
+func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket string, accepted ...string) (*ops.OriginCopied, error) {
 	e.interrupted = "copied objects are kept; repeat the command to resume"
 	j := newJobPrinter(e)
 	defer j.end()
-	a, err := ops.Call(ctx, cl, ops.OriginCopy, &ops.OriginCopyRequest{Bucket: bucket}, func(line json.RawMessage) error {
+	q := &ops.OriginCopyRequest{Bucket: bucket}
+	if len(accepted) > 0 { // only folders need the field, and older servers refuse it
+		all, err := ops.Call(ctx, cl, ops.OriginList, &ops.None{}, nil)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(all.Origins, func(o ops.Origin) bool { return o.Folder != nil }) {
+			q.AcceptLoss = accepted
+		}
+	}
+	a, err := ops.Call(ctx, cl, ops.OriginCopy, q, func(line json.RawMessage) error {
 		var c ops.OriginCopied
 		if err := json.Unmarshal(line, &c); err != nil {
 			return err
+		}
+		switch f := c.Finding; {
+		case f == nil:
+		case f.Kind == ops.FoundRemovable:
+			return j.print(f, "may be deleted: %s", printable(errs.ShellWord(f.Name)))
+		default:
+			return j.print(f, "%s: %s/%s: %s", f.Kind, bucket, printable(f.Name), printable(f.Text))
 		}
 		j.line.Show(progress.State{What: "copying " + bucket, Done: int64(c.Objects), Unit: "objects", More: fmt.Sprintf("%s, %d failed", bytesText(c.Bytes), c.Failed)})
 		return nil
@@ -130,8 +155,15 @@ func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket strin
 	if a.OtherETags > 0 {
 		note = fmt.Sprintf("; %d have a new ETag, because the origin's cannot be computed from their data", a.OtherETags)
 	}
+	if a.Ended {
+		note = "; the bucket no longer uses MinIO's folder"
+	}
 	if err := j.print(a, "%s: %d objects copied (%s), %d failed%s", bucket, a.Objects, bytesText(a.Bytes), a.Failed, note); err != nil {
 		return nil, err
+	}
+	if a.MissingBytes > 0 {
+		err = incompleteError(fmt.Sprintf("the rest of %s needs %s more disk space. Add a disk, or delete the paths above, which ends the way back to MinIO. "+
+			"Then repeat the command. Paths are named only with fsync always", bucket, bytesText(a.MissingBytes)))
 	}
 	if a.Failed > 0 {
 		err = fmt.Errorf("%d objects of %s could not be copied; the last was %s: %s", a.Failed, bucket, printable(a.Key), a.Cause)

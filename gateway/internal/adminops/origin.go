@@ -3,6 +3,7 @@ package adminops
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +23,12 @@ func (g *Operations) originOps() []ops.Handler {
 			a := &ops.OriginListAnswer{Origins: make([]ops.Origin, len(all))}
 			for i, b := range all {
 				a.Origins[i] = ops.Origin{Bucket: b.Name, Endpoint: b.Endpoint, From: b.Bucket, Region: b.Region, SinceMs: b.SinceMs}
+				if a.Origins[i].Folder, err = g.Origins.FolderCopy(ctx, b.Name); err != nil {
+					return nil, err
+				}
 			}
+			// The worker may just have finished a bucket.
+			a.Origins = slices.DeleteFunc(a.Origins, func(o ops.Origin) bool { return o.Endpoint == "" && o.Folder == nil })
 			return a, err
 		}),
 		ops.OriginSet.Handle(g.setOrigin),
@@ -35,6 +41,15 @@ func (g *Operations) originOps() []ops.Handler {
 		}),
 		ops.OriginCopy.Handle(func(ctx context.Context, q *ops.OriginCopyRequest, tell ops.Progress) (*ops.OriginCopied, error) {
 			totals := tell.Throttled()
+			fromFolder, err := g.Origins.CopyFolder(ctx, q.Bucket, q.AcceptLoss, func(event ops.OriginCopied) error {
+				if event.Finding != nil {
+					return tell(&event)
+				}
+				return totals(&event)
+			})
+			if fromFolder != nil || err != nil {
+				return fromFolder, err
+			}
 			did, lost, err := g.Origins.CopyReporting(ctx, q.Bucket, func(c origin.Copied) error { return totals(originCopied(c, nil)) })
 			if err != nil {
 				return nil, err
@@ -117,6 +132,26 @@ func (g *Operations) noteOrigins(ctx context.Context, st *ops.StatusAnswer) {
 		return // the status already reports why the metadata cannot be read
 	}
 	for _, b := range all {
-		st.Notes = append(st.Notes, fmt.Sprintf("bucket %s reads through to %s/%s: run minikv origin copy, then minikv origin end", b.Name, b.Endpoint, b.Bucket))
+		if b.Deployment == "" {
+			st.Notes = append(st.Notes, fmt.Sprintf("bucket %s reads through to %s/%s: run minikv origin copy, then minikv origin end", b.Name, b.Endpoint, b.Bucket))
+		} else if c, err := g.Origins.FolderCopy(ctx, b.Name); err != nil {
+			st.Notes = append(st.Notes, fmt.Sprintf("the state of the copy of bucket %s from MinIO's folder is unknown: %s", b.Name, errs.Message(err)))
+		} else if c != nil {
+			noteFolderCopy(st, *c)
+		}
+	}
+	if len(st.FolderCopies) > 0 {
+		st.Notes = append(st.Notes, "a bucket that is served from MinIO's folder has no soft delete, snapshots, replication or complete backup yet, "+
+			"and quotas and lifecycle rules miss its uncopied objects")
+	}
+}
+
+func noteFolderCopy(st *ops.StatusAnswer, c ops.FolderCopy) {
+	st.FolderCopies = append(st.FolderCopies, c)
+	for _, p := range c.Problems() {
+		st.AddProblem(p)
+	}
+	if !slices.Contains(st.Reasons, c.Text()) {
+		st.Notes = append(st.Notes, c.Text())
 	}
 }

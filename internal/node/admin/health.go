@@ -37,12 +37,9 @@ func (r *report) addWithRemedy(kind ops.ProblemKind, remedy, format string, args
 // conclude stores the problems in a status, copies their messages to its Reasons, and sets its
 // Health to that of the worst problem.
 func (r *report) conclude(a *ops.StatusAnswer) {
-	a.Health, a.Reasons, a.Problems = ops.Healthy, []string{}, append([]ops.Problem{}, r.problems...)
+	a.Health, a.Reasons, a.Problems = ops.Healthy, []string{}, []ops.Problem{}
 	for _, p := range r.problems {
-		a.Reasons = append(a.Reasons, p.Message)
-		if a.Health != ops.Unavailable {
-			a.Health = p.Health
-		}
+		a.AddProblem(p)
 	}
 }
 

@@ -43,8 +43,8 @@ const pages: [codes: RegExp, path: string, label: string][] = [
 
 /** A problem's bucket and worker are named only in its message, and a note has no code. */
 function pageOf({ code = "", message }: Warning): [path: string[], label: string] | undefined {
-  const logged = /access logs of bucket ([\w.-]+)/.exec(message)?.[1];
-  if (logged) return [["buckets", logged, "settings"], `Settings of ${logged}`];
+  const named = (code.startsWith("origin-") ? /bucket ([\w.-]+)/ : /access logs of bucket ([\w.-]+)/).exec(message)?.[1];
+  if (named) return [["buckets", named, "settings"], `Settings of ${named}`];
   const bucket = /^(changes|replication|pair|delivery)-/.test(code) && /bucket ([\w.-]+)/.exec(message)?.[1];
   if (bucket) {
     const tab = code === "pair-stuck" || message.includes(" replicate/") ? "Replication" : "Notifications";
@@ -88,7 +88,7 @@ export function Health({ status }: { status: StatusAnswer }) {
           title={
             unavailable
               ? "The store is unavailable: some or all requests fail"
-              : "The store is degraded, but serves all requests"
+              : status.folder_copies ? "The store is degraded" : "The store is degraded, but serves all requests"
           }
         >
           <ul>

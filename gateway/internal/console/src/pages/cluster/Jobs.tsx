@@ -92,6 +92,7 @@ function figures({ operation, result, progress }: JobInfo): [string, string][] {
     ["Objects copied", count(o.objects)],
     ["Failed", count(o.failed)],
     ["Data copied", bytes(o.bytes)],
+    ...(o.missing_bytes ? [["Space missing for the rest", bytes(o.missing_bytes)] satisfies [string, string]] : []),
     ...(o.losses ?? []).map((l): [string, string] => [`Not copied: ${l.property}`, l.reason]),
   ];
 }

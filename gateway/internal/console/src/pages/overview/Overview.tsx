@@ -20,6 +20,7 @@ import { Charts, MissingNodes, useHistory } from "../cluster/Charts";
 import { Health } from "../cluster/Health";
 import { JobTable } from "../cluster/Jobs";
 import { MoveProgress } from "../cluster/MoveProgress";
+import { FolderCopies } from "./FolderCopies";
 import "./overview.css";
 
 const createBucket = async () => (await import("../buckets/CreateBucket")).createBucket();
@@ -154,13 +155,18 @@ export function Overview() {
           <>
             <Health status={s} />
             <Totals status={s} />
-            {s.counts?.objects === 0 && <FirstSteps bucket={buckets.data?.[0]?.Name} />}
+            {s.counts?.objects === 0 && !s.folder_copies && <FirstSteps bucket={buckets.data?.[0]?.Name} />}
           </>
         )}
       </Loaded>
       {moves && moves.moving + moves.planned > 0 && (
         <Card title="Moving data" actions={<LinkButton href={href(["rebalance"])}>Details</LinkButton>}>
           <MoveProgress moves={moves} />
+        </Card>
+      )}
+      {status.data?.folder_copies && (
+        <Card title="Copy from MinIO's folder">
+          <FolderCopies copies={status.data.folder_copies} />
         </Card>
       )}
       {copying && (

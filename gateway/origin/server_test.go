@@ -21,12 +21,12 @@ import (
 	"minikv/internal/reach"
 )
 
-// serve returns a source for the bucket "old" on a test server that runs h.
-func serve(t *testing.T, h http.HandlerFunc) *source {
+// serve returns a server for the bucket "old" on a test server that runs h.
+func serve(t *testing.T, h http.HandlerFunc) *server {
 	server := httptest.NewServer(h)
 	client := reach.New(reach.Options{Allowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
 	t.Cleanup(func() { client.Close(); server.Close() })
-	return newSource(&document{Origin: Origin{Endpoint: server.URL, Bucket: "old"}}, "", client)
+	return newServer(&document{Origin: Origin{Endpoint: server.URL, Bucket: "old"}}, "", client)
 }
 
 func etagOf(content string) string { return fmt.Sprintf(`"%x"`, md5.Sum([]byte(content))) }

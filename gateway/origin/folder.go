@@ -1,0 +1,162 @@
+package origin
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway/metadata"
+	"minikv/internal/errs"
+	"minikv/internal/miniofolder"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+	"minikv/proto/metapb"
+)
+
+// FolderOptions give a single process access to the data folder of a stopped MinIO. The paths come
+// from the command line, so no request can make the server read other files.
+type FolderOptions struct {
+	// Open opens the folder. It is called again until it succeeds.
+	Open func() (*miniofolder.Deployment, error)
+	// Admin reports the free space of the store.
+	Admin ops.Caller
+	Log   *zap.Logger
+}
+
+// folder is the state of the copy from a MinIO folder. Only the origins and the copied keys are
+// stored, so after a restart the worker surveys the rest again.
+type folder struct {
+	FolderOptions
+	space space
+
+	opening pace.Mutex
+	opened  *miniofolder.Deployment
+
+	turn      chan struct{} // a lock that allows one pass at a time
+	mu        sync.Mutex
+	interrupt context.CancelFunc         // ends the worker's turn, so that an operator need not wait for it
+	states    map[string]*ops.FolderCopy // by bucket ID
+}
+
+// UseFolder lets buckets have a MinIO folder as their origin. Call it before the Store is used.
+func (s *Store) UseFolder(o FolderOptions) {
+	s.folder = &folder{FolderOptions: o, space: space{admin: o.Admin}, turn: make(chan struct{}, 1), interrupt: func() {}, states: map[string]*ops.FolderCopy{}}
+}
+
+// deployment opens the folder. f is nil if the server was started without one.
+func (f *folder) deployment() (*miniofolder.Deployment, error) {
+	if f == nil {
+		return nil, errs.E("origin", errs.Unavailable, "the server was not started on MinIO's folder with minio server")
+	}
+	f.opening.Lock()
+	defer f.opening.Unlock()
+	if f.opened == nil {
+		d, err := f.Open()
+		if err != nil {
+			return nil, errs.WrapKind("origin", errs.Unavailable, err)
+		}
+		f.opened = d
+	}
+	return f.opened, nil
+}
+
+// SetFolder makes the bucket of the same name in MinIO's folder the origin of a bucket.
+func (s *Store) SetFolder(ctx context.Context, bucket string) error {
+	from, err := s.folder.deployment()
+	if err == nil {
+		err = metadata.RaiseLevel(ctx, s.Metadata, object.LevelImport)
+	}
+	if err != nil {
+		return err
+	}
+	d := &document{Origin: Origin{Bucket: bucket, Deployment: from.ID(), SinceMs: time.Now().UnixMilli()}}
+	d.LastWrite, _ = from.LastWrite()
+	return retryIfStale(func() error {
+		_, row, err := s.document(ctx, bucket)
+		if err != nil {
+			return err
+		}
+		return s.storeDocument(ctx, row, d)
+	})
+}
+
+// A folderBucket is the source of a bucket whose origin is a MinIO folder.
+type folderBucket struct {
+	s   *Store
+	row *metapb.BucketRow
+	doc *document
+}
+
+func (f *folderBucket) deployment() (*miniofolder.Deployment, error) {
+	d, err := f.s.folder.deployment()
+	if err == nil && d.ID() != f.doc.Deployment {
+		return nil, errs.E("origin", errs.Unavailable, "the folder belongs to the MinIO deployment %s instead of %s", d.ID(), f.doc.Deployment)
+	}
+	return d, err
+}
+
+// hasChanged reports whether MinIO may have written to the folder since it became the origin.
+func (f *folderBucket) hasChanged(d *miniofolder.Deployment) bool {
+	last, known := d.LastWrite()
+	return known && !last.Equal(f.doc.LastWrite)
+}
+
+// update changes what the status reports about the bucket, and returns a copy of the result.
+func (f *folderBucket) update(change func(*ops.FolderCopy)) ops.FolderCopy {
+	all, id := f.s.folder, string(f.row.Id)
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.states[id] == nil {
+		all.states[id] = &ops.FolderCopy{Bucket: f.row.Name, State: ops.FolderScanning}
+	}
+	change(all.states[id])
+	return *all.states[id]
+}
+
+func (f *folderBucket) state() ops.FolderCopy { return f.update(func(*ops.FolderCopy) {}) }
+
+func (f *folderBucket) setState(state string) { f.update(func(c *ops.FolderCopy) { c.State = state }) }
+
+// folderNamed reads a bucket's origin. It returns nil unless that is a MinIO folder.
+func (s *Store) folderNamed(ctx context.Context, bucket string) (*folderBucket, error) {
+	d, row, err := s.document(ctx, bucket)
+	if err != nil || d == nil || d.Deployment == "" {
+		return nil, err
+	}
+	return &folderBucket{s, row, d}, nil
+}
+
+// FolderCopy returns the state of a bucket's copy, or nil unless its origin is a MinIO folder.
+func (s *Store) FolderCopy(ctx context.Context, bucket string) (*ops.FolderCopy, error) {
+	f, err := s.folderNamed(ctx, bucket)
+	if f == nil {
+		return nil, err
+	}
+	d, err := f.deployment()
+	if err == nil {
+		_, err = d.Lookup(bucket, "-") // any lookup checks that the bucket's directory is there
+	}
+	if err != nil {
+		return &ops.FolderCopy{Bucket: bucket, State: ops.FolderUnreadable, Error: errs.Message(err)}, nil
+	}
+	c := f.state()
+	if f.hasChanged(d) {
+		c.State = ops.FolderChanged
+	}
+	recorded, _, err := s.recordedLosses(ctx, bucket)
+	c.Losses = append(unaccepted(recorded), c.Losses...)
+	return &c, err
+}
+
+// unaccepted returns the properties of the losses that are not accepted.
+func unaccepted(lost []Loss) (properties []string) {
+	for _, l := range lost {
+		if !l.Accepted {
+			properties = append(properties, l.Property)
+		}
+	}
+	return properties
+}

@@ -1,0 +1,273 @@
+package origin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"minikv/internal/errs"
+	"minikv/internal/miniofolder"
+	"minikv/internal/miniofolder/rows"
+	"minikv/internal/ops"
+)
+
+// A pass goes through one bucket of the folder. Its caller holds the folder's turn.
+type pass struct {
+	*folderBucket
+	from     *miniofolder.Deployment
+	accepted []string
+	// report gets the totals after each key. They have a Finding if there is something to name.
+	report func(ops.OriginCopied) error
+
+	mu     sync.Mutex
+	totals ops.OriginCopied
+	lost   map[string]*keyLosses // by property
+	left   size                  // what did not fit
+}
+
+// keyLosses counts the keys that have one kind of loss.
+type keyLosses struct {
+	keys        uint64
+	key, reason string // of the first one
+}
+
+var errFolderChanged = errs.E("origin", errs.Conflict, "MinIO has run on its folder since minikv took it over, or the folder was moved: "+
+	"later changes of keys that are already copied do not show")
+
+func (f *folderBucket) newPass(accepted []string, report func(ops.OriginCopied) error) (*pass, error) {
+	from, err := f.deployment()
+	return &pass{folderBucket: f, from: from, accepted: accepted, report: report, lost: map[string]*keyLosses{}}, err
+}
+
+func (p *pass) log() *zap.Logger { return p.s.folder.Log.With(zap.String("bucket", p.row.Name)) }
+
+// blocks reports whether one of the losses keeps its key in the folder.
+func (p *pass) blocks(lost []*miniofolder.Loss) bool {
+	return slices.ContainsFunc(lost, func(l *miniofolder.Loss) bool { return !slices.Contains(p.accepted, l.Property) })
+}
+
+// survey returns the size of what can be copied, and gives the status the losses that MinIO's
+// metadata reveals.
+func (p *pass) survey(ctx context.Context) (all size, err error) {
+	properties := map[string]bool{}
+	err = p.eachUncopied(ctx, func(k *miniofolder.Key) error {
+		lost := rows.Losses(k)
+		if !p.blocks(lost) {
+			all.add(sizeOf(k))
+		}
+		for _, l := range lost {
+			properties[l.Property] = true
+		}
+		return nil
+	})
+	if err == nil {
+		p.update(func(c *ops.FolderCopy) {
+			c.State, c.Keys, c.Bytes, c.Losses = ops.FolderWaiting, c.CopiedKeys+all.keys, c.CopiedBytes+all.bytes, slices.Sorted(maps.Keys(properties))
+		})
+	}
+	return all, err
+}
+
+// copyKeys copies the keys that fit.
+func (p *pass) copyKeys(ctx context.Context) error {
+	p.update(func(c *ops.FolderCopy) { c.State, c.MissingBytes = ops.FolderCopying, 0 })
+	copies, ctx := errgroup.WithContext(ctx)
+	copies.SetLimit(copiersMax)
+	visited := 0
+	err := p.eachUncopied(ctx, func(k *miniofolder.Key) error {
+		if visited++; visited%folderWalkPage == 1 && p.hasChanged(p.from) {
+			return errFolderChanged
+		}
+		if lost := rows.Losses(k); p.blocks(lost) {
+			return p.count(k, lost, false, nil)
+		}
+		release, err := p.s.folder.space.reserve(ctx, sizeOf(k), true)
+		if errs.Is(err, errs.StorageFull) {
+			p.left.add(sizeOf(k))
+			return nil
+		}
+		if err == nil {
+			copies.Go(func() error { defer release(); return p.copyKey(ctx, k) })
+		}
+		return cmp.Or(err, ctx.Err())
+	})
+	return cmp.Or(copies.Wait(), err)
+}
+
+func (p *pass) copyKey(ctx context.Context, k *miniofolder.Key) error {
+	unlock, err := p.lockKey(ctx, k.Name)
+	if err != nil {
+		return err
+	}
+	lost, written, err := p.importKey(ctx, k, p.accepted)
+	unlock()
+	switch errs.KindOf(err) {
+	case errs.SourceChanged, errs.NoSuchBucket, errs.StorageFull: // the other keys would fail too
+		return err
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return p.count(k, lost, written, err)
+}
+
+// count records and reports what has become of a key.
+func (p *pass) count(k *miniofolder.Key, lost []*miniofolder.Loss, written bool, failure error) (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if failure != nil {
+		p.totals.Failed, p.totals.Key, p.totals.Cause = p.totals.Failed+1, k.Name, errs.Plain(failure)
+		err = p.name(ops.FoundFailure, k.Name, p.totals.Cause)
+	}
+	for i, l := range lost {
+		if !slices.ContainsFunc(lost[:i], func(earlier *miniofolder.Loss) bool { return earlier.Property == l.Property }) {
+			p.lost[l.Property] = cmp.Or(p.lost[l.Property], &keyLosses{key: k.Name, reason: l.Reason})
+			p.lost[l.Property].keys++
+			err = cmp.Or(err, p.name(l.Property, k.Name, l.Reason))
+		}
+	}
+	if written {
+		bytes := sizeOf(k).bytes
+		p.totals.Objects, p.totals.Bytes = p.totals.Objects+1, p.totals.Bytes+bytes
+		p.update(func(c *ops.FolderCopy) { c.CopiedKeys, c.CopiedBytes = c.CopiedKeys+1, c.CopiedBytes+bytes })
+	}
+	return cmp.Or(err, p.report(p.totals))
+}
+
+// name reports a finding, and logs it unless it is good news.
+func (p *pass) name(kind, name, text string) error {
+	if kind != ops.FoundRemovable {
+		p.log().Warn("a key in MinIO's folder needs attention", zap.String("key", name), zap.String("kind", kind), zap.String("cause", text))
+	}
+	event := p.totals
+	event.Finding = &ops.OriginFinding{Kind: kind, Name: name, Text: text}
+	return p.report(event)
+}
+
+// run copies what fits, and reads the copies back. It removes the origin if nothing is left, and
+// either nothing is lost, or end is set and all losses are accepted.
+func (p *pass) run(ctx context.Context, end bool) (lost []Loss, err error) {
+	if err = p.copyKeys(ctx); err == nil {
+		p.totals.MissingBytes, err = p.s.folder.space.missing(ctx, p.left)
+		p.totals.MissingBytes = max(p.totals.MissingBytes, p.left.keys) // space may have come back since
+	}
+	if err == nil {
+		err = p.readBack(ctx)
+	}
+	if errors.Is(err, errFolderChanged) || err == nil && p.hasChanged(p.from) {
+		return []Loss{{Property: LostChanges, Reason: errs.Message(errFolderChanged)}}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if lost, _, err = p.s.recordedLosses(ctx, p.row.Name); err != nil {
+		return nil, err
+	}
+	ofSettings := len(lost)
+	for _, property := range slices.Sorted(maps.Keys(p.lost)) {
+		l := p.lost[property]
+		lost = append(lost, Loss{Property: property, Reason: fmt.Sprintf("%s (%q; keys in all: %d)", l.reason, l.key, l.keys)})
+	}
+	for i := range lost {
+		lost[i].Accepted = lost[i].Accepted || slices.Contains(p.accepted, lost[i].Property)
+	}
+	if p.totals.Failed+p.left.keys == 0 && (len(lost) == 0 || end && len(unaccepted(lost)) == 0) {
+		return lost, p.detach(ctx)
+	}
+	p.update(func(c *ops.FolderCopy) {
+		c.State, c.MissingBytes, c.Losses = ops.FolderHeld, p.totals.MissingBytes, unaccepted(lost[ofSettings:])
+		if p.totals.Failed > 0 {
+			c.State = ops.FolderFailing
+		} else if c.MissingBytes > 0 {
+			c.State = ops.FolderNoSpace
+		}
+	})
+	return lost, nil
+}
+
+func (p *pass) detach(ctx context.Context) error {
+	if _, err := p.s.EndAccepting(ctx, p.row.Name, true, nil); err != nil {
+		return err
+	}
+	p.totals.Ended = true
+	p.log().Info("the bucket is copied and read back, and no longer uses MinIO's folder")
+	return nil
+}
+
+// CopyFolder copies as much of a bucket from MinIO's folder as fits, and reports each loss and each
+// directory that is no longer needed. It returns nil and no error if the origin is not a folder.
+func (s *Store) CopyFolder(ctx context.Context, bucket string, accepted []string, report func(ops.OriginCopied) error) (*ops.OriginCopied, error) {
+	p, lost, err := s.passOnRequest(ctx, bucket, accepted, false, report)
+	if p == nil || err != nil {
+		return nil, err
+	}
+	for _, l := range lost {
+		p.totals.Losses = append(p.totals.Losses, ops.OriginLoss(l))
+	}
+	return &p.totals, nil
+}
+
+// endFolder is EndAccepting for a folder. It first copies what is left.
+func (s *Store) endFolder(ctx context.Context, bucket string, accepted []string) ([]Loss, error) {
+	const op = "origin.End"
+	switch p, lost, err := s.passOnRequest(ctx, bucket, accepted, true, func(ops.OriginCopied) error { return nil }); {
+	case err != nil || p == nil || p.totals.Ended:
+		return lost, err
+	case p.totals.MissingBytes > 0:
+		return nil, errs.E(op, errs.Conflict, "objects of %s are still only in MinIO's folder, and need %s more space", bucket, ops.BytesText(p.totals.MissingBytes))
+	case p.totals.Failed > 0:
+		return nil, errs.E(op, errs.Conflict, "%q could not be copied or read back: %s", p.totals.Key, p.totals.Cause)
+	default:
+		return lost, errs.E(op, errs.Conflict, "the bucket %s has losses that are not accepted", bucket)
+	}
+}
+
+// passOnRequest runs a pass for an operator. p is nil if the bucket's origin is not a folder.
+func (s *Store) passOnRequest(ctx context.Context, bucket string, accepted []string, end bool, report func(ops.OriginCopied) error) (p *pass, lost []Loss, err error) {
+	f, err := s.folderNamed(ctx, bucket)
+	if f == nil {
+		return nil, nil, err
+	}
+	if p, err = f.newPass(accepted, report); err == nil {
+		err = s.folder.takeTurn(ctx)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { <-s.folder.turn }()
+	if ended, err := p.refresh(ctx); ended || err != nil {
+		p.totals.Ended = ended
+		return p, nil, err
+	}
+	s.folder.space.forget() // the operator may just have deleted directories
+	all, err := p.survey(ctx)
+	if err == nil && end {
+		p.totals.MissingBytes, err = s.folder.space.missing(ctx, all)
+	}
+	if err == nil && p.totals.MissingBytes == 0 {
+		lost, err = p.run(ctx, end)
+	}
+	return p, lost, err
+}
+
+// refresh reads the origin again, which the worker may have removed before it gave up its turn. If
+// changes of the folder are accepted, it records their time.
+func (p *pass) refresh(ctx context.Context) (ended bool, err error) {
+	f, err := p.s.folderNamed(ctx, p.row.Name)
+	if f != nil && f.hasChanged(p.from) && slices.Contains(p.accepted, LostChanges) {
+		f.doc.LastWrite, _ = p.from.LastWrite()
+		if err := p.s.storeDocument(ctx, f.row, f.doc); err != nil {
+			return false, err
+		}
+		f, err = p.s.folderNamed(ctx, p.row.Name)
+	}
+	p.folderBucket = cmp.Or(f, p.folderBucket)
+	return f == nil && err == nil, err
+}

@@ -1,0 +1,120 @@
+package origin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/objects"
+	"minikv/internal/miniofolder"
+	"minikv/internal/miniofolder/rows"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+)
+
+// readBack reads every copy whose original is still in the folder, because the operator is about to
+// delete the originals. It names the largest directories that are no longer needed, but never the
+// bucket's own, which must exist as long as it is the origin.
+func (p *pass) readBack(ctx context.Context) error {
+	p.setState(ops.FolderVerifying)
+	_, err := p.readBackDirectory(ctx, "", p.s.folder.space.isDurable())
+	return err
+}
+
+// readBackDirectory reports whether nothing below a prefix is needed. Otherwise, if advise is set,
+// it names the entries that are not.
+func (p *pass) readBackDirectory(ctx context.Context, prefix string, advise bool) (removable bool, err error) {
+	needed, removable := map[string]bool{}, prefix != ""
+	for k, err := range p.from.List(p.doc.Bucket, miniofolder.ListOptions{Prefix: prefix, Delimiter: "/", Versions: true, Leftovers: true}) {
+		if err != nil {
+			return false, err
+		}
+		// The key a and the prefix a/ share a directory. The key comes first.
+		name, done := strings.TrimSuffix(k.Name, "/"), false
+		if k.IsPrefix {
+			done, err = p.readBackDirectory(ctx, k.Name, advise && !needed[name])
+		} else {
+			done, err = p.readBackKey(ctx, k)
+		}
+		if err != nil {
+			return false, err
+		}
+		if removable = removable && done; k.Name != prefix {
+			needed[name] = needed[name] || !done
+		}
+	}
+	if removable || !advise {
+		return removable, nil
+	}
+	if p.hasChanged(p.from) {
+		return false, errFolderChanged
+	}
+	for _, name := range slices.Sorted(maps.Keys(needed)) {
+		for _, drive := range p.from.Paths() {
+			if err == nil && !needed[name] && filepath.IsLocal(name) && filepath.Clean(name) == name {
+				err = p.name(ops.FoundRemovable, filepath.Join(drive, p.doc.Bucket, name), "")
+			}
+		}
+	}
+	return false, err
+}
+
+// readBackKey reports whether the folder has nothing of a key that the store needs.
+func (p *pass) readBackKey(ctx context.Context, k *miniofolder.Key) (done bool, err error) {
+	for _, note := range k.Notes {
+		err = cmp.Or(err, p.name(ops.FoundNote, k.Name, note))
+	}
+	if k.Leftovers > 0 {
+		err = cmp.Or(err, p.name(ops.FoundNote, k.Name, fmt.Sprintf("%d records are on too few drives to count, and are not copied", k.Leftovers)))
+	}
+	if err != nil || k.Unlisted || !isKey(k.Name) || len(k.Versions) == 0 {
+		return false, err
+	}
+	local, err := p.s.localVersion(ctx, p.row.Name, k.Name, "")
+	if err != nil {
+		return false, err
+	}
+	if local.Row == nil && !local.Known {
+		if len(p.lost) == 0 && p.totals.Failed+p.left.keys == 0 {
+			err = p.count(k, nil, false, errAppeared)
+		}
+		return false, err
+	}
+	for _, v := range k.Versions {
+		if err := p.readVersion(ctx, k.Name, idOf(v)); ctx.Err() != nil {
+			return false, ctx.Err()
+		} else if err != nil {
+			return false, p.count(k, nil, false, fmt.Errorf("its copy cannot be read: %w", err))
+		}
+	}
+	return k.Leftovers == 0 && len(rows.Losses(k)) == 0, p.report(p.totals)
+}
+
+var errAppeared = errors.New("it has appeared in the folder during the copy")
+
+// readVersion reads a local version, which verifies its checksums. Clients may have deleted it.
+func (p *pass) readVersion(ctx context.Context, key, id string) error {
+	// That service may read every object, whatever the policies say.
+	ask := objects.Ask{Who: iam.ReplicationService, Action: iam.GetObject, Bucket: object.Bucket(p.row.Name), Key: object.Key(key)}
+	_, r, err := p.s.objects.Open(ctx, ask, objects.GetRequest{Version: id, WantBody: true}, func(o *objects.Object) (off, n uint64, err error) {
+		if o.Row.GetSeal().GetKind() == object.SealedByCustomer || o.Size == 0 { // a client has replaced or deleted it
+			return 0, 0, io.EOF
+		}
+		return 0, o.Size, nil
+	})
+	if err == io.EOF {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	_, err = r.WriteTo(io.Discard)
+	return cmp.Or(err, r.Close())
+}
