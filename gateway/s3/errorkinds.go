@@ -80,7 +80,7 @@ func ErrorOf(err error) *Error {
 		return NewError(CodeInternalError, "")
 	}
 	message := ""
-	if clientKinds[kind] || object.RefusalOf(err).Lock {
+	if why := object.RefusalOf(err); clientKinds[kind] || why.Lock || why.Unfinished {
 		message = errs.Message(err)
 	}
 	return NewError(code, message)

@@ -392,6 +392,6 @@ func withSession(cmd *metapb.Command, s *session, sequence uint64) *metapb.Comma
 	return &metapb.Command{
 		Level: cmd.Level, Session: s.id, Sequence: sequence, LowestOutstanding: s.lowestOutstanding(),
 		Seed: cmd.Seed, IamRevision: cmd.IamRevision, Caller: cmd.Caller, By: cmd.By, Client: cmd.Client, Op: cmd.Op,
-		Replica: cmd.Replica,
+		Replica: cmd.Replica, Import: cmd.Import,
 	}
 }
