@@ -72,11 +72,22 @@ func (c *Client) Do(ctx context.Context, q Call, into any) error {
 			return err
 		}
 	}
+	sum := sha256.Sum256(body)
+	return c.send(ctx, q, bytes.NewReader(body), hex.EncodeToString(sum[:]), into)
+}
+
+// Stream is like Do, but sends body in place of q.Body. The signature does not cover the body, so
+// the call must protect it in another way.
+func (c *Client) Stream(ctx context.Context, q Call, body io.Reader, into any) error {
+	return c.send(ctx, q, body, sigv4.UnsignedPayload, into)
+}
+
+func (c *Client) send(ctx context.Context, q Call, body io.Reader, payloadHash string, into any) error {
 	address := c.URL + Prefix + q.Path
 	if len(q.Query) > 0 {
 		address += "?" + q.Query.Encode()
 	}
-	req, err := http.NewRequestWithContext(ctx, q.Method, address, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, q.Method, address, body)
 	if err != nil {
 		return err
 	}
@@ -85,10 +96,9 @@ func (c *Client) Do(ctx context.Context, q Call, into any) error {
 	if c.SessionToken != "" {
 		req.Header.Set("X-Amz-Security-Token", c.SessionToken)
 	}
-	sum := sha256.Sum256(body)
 	// Admin requests are signed with an empty region.
 	signer := sigv4.Signer{AccessKey: c.AccessKey, SecretKey: c.SecretKey, Service: sigv4.ServiceS3}
-	if _, err := signer.Sign(req, hex.EncodeToString(sum[:]), time.Now()); err != nil {
+	if _, err := signer.Sign(req, payloadHash, time.Now()); err != nil {
 		return err
 	}
 	a, err := c.HTTP.Do(req)

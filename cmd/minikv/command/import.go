@@ -24,18 +24,23 @@ func newImport(e *env) *cobra.Command {
 		names []string
 	)
 	c := &cobra.Command{
-		Use: "import --from URL|FOLDER", Short: "Import buckets from another S3 server or from a directory", Args: noArgs,
+		Use: "import --from URL|FOLDER...", Short: "Import buckets from another S3 server or from a directory", Args: cobra.ArbitraryArgs,
 		Example: "  export AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=...\n" +
 			"  minikv import --from https://minio.lan:9000\n" +
 			"  minikv import --from https://minio.lan:9000 --versions --follow\n" +
 			"  minikv import --from https://minio.lan:9000 --verify\n" +
 			"  minikv import --from https://minio.lan:9000 --read-through\n" +
+			"  minikv import --users --from /mnt/disk1 /mnt/disk2 /mnt/disk3 /mnt/disk4\n" +
 			"  minikv import --from /mnt/photos --bucket photos",
 		Long: "Copy buckets from another S3 server into this store, for example to migrate from MinIO. " +
 			"Bucket settings are copied, and objects keep their metadata, tags, ACLs, locks, encryption " +
 			"and ETags.\n\n" +
 			"The source can also be a directory written by minikv export. The files of any other " +
 			"directory become objects in the bucket named by --bucket.\n\n" +
+			"The data folder of a stopped MinIO server is read directly: name all its drives, or a range " +
+			"such as /mnt/disk{1...4}. All versions are copied with their IDs and times, into keys that " +
+			"this store does not have. This requires root credentials here, and MINIO_ROOT_USER, " +
+			"MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY as they were for MinIO.\n\n" +
 			"The command is incremental: each run copies only objects that are missing or have changed " +
 			"at the source. Objects that were changed in this store are kept and reported. At the end, " +
 			"both sides are compared, and the report lists every property that was not copied. Accept " +
@@ -56,14 +61,21 @@ func newImport(e *env) *cobra.Command {
 	f.BoolVar(&o.Follow, "follow", false, "keep running and copy changes continuously")
 	through := f.Bool("read-through", false, "serve objects from the source until they are copied, so that clients can switch first; "+
 		"requires root credentials, and calls the REST API at MINIKV_ENDPOINT, or else at port 5000 of --endpoint")
-	f.BoolVar(&o.Users, "users", false, "also copy users, access keys, groups and policies from a MinIO or minikv server; requires admin "+
-		"credentials there and root credentials here")
-	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+	f.BoolVar(&o.Users, "users", false, "also copy users, access keys, groups and policies from a MinIO or minikv server, or from MinIO's data folder; requires admin "+
+		"credentials on a source server and root credentials here")
+	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if o.Buckets, err = parseBucketPairs(names); err != nil {
 			return err
 		}
+		drives, err := minioDrives(&other, args)
+		if err != nil {
+			return err
+		}
+		if drives != nil {
+			return importDrives(cmd, e, &conn, drives, o)
+		}
 		if o.Users && other.folder() {
-			return usagef("--users needs a MinIO or minikv server as the source: a folder has no users")
+			return usagef("--users needs a MinIO or minikv server as the source, or MinIO's drives: such a folder has no users")
 		}
 		if *through && (other.folder() || o.Follow || o.Verify || o.DryRun || o.Versions || o.Delete || o.Overwrite || o.Prefix != "") {
 			return usagef("--read-through is for whole buckets of an S3 server, and goes with --from, --bucket, --users, --accept-loss and credentials only")
@@ -264,13 +276,18 @@ func exitOnSecondSignal(e *env) (stop func()) {
 }
 
 func runTransfer(ctx context.Context, e *env, from, to transfer.Store, o transfer.Options) error {
+	return runAndReport(ctx, e, o, func(o transfer.Options) (*transfer.Transfer, error) { return transfer.New(ctx, from, to, o) })
+}
+
+// runAndReport runs the transfer that open returns, and prints its events, progress and report.
+func runAndReport(ctx context.Context, e *env, o transfer.Options, open func(transfer.Options) (*transfer.Transfer, error)) error {
 	j := newJobPrinter(e)
 	defer j.end()
 	if o.Follow {
 		defer exitOnSecondSignal(e)()
 	}
 	o.Tell = func(ev transfer.Event) { _ = j.transferEvent(ev) }
-	t, err := transfer.New(ctx, from, to, o)
+	t, err := open(o)
 	if err != nil {
 		return storeError{err}
 	}

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"syscall"
 
-	"minikv/internal/disks"
+	"minikv/cmd/minikv/minio/env"
+"minikv/internal/disks"
 )
 
 // resolveDataDirs interprets the path arguments of "minio server", which may contain ranges such as
@@ -32,7 +33,7 @@ func (p *plan) resolveDataDirs(args []string) (string, error) {
 		if strings.Contains(arg, "://") {
 			return "", errDistributed(strings.Join(args, " "))
 		}
-		paths = append(paths, expand(arg)...)
+		paths = append(paths, env.Expand(arg)...)
 	}
 	if len(paths) == 1 {
 		return paths[0], nil
@@ -48,43 +49,6 @@ func (p *plan) resolveDataDirs(args []string) (string, error) {
 func errDistributed(given string) error {
 	return usagef("minio server: %s names several servers, but a minikv cluster is configured with --node, --cluster and "+
 		"MINIKV_CLUSTER_SECRET (docs/guides/cluster.md). On Kubernetes, use its Helm chart. For a single server, pass its directories", given)
-}
-
-// rangePattern matches MinIO's notation for a range of names: {1...4}, {01...12} and {a...f}. It
-// also matches the shell's form with two periods.
-var rangePattern = regexp.MustCompile(`\{([0-9]+|[a-z])\.{2,3}([0-9]+|[a-z])\}`)
-
-const rangeMax = 1000
-
-// expand returns all names that the ranges in s stand for. An invalid range is left as it is.
-func expand(s string) []string {
-	at := rangePattern.FindStringSubmatchIndex(s)
-	if at == nil {
-		return []string{s}
-	}
-	from, to := s[at[2]:at[3]], s[at[4]:at[5]]
-	name := func(i int) string { return string(rune(i)) }
-	first, last := int(from[0]), int(to[0])
-	if n, err := strconv.Atoi(from); err == nil {
-		width := 0
-		if from[0] == '0' {
-			width = len(from)
-		}
-		first = n
-		last, _ = strconv.Atoi(to) // A letter gives 0, which makes the range empty.
-		name = func(i int) string {
-			digits := strconv.Itoa(i)
-			return strings.Repeat("0", max(0, width-len(digits))) + digits
-		}
-	}
-	var all []string
-	for i := first; i <= last && i-first < rangeMax; i++ {
-		all = append(all, expand(s[:at[0]]+name(i)+s[at[1]:])...)
-	}
-	if all == nil {
-		return []string{s}
-	}
-	return all
 }
 
 // sameDisk reports whether all paths are on the same file system. For a path that does not exist,

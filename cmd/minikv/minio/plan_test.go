@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+"minikv/cmd/minikv/minio/env"
 )
 
 func TestExpand(t *testing.T) {
@@ -14,7 +16,7 @@ func TestExpand(t *testing.T) {
 		"/data": "/data", "/data{1...4}": "/data1 /data2 /data3 /data4", "/d{08...10}": "/d08 /d09 /d10", "/{a...c}": "/a /b /c",
 		"/{1..2}/x{1...2}": "/1/x1 /1/x2 /2/x1 /2/x2", "/{4...1}": "/{4...1}", "/{x}": "/{x}",
 	} {
-		require.Equal(t, want, strings.Join(expand(arg), " "), arg)
+		require.Equal(t, want, strings.Join(env.Expand(arg), " "), arg)
 	}
 }
 

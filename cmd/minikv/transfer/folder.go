@@ -97,8 +97,8 @@ func OpenFolder(path string) (*Folder, error) {
 	f.singleBucket = len(f.buckets) == 0
 	if f.plain = f.singleBucket; f.plain {
 		if file := f.findMinIOFile(path); file != "" {
-			return nil, fmt.Errorf("%s holds the data of a MinIO server (%s), which minikv cannot read. Its files are not the objects, and some "+
-				"have the secret keys of its users. Start MinIO on it, and run minikv import --from http://THAT-SERVER:9000", path, file)
+			return nil, fmt.Errorf("%s holds the data of a MinIO server (%s), but is not one of its drives. Its files are not the objects. "+
+				"Name the directories that have .minio.sys/format.json, and select objects with --bucket and --prefix", path, file)
 		}
 	}
 	return f, nil

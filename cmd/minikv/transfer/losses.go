@@ -11,7 +11,7 @@ import (
 // Loss describes a property that could not be copied, or that differs between the source and the
 // target.
 type Loss struct {
-	Bucket   string `json:"bucket,omitempty"` // name in the target; empty for identities
+	Bucket   string `json:"bucket,omitempty"` // name in the target; empty for the whole store
 	Property string `json:"property"`         // a name that Properties returns
 	Count    int64  `json:"count,omitempty"`  // number of affected objects or identities; 0 for a setting
 	Example  string `json:"example,omitempty"`
@@ -69,7 +69,7 @@ func (l *losses) reset() {
 
 func (r *run) accepts(property string) bool { return slices.Contains(r.Accept, property) }
 
-// losses returns the losses of all buckets and then those of identities, each in the order of the
+// losses returns the losses of all buckets and then those of the store, each in the order of the
 // properties table.
 func (r *run) losses() []Loss {
 	all := []Loss{}
@@ -88,9 +88,9 @@ func (r *run) losses() []Loss {
 		}
 	}
 	for _, p := range r.buckets() {
-		add(p.to, &p.objectLosses, &p.writeLosses, &p.settingLosses)
+		add(p.to, &p.objectLosses, &p.writeLosses, &p.settingLosses, &p.sourceLosses)
 	}
-	add("", &r.userLosses)
+	add("", &r.storeLosses, &r.userLosses)
 	return all
 }
 

@@ -131,6 +131,9 @@ func sourceID(s Store, bucket string) string {
 	if f, ok := s.(*Folder); ok {
 		return digest(f.absolutePath(bucket))
 	}
+	if d, ok := s.(*drives); ok {
+return digest(d.folder.ID() + "/" + bucket)
+}
 	address := strings.ToLower(s.String())
 	if server, ok := s.(*S3); ok && server.client.IsAWS() { // All regional endpoints of AWS share one bucket namespace.
 		address = "amazonaws.com"

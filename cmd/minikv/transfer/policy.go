@@ -109,7 +109,7 @@ func (r *run) adaptPolicy(_ context.Context, p *pair, text string) (adapted, los
 			}
 		}
 		switch from, to := isMinIO(r.from), isMinIO(r.to); {
-		case s["Effect"] != "Deny" || from == to:
+		case s["Effect"] != "Deny" || from == to || p.settingsUnread:
 		case from: // MinIO applies a bucket policy only to anonymous requests.
 			member(member(s, "Condition"), "StringEquals")["aws:PrincipalType"], edited = "Anonymous", true
 		default:
@@ -134,7 +134,7 @@ func member(parent map[string]any, name string) map[string]any {
 
 func isMinIO(s Store) bool {
 	server, ok := s.(*S3)
-	return ok && server.product() == productMinIO
+	return ok && server.product() == productMinIO || isDrives(s)
 }
 
 func (r *run) policyObstacle(p *pair, text string) string {

@@ -97,6 +97,13 @@ const (
 	propertyAccessBlock       = "public-access-block"
 	propertyPolicy            = "policy"
 	propertyBucketACL         = "bucket-acl"
+propertyChanges = "changes"
+propertyLifecycle = "lifecycle"
+propertyQuota = "quota"
+propertyUsers = "users"
+propertyExclusions = "versioning-exclusions"
+propertyBucketSettings = "bucket-settings"
+propertyServerConfig = "server-config"
 )
 
 // properties is the table of all properties that a transfer copies, compares or reports. Settings
@@ -108,7 +115,16 @@ var properties []*property
 func init() {
 	properties = []*property{
 		{name: propertyVersions, title: "older versions"},                                               // see history.go
-		{name: "changes", title: "objects that the source replaced after read-through had copied them"}, // the server detects these; see gateway/origin
+		{name: propertyChanges, title: "objects that the source replaced after read-through had copied them"}, // the server detects these; see gateway/origin
+
+// Only MinIO's data folder has these losses; see drives.go.
+{name: miniofolder.LostDamaged, title: "damaged versions"},
+{name: miniofolder.LostTiered, title: "versions on a remote tier"},
+{name: miniofolder.LostLegacyFormat, title: "versions in MinIO's format from before June 2020"},
+{name: miniofolder.LostUnsupported, title: "symbolic links, and names and metadata beyond minikv's limits"},
+{name: propertyExclusions, title: "the prefixes that are excluded from versioning"},
+{name: propertyBucketSettings, title: "all settings of a bucket"},
+{name: propertyServerConfig, title: "the server configuration"},
 
 		{name: propertyMetadata, title: "the metadata", object: &objectProperty{code: "m", value: metadataOf}},
 		{name: "mtime", title: "the metadata mtime", object: &objectProperty{code: "d", value: mtimeOf, optional: true, keepIfRemoved: true}},
@@ -168,14 +184,14 @@ func init() {
 		{name: "website", title: "the website configuration", lacks: productMinIO, setting: &setting{
 			query: "website", root: "WebsiteConfiguration",
 		}},
-		{name: "lifecycle", title: "the lifecycle rules", setting: &setting{
+		{name: propertyLifecycle, title: "the lifecycle rules", setting: &setting{
 			query: "lifecycle", root: "LifecycleConfiguration", extract: without("ExpiryUpdatedAt"), canonical: canonicalLifecycle, rules: true,
 		}},
 		{name: "default-retention", title: "the default retention of object lock", setting: &setting{
 			query: "object-lock", root: "ObjectLockConfiguration", extract: ifHasChild("Rule"), afterReadThrough: true,
 			reset: document("ObjectLockConfiguration", "<ObjectLockEnabled>Enabled</ObjectLockEnabled>"),
 		}},
-		{name: "quota", title: "the quota", lacks: productOther, setting: &setting{
+		{name: propertyQuota, title: "the quota", lacks: productOther, setting: &setting{
 			read: (*S3).readQuota, write: (*S3).writeQuota, canonical: strings.TrimSpace, afterReadThrough: true, admin: true,
 		}},
 		{name: "logging", title: "the access logging configuration", lacks: productMinIO, setting: &setting{
@@ -202,7 +218,7 @@ func init() {
 		uncopyable("metrics", "the metrics configurations", "ListMetricsConfigurationsResult", productMinikv|productMinIO),
 		uncopyable("intelligent-tiering", "the tiering configurations", "ListBucketIntelligentTieringConfigurationsOutput", productMinikv|productMinIO),
 
-		{name: "users", title: "users with their secret key, status, groups and attached policies", identity: "user"},
+		{name: propertyUsers, title: "users with their secret key, status, groups and attached policies", identity: "user"},
 		{name: "groups", title: "groups with their status and attached policies", identity: "group"},
 		{name: "iam-policies", title: "the policies of users and groups", identity: "policy"},
 		{name: "access-keys", title: "access keys with their secret, status, policy and expiration", identity: "access key"},
@@ -240,6 +256,12 @@ func Properties() (names []string) {
 	return names
 }
 
+// settingSource is a Store whose buckets have settings.
+type settingSource interface {
+	// setting returns the document of a bucket's setting, or "" if it is not set.
+	setting(ctx context.Context, bucket string, prop *property) (string, error)
+}
+
 // propertyStore is a Store that can read and update individual properties. Both S3 and Folder
 // implement it.
 type propertyStore interface {
@@ -249,8 +271,7 @@ type propertyStore interface {
 	// property must have a write function.
 	update(ctx context.Context, bucket string, prop *property, here, there *Object) error
 
-	// setting returns the document of a bucket's setting, or "" if it is not set.
-	setting(ctx context.Context, bucket string, prop *property) (string, error)
+	settingSource
 	// configure stores the document of a bucket's setting. An empty document removes the setting.
 	configure(ctx context.Context, bucket string, prop *property, document string) error
 

@@ -28,6 +28,9 @@ type Sums struct {
 	OnlyHere int64 `json:"only_here"`
 	Failed   int64 `json:"failed"`
 
+	// MissingBytes is the size of the missing keys. It is set only for MinIO's data folder.
+	MissingBytes int64 `json:"missing_bytes,omitempty"`
+
 	// changing counts the keys that changed while the pass handled them. doneBefore is
 	// Copied+Deleted+Updated at the start of the pass.
 	changing, doneBefore int64
@@ -52,6 +55,7 @@ type pair struct {
 	objectLosses  losses // found by the last pass
 	writeLosses   losses // from failed writes in the last pass that was not read-only
 	settingLosses losses
+	sourceLosses losses // found while the settings in MinIO's data folder were read
 	postponed     losses // settings that read-through writes after the objects
 
 	source string // the sourceID of the source bucket
@@ -64,6 +68,10 @@ type pair struct {
 	deferred  atomic.Bool // the last pass left work for another pass
 	// blocked is set if the last pass skipped versions because versioning is suspended in the target.
 	blocked atomic.Bool
+	// settingsUnread means that drives.cautiousSettings stands in for the source's settings.
+	settingsUnread bool
+	// unfinished means that another run has to copy keys of MinIO's data folder.
+	unfinished bool
 
 	// settingSync.updatePair derives the following fields from the settings of both buckets.
 	sourceVersions, mayHaveVersions, targetUnversioned bool
@@ -90,6 +98,21 @@ func (p *pair) updateSums(f func(*Sums)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f(&p.sums)
+}
+
+func (p *pair) count(d difference) {
+	p.updateSums(func(s *Sums) {
+		switch d {
+		case equal:
+			s.Equal++
+		case missing:
+			s.Missing++
+		case outdated:
+			s.Differ++
+		case changedByClient:
+			s.Changed++
+		}
+	})
 }
 
 // beginPass resets the counters and losses that describe a single pass.

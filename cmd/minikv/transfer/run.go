@@ -57,6 +57,7 @@ type run struct {
 	eventMu sync.Mutex
 	noted   map[string]bool // texts that emitOnce has already emitted
 
+	storeLosses losses // those that belong to no bucket, except for identities
 	userLosses  losses
 	usersSynced bool
 
@@ -134,6 +135,9 @@ func (r *run) buckets() []*pair {
 // copyAndConfirm goes through the buckets twice: once to copy, and once more to compare those that
 // had changes or differences.
 func (r *run) copyAndConfirm(ctx context.Context) error {
+	if d, ok := r.from.(*drives); ok {
+		return r.importDrives(ctx, d)
+	}
 	if r.Follow {
 		if err := r.follow(ctx); err != nil {
 			return err
@@ -255,18 +259,7 @@ func (r *run) recordOutcome(ctx context.Context, p *pair, key string, err error)
 // countDifference counts the result of comparing a key. It emits an event for a difference only in
 // a read-only pass, because a pass that writes is followed by a comparison.
 func (r *run) countDifference(p *pair, d difference, key string) {
-	p.updateSums(func(s *Sums) {
-		switch d {
-		case equal:
-			s.Equal++
-		case missing:
-			s.Missing++
-		case outdated:
-			s.Differ++
-		case changedByClient:
-			s.Changed++
-		}
-	})
+	p.count(d)
 	if d != equal && r.readOnly() {
 		r.emit(Event{Kind: string(d), Bucket: p.to, Key: key})
 	}

@@ -59,11 +59,8 @@ func (s *S3) setting(ctx context.Context, bucket string, prop *property) (text s
 		text, err = of.read(s, ctx, bucket)
 	default:
 		var doc *element
-		if doc, err = s.document(ctx, bucket, nil, of.query, of.root); err == nil && of.extract != nil {
-			doc = of.extract(doc)
-		}
-		if err == nil && doc != nil && len(doc.Children) > 0 {
-			text = doc.document()
+		if doc, err = s.document(ctx, bucket, nil, of.query, of.root); err == nil {
+text = of.textOf(doc)
 		}
 	}
 	switch code := s3client.Code(err); {
@@ -106,11 +103,16 @@ type quota struct {
 func (s *S3) readQuota(ctx context.Context, bucket string) (string, error) {
 	var q quota
 	err := s.admin(ctx, minioadmin.Call{Method: http.MethodGet, Path: "get-bucket-quota", Query: url.Values{"bucket": {bucket}}}, &q)
-	if err != nil || q.Quota+q.Size+q.Objects == 0 {
-		return "", err
+	return q.document(), err
+}
+
+// document returns the quota as the text of a setting, or "" if it limits nothing.
+func (q quota) document() string {
+	if q.Quota+q.Size+q.Objects == 0 {
+		return ""
 	}
-	text, err := json.Marshal(quota{Quota: max(q.Quota, q.Size), Objects: q.Objects, Type: "hard"})
-	return string(text), err
+	text, _ := json.Marshal(quota{Quota: max(q.Quota, q.Size), Objects: q.Objects, Type: "hard"}) // This cannot fail.
+	return string(text)
 }
 
 func (s *S3) writeQuota(ctx context.Context, bucket, text string) error {

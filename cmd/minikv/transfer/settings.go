@@ -28,7 +28,7 @@ const (
 // settings from then on.
 func (r *run) prepare(ctx context.Context, p *pair) error {
 	p.source, p.sourceLocks, p.targetLocks = sourceID(r.from, p.from), true, true
-	from, ok := r.from.(propertyStore)
+	from, ok := r.from.(settingSource)
 	to, both := r.to.(propertyStore)
 	if !ok || !both {
 		if r.readOnly() {
@@ -111,6 +111,17 @@ func (r *run) adopt(ctx context.Context, to propertyStore, p *pair) error {
 	return nil
 }
 
+// textOf returns the setting's part of the subresource's document, or "" if it has none.
+func (s *setting) textOf(doc *element) string {
+	if s.extract != nil {
+		doc = s.extract(doc)
+	}
+	if doc == nil || len(doc.Children) == 0 {
+		return ""
+	}
+	return doc.document()
+}
+
 // canonicalize returns the form of a document that is used for comparisons.
 func (s *setting) canonicalize(text string) string {
 	if s.canonical != nil && text != "" {
@@ -122,7 +133,7 @@ func (s *setting) canonicalize(text string) string {
 // syncSettings compares all settings of a bucket, writes those that it is allowed to, and reports
 // the other differences as losses.
 func (r *run) syncSettings(ctx context.Context, p *pair, when phase) error {
-	from, ok := r.from.(propertyStore)
+	from, ok := r.from.(settingSource)
 	to, both := r.to.(propertyStore)
 	if f, folder := r.from.(*Folder); !ok || !both || folder && f.plain {
 		return nil
@@ -176,7 +187,7 @@ func (s *settingSync) addLoss(reason string) { s.p.settingLosses.add(s.prop.name
 
 // sync reads the setting on both sides. It writes the source's document only if this source owns
 // the target's setting and nobody has changed it since. It reports other differences as losses.
-func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) {
+func (s *settingSync) sync(ctx context.Context, from settingSource) (err error) {
 	p, prop, of := s.p, s.prop, s.prop.setting
 	if s.want, err = from.setting(ctx, p.from, prop); isRefusal(err) {
 		s.wantUnread = true
@@ -219,6 +230,10 @@ func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) 
 		case s.when == beforeOrigin && of.afterReadThrough:
 			p.postponed.add(prop.name, "", prop.title+" is copied after the objects: repeat minikv import --read-through")
 			return nil
+		// The copies have their original times, so they could expire before the next run compares them.
+		case p.unfinished && prop.name == propertyLifecycle:
+			s.note("%s: the lifecycle rules are not set until all keys are copied or their losses are accepted", p.to)
+			return nil
 		case s.when == beforeObjects:
 			p.settled = false
 			return nil
@@ -234,6 +249,10 @@ func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) 
 	case wanted == "" && (last.Want == "" || !owned): // The source has no setting that could be lost.
 		if !s.interim && (prop.name == propertyPolicy || prop.name == propertyBucketACL) {
 			s.note("%s: %s of the target stays; the source has none", p.to, strings.TrimPrefix(prop.title, "the "))
+		}
+	case p.absent && s.DryRun && isDrives(s.from): // Report only what the real run would lose.
+		if of.obstacle != nil && of.obstacle(s.run, p, want) != "" {
+			s.addLoss(of.obstacle(s.run, p, want))
 		}
 	case p.absent:
 		s.addLoss(differsReason(prop, ""))

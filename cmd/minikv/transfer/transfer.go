@@ -9,6 +9,8 @@
 // cannot be copied is reported as a Loss. Each copy has a mark, a metadata entry that names its
 // source (mark.go), and each target bucket has a record of other writes (record.go). A later run
 // uses both to detect changes by clients, and leaves those alone.
+//
+// The data folder of a MinIO server is a third kind of source; see drives.go.
 package transfer
 
 import (

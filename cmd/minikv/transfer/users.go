@@ -49,25 +49,48 @@ func transferUsers(ctx context.Context, from, to *S3, dryRun bool) ([]Identity, 
 	if err != nil {
 		return nil, fmt.Errorf("%s does not give its users: %w", from, err)
 	}
+	taken, err := to.takeUsers(ctx, archive, rootOf(all, source.AccessKey), sourceID(from, ""), dryRun)
+	if err == nil && all.Own != nil {
+		taken = withOmissions(taken, all.Own.Omitted)
+	}
+	return taken, err
+}
+
+// takeUsers sends an archive of identities to the server.
+func (s *S3) takeUsers(ctx context.Context, archive []byte, root, source string, dryRun bool) (_ []Identity, err error) {
 	call := minioadmin.Call{Method: http.MethodPut, Path: "minikv-sync-iam", Body: archive, Query: url.Values{
-		"root": {rootOf(all, source.AccessKey)}, "source": {sourceID(from, "")}, "dry-run": {strconv.FormatBool(dryRun)},
+		"root": {root}, "source": {source}, "dry-run": {strconv.FormatBool(dryRun)},
 	}}
 	var a struct{ Taken []Identity }
-	if err = to.admin(ctx, call, &a); Status(err) == http.StatusNotImplemented && !dryRun {
+	if err = s.admin(ctx, call, &a); Status(err) == http.StatusNotImplemented && !dryRun {
 		// Older minikv releases have only this call, which creates missing identities and reports the
 		// rest.
 		call.Path = "import-iam-v2"
-		err = to.admin(ctx, call, &a)
+		err = s.admin(ctx, call, &a)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s does not take the users: %w", to, err)
-	}
-	if all.Own != nil {
-		for _, o := range all.Own.Omitted {
-			a.Taken = append(a.Taken, Identity{Kind: o.Kind, Name: o.Name, Why: o.Why})
-		}
+		return nil, fmt.Errorf("%s does not take the users: %w", s, err)
 	}
 	return a.Taken, nil
+}
+
+func withOmissions(all []Identity, omitted []minioadmin.Omission) []Identity {
+	for _, o := range omitted {
+		all = append(all, Identity{Kind: o.Kind, Name: o.Name, Why: o.Why})
+	}
+	return all
+}
+
+func (r *run) sendUsers(ctx context.Context) ([]Identity, error) {
+	if to, ok := r.to.(*S3); ok {
+		switch from := r.from.(type) {
+		case *S3:
+			return transferUsers(ctx, from, to, r.readOnly())
+		case *drives:
+			return r.drivesUsers(ctx, from, to)
+		}
+	}
+	return nil, errors.New("only servers have users")
 }
 
 // syncUsers copies or compares the identities if Options.Users is set.
@@ -75,12 +98,7 @@ func (r *run) syncUsers(ctx context.Context) error {
 	if !r.Users {
 		return nil
 	}
-	from, ok := r.from.(*S3)
-	to, both := r.to.(*S3)
-	if !ok || !both {
-		return errors.New("only servers have users")
-	}
-	all, err := transferUsers(ctx, from, to, r.readOnly())
+	all, err := r.sendUsers(ctx)
 	if err != nil {
 		return err
 	}
@@ -100,7 +118,7 @@ func (r *run) syncUsers(ctx context.Context) error {
 			continue
 		}
 		r.emitOnce(Event{Kind: "not taken", Text: what + ": " + i.Why})
-		name := "users" // This is the fallback for a kind that only a newer server knows.
+		name := propertyUsers // This is the fallback for a kind that only a newer server knows.
 		for _, prop := range properties {
 			if prop.identity == i.Kind {
 				name = prop.name

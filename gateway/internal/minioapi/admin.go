@@ -51,6 +51,10 @@ type call struct {
 	s3port.Call
 	verifier *sigv4.Verifier // accepts signatures with an empty region
 
+	// bucket and key are set only while a key is imported.
+	bucket object.Bucket
+	key object.Key
+
 	// The following fields provide a bucket's tags to policy conditions while the tags are imported.
 	tagsPending bool     // true until the tags have been parsed
 	tags        []s3.Tag // the parsed tags
@@ -107,7 +111,7 @@ var liveCalls = []string{"trace", "log"}
 
 // Calls returns the names of all calls that are implemented.
 func Calls() []string {
-	names := slices.AppendSeq(append(slices.Clone(liveCalls), setConfigCall), maps.Keys(minioCalls))
+	names := slices.AppendSeq(append(slices.Clone(liveCalls), setConfigCall, keystream.Call), maps.Keys(minioCalls))
 	return slices.AppendSeq(slices.AppendSeq(names, maps.Keys(transferCalls)), maps.Keys(remoteCalls))
 }
 
@@ -118,6 +122,9 @@ func (c *call) Handle() error {
 	name := strings.TrimPrefix(path, minioVersion)
 	if a, ok := transferCalls[name]; ok {
 		return c.serveTransferCall(name, query, a)
+	}
+	if name == keystream.Call {
+		return c.serveImportKey(query)
 	}
 	body, err := c.ReadShortBody()
 	if err != nil {

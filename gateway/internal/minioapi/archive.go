@@ -39,7 +39,7 @@ var transferCalls = map[string]transferCall{
 	"export-bucket-metadata": {http.MethodGet, (*call).exportBuckets, false},
 	"import-bucket-metadata": {http.MethodPut, (*call).importBuckets, false},
 	"minikv-sync-iam":        {http.MethodPut, (*call).syncIAM, false},
-	"minikv-kms-key":         {http.MethodGet, (*call).describeKMSKey, true},
+	"minikv-kms-key":         {"", (*call).kmsKey, true},
 	"minikv-import-record":   {"", (*call).importRecord, true},
 	"minikv-storage-rules":   {"", (*call).storageRules, true},
 }

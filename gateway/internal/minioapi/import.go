@@ -72,11 +72,15 @@ func (c *call) syncIAM(query url.Values, body []byte) error {
 	return nil
 }
 
-// describeKMSKey responds with the description of a KMS key. Clients use it to find the key's name,
-// because responses about objects contain only its ID.
-func (c *call) describeKMSKey(query url.Values, _ []byte) error {
-	ask := c.IdentityAsk(c.conditionKey, func(q any) error { return identity.FillMinIO(url.Values{"KeyId": {query.Get("id")}}, nil, q) })
-	answer, err := c.Port.Identities.Do(c.HTTP.Context(), identity.KMS, "DescribeKey", ask)
+// kmsKey responds with the description of a KMS key. Clients use it to find the key's name, because
+// responses about objects contain only its ID. A PUT creates the key.
+func (c *call) kmsKey(query url.Values, _ []byte) error {
+	action, field := "DescribeKey", "KeyId"
+	if c.HTTP.Method == http.MethodPut {
+		action, field = "CreateKey", "Name"
+	}
+	ask := c.IdentityAsk(c.conditionKey, func(q any) error { return identity.FillMinIO(url.Values{field: {query.Get("id")}}, nil, q) })
+	answer, err := c.Port.Identities.Do(c.HTTP.Context(), identity.KMS, action, ask)
 	if err != nil {
 		return request.IdentityError(err)
 	}

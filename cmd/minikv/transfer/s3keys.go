@@ -1,0 +1,102 @@
+package transfer
+
+// This file is the client of the admin call that package keystream describes.
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"minikv/gateway/minioadmin"
+	"minikv/internal/errs"
+	"minikv/internal/miniofolder/keystream"
+	"minikv/internal/object"
+	"minikv/internal/s3client"
+)
+
+// checkImportsKeys returns an error that says why the server would refuse sendKey, if it would.
+func (s *S3) checkImportsKeys(ctx context.Context) error {
+	if s.product() != productMinikv {
+		return fmt.Errorf("%s is not the S3 API of a minikv server", s)
+	}
+	err := s.admin(ctx, minioadmin.Call{Method: http.MethodGet, Path: keystream.Call}, nil)
+	switch status := Status(err); {
+	case status == http.StatusForbidden, errors.Is(err, errNoCredentials):
+		return fmt.Errorf("only root can import MinIO's data folder: %w", err)
+	case status == http.StatusNotImplemented, status == http.StatusBadRequest, status == http.StatusNotFound:
+		return fmt.Errorf("%s runs a release of minikv that cannot import MinIO's data folder: update it first", s)
+	}
+	return err
+}
+
+// keyBufferBytes is the size up to which a key's data is sent from memory, and the buffer size for
+// larger keys.
+const keyBufferBytes = 128 << 10
+
+// sendKey has the server compare a key with the versions. With store, it first stores them unless
+// it has the key. The server resumes a key, so a request that fails temporarily is repeated.
+func (s *S3) sendKey(ctx context.Context, bucket, key string, versions []object.ImportedVersion, store bool) (result keystream.Result, err error) {
+	client, err := s.Admin(ctx)
+	if err != nil {
+		return result, err
+	}
+	call, size := minioadmin.Call{Method: http.MethodPost, Path: keystream.Call}, uint64(0)
+	if store {
+		call.Method = http.MethodPut
+		for _, v := range versions {
+			size += v.Row.Size
+		}
+	}
+	err = s3client.Retry(ctx, func() error {
+		secret := keystream.Secret{SecretKey: client.SecretKey, Salt: rand.Text()}
+		call.Query = url.Values{"bucket": {bucket}, "key": {key}, "salt": {secret.Salt}}
+		write := func(w io.Writer) error { return keystream.Write(w, secret, versions, store) }
+		send := func(body io.Reader) error { return client.Stream(ctx, call, body, &result) }
+		if size > keyBufferBytes {
+			return sendWhileWriting(write, send)
+		}
+		var body bytes.Buffer
+		if err := write(&body); err != nil {
+			return s3client.Final{Err: err}
+		}
+		return send(&body)
+	})
+	if d := result.Damage; err == nil && d != nil {
+		// rows.Import blames the version that was opened last, and the request has read ahead.
+		if d.Version < uint(len(versions)) && !versions[d.Version].Row.DeleteMarker {
+			if data, err := versions[d.Version].Open(0, 0); err == nil {
+				_ = data.Close()
+			}
+		}
+		err = errs.E("", errs.BadDigest, "%s", d.Reason)
+	}
+	return result, err
+}
+
+// sendWhileWriting connects write to send. If write fails, the body ends normally and the server
+// refuses it. Its response shows that it no longer works on the key, which an abort would not.
+func sendWhileWriting(write func(io.Writer) error, send func(io.Reader) error) error {
+	r, w := io.Pipe()
+	written := make(chan error, 1)
+	go func() {
+		buffered := bufio.NewWriterSize(w, keyBufferBytes)
+		written <- cmp.Or(write(buffered), buffered.Flush(), w.Close())
+	}()
+	err := send(r)
+	_ = r.Close() // Closing a pipe never fails.
+	if cause := <-written; cause != nil && !errors.Is(cause, io.ErrClosedPipe) {
+		return s3client.Final{Err: cause}
+	}
+	return err
+}
+
+// discardKey removes the versions that a failed sendKey has left.
+func (s *S3) discardKey(ctx context.Context, bucket, key string) error {
+	return s.admin(ctx, minioadmin.Call{Method: http.MethodDelete, Path: keystream.Call, Query: url.Values{"bucket": {bucket}, "key": {key}}}, nil)
+}
