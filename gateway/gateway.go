@@ -122,6 +122,9 @@ func (g *Gateway) open(ctx context.Context) error {
 	g.startWorker(g.runWorkers)
 	g.onClose(g.deliverAuditLog())
 
+	if err := g.openMinIOFolder(ctx); err != nil {
+		return err
+	}
 	restBucket, err := g.openBuckets(ctx)
 	if err != nil {
 		return err

@@ -22,7 +22,8 @@ func (g *Gateway) objectOperations() *ObjectOperations {
 // Operations returns the admin operations that the gateway implements. Call it from Backend.Attach,
 // or later.
 func (g *Gateway) Operations() []ops.Handler {
-	return slices.Concat(g.objectOperations().Handlers(), g.replication.Operations(), g.converter.Operations())
+	return slices.Concat(g.objectOperations().Handlers(), g.replication.Operations(), g.converter.Operations(),
+		[]ops.Handler{ops.OriginLosses.Handle(g.takeoverLosses)})
 }
 
 // AddStatusNotes adds the gateway's notes, such as refused access log deliveries, to the response
@@ -31,4 +32,5 @@ func (g *Gateway) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	st.Notes = append(st.Notes, g.AccessLogs.Refusals()...)
 	st.Notes = append(st.Notes, g.converter.Notes()...)
 	g.objectOperations().AddNotes(ctx, st)
+	g.noteTakeoverLosses(ctx, st)
 }

@@ -73,6 +73,9 @@ type Options struct {
 	// background until it succeeds.
 	Provision func(*Gateway) func(context.Context) error
 
+	// MinIOFolder, if set, is taken over before any client is served.
+	MinIOFolder *MinIOFolder
+
 	RingSlots         []keyring.Slot // unlock the key ring, which encrypts stored secrets
 	RingKeyPath       string         // the path of ring.key, for log messages
 	Vault             *kms.Vault     // holds master keys; may be nil

@@ -85,6 +85,9 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 		encrypt.Kind = object.SealedByStore
 	}
 	g.Origins = origin.Over(meta, g.Ring, reach.New(opt.outbound(originIdle)))
+	if f := opt.MinIOFolder; f != nil {
+		g.Origins.UseFolder(origin.FolderOptions{Open: f.Open, Admin: backend.Operations, Log: g.log.Named("minio-folder")})
+	}
 	g.Objects = objects.New(g.Origins, backend.Volumes, objects.Options{
 		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt,
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,

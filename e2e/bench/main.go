@@ -11,6 +11,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -40,7 +41,7 @@ type options struct {
 	rounds         int
 	counts         bool
 	limits, disks  bool
-	backup         bool
+	backup, folder bool
 	profiles       string
 }
 
@@ -63,6 +64,7 @@ func main() {
 	flag.StringVar(&o.replication, "replication", "", "only measure the lag of bucket replication, for objects of these `SIZES`, such as 1KiB,1MiB")
 	flag.DurationVar(&o.replicationFor, "replication-for", 20*time.Second, "how long clients write with -replication")
 	flag.BoolVar(&o.backup, "backup", false, "only measure backups and restores, beside restic from PATH")
+	flag.BoolVar(&o.folder, "minio-folder", false, "only measure the import of MinIO's data folder and the start on it, with minio from PATH")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -142,10 +144,13 @@ func (o *options) run(ctx context.Context) error {
 		}
 		return o.compareDisks(ctx)
 	}
-	if o.replication != "" || o.backup {
+	if o.replication != "" || o.backup || o.folder {
 		of := append(o.stores, spec{name: newStore, bin: o.bin})[0]
 		if err := of.locate(); err != nil {
 			return err
+		}
+		if o.folder {
+			return measureMinIOFolder(ctx, of, o.dir, cmp.Or(o.rounds, folderRounds))
 		}
 		if o.backup {
 			return measureBackups(ctx, of, o.dir)

@@ -192,8 +192,8 @@ var deployments = []deployment{
 	{name: "a file that stands in the folder", files: map[string]string{"/data/.gitkeep": ""},
 		command: "docker-entrypoint.sh server /data", execScript: "mc mb local/app", bucket: "app"},
 
-	{name: "refused: data of MinIO", files: map[string]string{"/data/.minio.sys/format.json": "{}"},
-		command: "docker-entrypoint.sh server /data", refused: true, wantLog: "minikv import"},
+	{name: "refused: unreadable data of MinIO", files: map[string]string{"/data/.minio.sys/format.json": "{}"},
+		command: "docker-entrypoint.sh server /data", refused: true, wantLog: "cannot take over MinIO's data"},
 	{name: "refused: several servers", command: "docker-entrypoint.sh server http://minio{1...4}/data", refused: true, wantLog: "docs/guides/cluster.md"},
 	{name: "refused: a user without a password", env: "MINIO_ROOT_USER=admin", command: "docker-entrypoint.sh server /data", refused: true, wantLog: "MINIO_ROOT_PASSWORD is missing"},
 	{name: "refused: a short password", env: "MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=short", command: "docker-entrypoint.sh server /data", refused: true, wantLog: "MINIO_ROOT_PASSWORD"},

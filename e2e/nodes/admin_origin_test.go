@@ -31,6 +31,7 @@ func (x *adminSuite) origin(t *testing.T) {
 	ended := do(t, x.site, ops.OriginEnd, &ops.OriginEndRequest{Bucket: bucket, AcceptLoss: []string{loss.Property}})
 	require.Equal(t, loss.Property, only(t, ended.Losses).Property)
 	require.Empty(t, do(t, x.site, ops.OriginList, nil).Origins)
+	require.Empty(t, do(t, x.site, ops.OriginLosses, &ops.TakeoverLossesRequest{}).Losses, "the store has taken over no folder")
 
 	x.other.remove(t, "source", x.other.keys(t, "source")...)
 	x.requireContents(t, bucket, objects)

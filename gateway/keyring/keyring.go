@@ -261,7 +261,7 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 			}
 		}
 	}
-	return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: it was locked with %s; %s", describeSlots(row.Slots), remedy)
+	return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: it was locked with %s; %s", describeSlots(row.Slots, r.nameOf), remedy)
 }
 
 // unwrapAny returns the key of a row, unwrapped with the first slot that can, or nil if none can.

@@ -37,7 +37,7 @@ type KeyStatus struct {
 func (r *Ring) SlotNames() []string {
 	var names []string
 	for _, s := range r.slots {
-		names = append(names, kindName(s.kind()))
+		names = append(names, r.nameOf(s.kind()))
 	}
 	return names
 }
@@ -73,7 +73,7 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 	}
 	opens := map[uint32]bool{}
 	for _, s := range r.slots {
-		slot := SlotStatus{Name: kindName(s.kind())}
+		slot := SlotStatus{Name: r.nameOf(s.kind())}
 		if isFormer(s) {
 			slot.Name += "-old"
 		}
@@ -90,7 +90,7 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 	for _, row := range rows {
 		k := KeyStatus{Number: row.Number, CreatedMs: row.CreatedMs, Opens: opens[row.Number], Secrets: sealed[row.Number], DataKeys: data[row.Number]}
 		for _, s := range row.Slots {
-			if name := kindName(s.Kind); !slices.Contains(k.LockedBy, name) {
+			if name := r.nameOf(s.Kind); !slices.Contains(k.LockedBy, name) {
 				k.LockedBy = append(k.LockedBy, name)
 			}
 		}
@@ -177,7 +177,7 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 		keys++
 	}
 	if keys == 0 && lockedKeys > 0 {
-		return 0, errs.E(op, errs.InvalidRequest, "that secret does not unlock the key ring: it was locked with %s", describeSlots(rows[len(rows)-1].Slots))
+		return 0, errs.E(op, errs.InvalidRequest, "that secret does not unlock the key ring: it was locked with %s", describeSlots(rows[len(rows)-1].Slots, r.nameOf))
 	}
 	r.wakeTend()
 	return keys, nil

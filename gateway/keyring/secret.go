@@ -17,6 +17,25 @@ func (Secret) kind() uint32 { return kindSecret }
 // keys are wrapped for it too, so that gateways that have only the previous secret can unlock them.
 type Former struct{ Secret }
 
+// MinIOKey is the Slot of MinIO's KMS key, in a store that has taken over MinIO's data folder. It
+// is stored like a cluster secret, so Ring.Unlock accepts it too.
+type MinIOKey struct{ Secret }
+
+// MinIOKeyName is the variable that has the secret of a MinIOKey.
+const MinIOKeyName = "MINIO_KMS_SECRET_KEY"
+
+// nameOf returns the name by which the operator of this gateway knows a kind of slot.
+func (r *Ring) nameOf(kind uint32) string {
+	for _, s := range r.slots {
+		if k, ok := s.(*cachingSlot); ok && kind == kindSecret {
+			if _, ok := k.Slot.(MinIOKey); ok {
+				return MinIOKeyName
+			}
+		}
+	}
+	return kindName(kind)
+}
+
 // secretMemory is the memory in KiB that Argon2 uses to derive a key from a secret. Tests lower it.
 var secretMemory uint32 = 64 << 10
 

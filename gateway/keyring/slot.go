@@ -102,17 +102,17 @@ func unwrap(s Slot, number uint32, wrapped *metapb.RingSlot) (plain []byte, ok b
 func Lacking(rows []*metapb.RingRow, slots ...Slot) string {
 	for _, row := range rows {
 		if unwrapAny(row, slots) == nil {
-			return describeSlots(row.Slots)
+			return describeSlots(row.Slots, kindName)
 		}
 	}
 	return ""
 }
 
 // describeSlots names the kinds of secrets that a key was locked with, for an error message.
-func describeSlots(slots []*metapb.RingSlot) string {
+func describeSlots(slots []*metapb.RingSlot, nameOf func(kind uint32) string) string {
 	var by []string
 	for _, s := range slots {
-		name := "another " + kindName(s.Kind)
+		name := "another " + nameOf(s.Kind)
 		if !slices.Contains(by, name) {
 			by = append(by, name)
 		}

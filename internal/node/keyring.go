@@ -12,14 +12,16 @@ import (
 
 // ringSlots returns the ways to unlock the key ring. A cluster node uses the current and the old
 // cluster secret, if they are long enough, and ring.key if that file exists. A single process uses
-// ring.key, and creates the file when it stores its first secret.
+// ring.key, and creates the file when it stores its first secret, unless it has MinIO's KMS key.
 func (n *Node) ringSlots() []keyring.Slot {
 	file := keyring.File{Read: n.dir.RingKey, Repair: n.dir.RepairRingKey}
-	if !n.cfg.Clustered() {
+	var slots []keyring.Slot
+	if m := n.opt.MinIO; m != nil && m.KMSKey != "" {
+		slots = append(slots, keyring.MinIOKey{Secret: keyring.Secret(m.KMSKey)})
+	} else if !n.cfg.Clustered() {
 		file.Make = n.dir.MakeRingKey
 		return []keyring.Slot{file}
 	}
-	var slots []keyring.Slot
 	if len(n.cfg.ClusterSecret) >= keyring.SecretLenMin {
 		slots = append(slots, keyring.Secret(n.cfg.ClusterSecret))
 	}

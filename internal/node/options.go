@@ -32,6 +32,9 @@ type Options struct {
 	Reload  func() (*config.Config, error)
 	Reloads <-chan struct{}
 
+	// MinIO is set if the node takes the place of a MinIO server, on its data folder.
+	MinIO *MinIO
+
 	// FS is the file system of the data directories and the backup repository. Other files, such as
 	// certificates and the audit log, are always accessed through the operating system.
 	FS vfs.FS
@@ -61,6 +64,14 @@ type Options struct {
 	ownsProcess bool
 }
 
+// MinIO describes the server whose place a single process takes.
+type MinIO struct {
+	Folder gateway.MinIOFolder
+	// KMSKey is the value of MINIO_KMS_SECRET_KEY, if any. It takes the place of ring.key, so that the
+	// volume alone does not decrypt what it could not before.
+	KMSKey string
+}
+
 // Intervals are the periods of background work that cannot be changed through settings. A zero
 // value selects the default.
 type Intervals struct {
@@ -79,6 +90,9 @@ type Intervals struct {
 func (o *Options) setDefaults() error {
 	if o.Config == nil || o.Fatal == nil {
 		return errors.New("node.Open: Options.Config and Options.Fatal are required")
+	}
+	if o.MinIO != nil && o.Config.Clustered() {
+		return badSetting("a node of a cluster cannot start on MinIO's data folder; copy it into the cluster with minikv import --from")
 	}
 	if o.Log == nil {
 		o.Log = os.Stderr

@@ -28,6 +28,6 @@ func (n *Node) provision(g *gateway.Gateway) func(context.Context) error {
 	}
 	return setup.New(n.plan, setup.Store{
 		Objects: g.Objects, Identities: g.Identities, Callers: g.Callers, Root: n.accounts.Root(),
-		Region: n.cfg.Region, Log: n.log, Did: g.AuditOwnAction,
+		Region: n.cfg.Region, Log: n.log, Did: g.AuditOwnAction, KeepImportedPrivate: n.opt.MinIO != nil,
 	}).Apply
 }

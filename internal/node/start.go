@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"minikv/gateway"
+	"minikv/gateway/keyring"
 	"minikv/gateway/objects"
 	"minikv/internal/node/admin"
 	"minikv/internal/object"
@@ -42,6 +43,9 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.onClose("the gateway", func() error { n.gateway.Close(); return nil })
 	n.onClose("the jobs", n.monitor.Jobs.Close) // jobs use the gateway, so they must be closed before it
+	if n.opt.MinIO != nil && n.backend.RingTrouble(ctx) != "" {
+		n.log.Error("the key ring is locked: if the store was first started with " + keyring.MinIOKeyName + ", set it to the same value again")
+	}
 	if b := n.backend.backups; b != nil {
 		n.background("the backups", b.Run)
 	}
@@ -79,6 +83,9 @@ func (n *Node) gatewayOptions() gateway.Options {
 	}
 	opt.LDAP = c.LDAP
 	opt.LDAP.Dial = n.opt.DialOutside
+	if n.opt.MinIO != nil {
+		opt.MinIOFolder = &n.opt.MinIO.Folder
+	}
 	if c.Pprof {
 		opt.Pprof = telemetry.PprofHandler()
 	}

@@ -209,4 +209,8 @@ var (
 	ProblemRestoreUnfinished = newProblem("restore-unfinished", Unavailable,
 		"A backup from a repository is being restored into this store, which refuses clients until that is done.",
 		"[Finish the restore](../guides/backup.md#restore-a-cluster).")
+
+	ProblemTakeoverLosses = newProblem("takeover-losses", Degraded,
+		"Identities, the server configuration or whole buckets were not taken over from MinIO's folder.",
+		"`minikv origin losses` names them. Set up what you need, and accept them with its `--accept-loss`.")
 )

@@ -18,7 +18,8 @@ func minioDrives(from *otherStore, args []string) (paths []string, err error) {
 		paths = append(paths, minioenv.Expand(arg)...)
 	}
 	switch {
-	case from.folder() && slices.ContainsFunc(paths, miniofolder.IsDrive):
+	// A directory inside a drive is refused when the drives are opened.
+	case from.folder() && (slices.ContainsFunc(paths, miniofolder.IsDrive) || miniofolder.EnclosingDrive(from.where) != ""):
 		return paths, nil
 	case len(args) > 0:
 		return nil, usagef("minikv import: unknown argument %q; only the drives of a MinIO server, which have .minio.sys/format.json, can follow --from", args[0])

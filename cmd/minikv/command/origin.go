@@ -63,7 +63,7 @@ func newOrigin(e *env) *cobra.Command {
 			"import --read-through, or the data folder on which the MinIO-compatible image was started. The local bucket serves the origin's objects until they are copied.\n\n"+
 			"Objects that are deleted here stay deleted, and minikv never writes to the origin. These "+
 			"commands require root credentials; admin:ServerInfo allows those that change nothing.",
-		list, newOriginCopy(e), end)
+		list, newOriginCopy(e), end, newOriginLosses(e))
 }
 
 func newOriginCopy(e *env) *cobra.Command {

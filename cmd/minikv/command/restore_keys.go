@@ -58,7 +58,7 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	if key, err := datadir.ReadRingKey(e.files(), o.data); key != nil && err == nil {
 		slots = append(slots, keyring.File{Read: func() ([]byte, error) { return key, nil }})
 	}
-	for _, s := range []string{cfg.ClusterSecret, cfg.ClusterSecretOld} {
+	for _, s := range []string{cfg.ClusterSecret, cfg.ClusterSecretOld, os.Getenv(keyring.MinIOKeyName)} {
 		if s != "" {
 			slots = append(slots, keyring.Secret(s))
 		}

@@ -31,6 +31,7 @@ import (
 	"minikv/cmd/minikv/transfer"
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
+	"minikv/internal/node"
 	"minikv/internal/ops"
 	"minikv/internal/s3client"
 	"minikv/internal/vfs"
@@ -72,6 +73,7 @@ type env struct {
 
 	fs        vfs.FS            // see Machine
 	transport http.RoundTripper // see Machine
+	minio     *node.MinIO       // see Machine
 
 	// keysFrom names the source of the credentials, for error messages. It is empty if there are no
 	// credentials.
@@ -92,10 +94,14 @@ func (e *env) files() vfs.FS {
 // Main runs the command line with the process's standard streams and returns the exit code. SIGINT
 // and SIGTERM cancel the command.
 func Main(args []string) int {
+	return runUntilSignal(Machine{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, args)
+}
+
+func runUntilSignal(m Machine, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process
-	return Run(ctx, Machine{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, args)
+	return Run(ctx, m, args)
 }
 
 // Machine holds the standard streams, the file system and the network that a command uses. The
@@ -108,11 +114,13 @@ type Machine struct {
 	FS vfs.FS
 	// Transport, if set, carries the requests to the REST API.
 	Transport http.RoundTripper
+
+	minio *node.MinIO // see MainOnMinIOFolder
 }
 
 // Run runs a command line on a machine, and returns the exit code.
 func Run(ctx context.Context, m Machine, args []string) int {
-	e := &env{in: m.In, out: m.Out, err: m.Err, fs: m.FS, transport: m.Transport}
+	e := &env{in: m.In, out: m.Out, err: m.Err, fs: m.FS, transport: m.Transport, minio: m.minio}
 	root := newRoot(e)
 	root.SetArgs(args)
 	root.SetIn(e.in)

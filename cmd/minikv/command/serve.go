@@ -59,7 +59,7 @@ func newServe(e *env) *cobra.Command {
 		}
 		ctx, reloads := handleSIGHUP(cmd.Context())
 		err = node.Run(ctx, node.Options{
-			Config: cfg, Fatal: process.Exit, Log: e.err, Reloads: reloads,
+			Config: cfg, Fatal: process.Exit, Log: e.err, Reloads: reloads, MinIO: e.minio,
 			Reload: func() (*config.Config, error) { return config.Load(cmd.Flags(), os.Environ()) },
 		}, e.out)
 		var setting node.SettingError

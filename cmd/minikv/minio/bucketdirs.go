@@ -23,15 +23,14 @@ import (
 // such a bucket. The directory is removed once the bucket exists, because a later start would
 // otherwise recreate a deleted bucket.
 
-// minioSystemDir is the subdirectory that every MinIO data directory has.
-const minioSystemDir = ".minio.sys"
-
 const bucketDirPollInterval = time.Second
 
 // claim prepares the data directory for minikv, and returns the names of the buckets that its empty
-// subdirectories request. It returns an error if the directory holds MinIO's data or unrelated
-// files.
+// subdirectories request. It returns an error if the directory holds unrelated files.
 func (p *plan) claim() ([]string, error) {
+	if p.takeover != nil {
+		return nil, p.takeover.claim()
+	}
 	if p.disks != nil {
 		return nil, p.claimDisks()
 	}
@@ -42,11 +41,8 @@ func (p *plan) claim() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: uid %d needs read and write permission on the directory", err, os.Getuid())
 	}
-	if exists(filepath.Join(p.data, minioSystemDir)) {
-		return nil, errMinIOData(p.data)
-	}
 	buckets, others := emptyDirs(p.data)
-	if exists(filepath.Join(p.data, "minikv.json")) || len(entries) == 0 {
+	if isStore(p.data) || len(entries) == 0 {
 		return buckets, nil
 	}
 	for _, name := range others {
@@ -59,11 +55,6 @@ func (p *plan) claim() ([]string, error) {
 		}
 	}
 	return buckets, datadir.Claim(vfs.OS(), p.data, allowed)
-}
-
-func errMinIOData(path string) error {
-	return fmt.Errorf("%s holds the data of a MinIO server, which minikv cannot read. Nothing was changed. Run the old server next to "+
-		"this one, give this one an empty directory, and migrate with: minikv import --from http://OLD-SERVER:9000 (docs/guides/migrate-from-minio.md)", path)
 }
 
 // emptyDirs returns the empty subdirectories of data that are not hidden and do not belong to
@@ -92,8 +83,9 @@ func emptyDirs(data string) (buckets, others []string) {
 // watchBucketDirs polls the data directory until ctx is done, and turns each empty subdirectory
 // into a bucket.
 func (p *plan) watchBucketDirs(ctx context.Context) {
-	// Do not poll a store with several disks, because any of them may hang or be unmounted.
-	if p.disks != nil || datadir.OneOfSeveral(vfs.OS(), p.data) {
+	// Do not poll a store with several disks, because any of them may hang or be unmounted. The
+	// directories on MinIO's drives are its own, and must stay.
+	if p.takeover != nil || p.disks != nil || datadir.OneOfSeveral(vfs.OS(), p.data) {
 		return
 	}
 	// done is true for a directory that has its bucket but cannot be removed, such as a mount point.

@@ -21,11 +21,14 @@ const parityVariable = "MINIO_STORAGE_CLASS_STANDARD"
 // or if disks.shared allows it. If they share a file system only because a disk is not mounted, it
 // returns true, so that the server sees them all and refuses to start.
 func (p *plan) useAllDisks(paths []string) bool {
-	shared := p.vars.On("MINIKV_DISKS_SHARED") || strings.EqualFold(p.file["MINIKV_DISKS_SHARED"], "true")
-	if !exists(filepath.Join(paths[0], "minikv.json")) && anyUnmounted(paths) {
+	if !isStore(paths[0]) && anyUnmounted(paths) {
 		return true
 	}
-	return shared || !sameDisk(paths) || slices.ContainsFunc(paths, func(path string) bool { return datadir.OneOfSeveral(vfs.OS(), path) })
+	return p.sharesDisks() || !sameDisk(paths) || slices.ContainsFunc(paths, func(path string) bool { return datadir.OneOfSeveral(vfs.OS(), path) })
+}
+
+func (p *plan) sharesDisks() bool {
+	return p.vars.On("MINIKV_DISKS_SHARED") || strings.EqualFold(p.file["MINIKV_DISKS_SHARED"], "true")
 }
 
 // anyUnmounted reports whether one of the paths belongs on a disk that /etc/fstab lists and that is
@@ -40,15 +43,12 @@ func absolute(path string) string {
 	return abs
 }
 
-// claimDisks returns an error if one of the disks holds MinIO's data. Before the first start, it
-// creates directories such as /mnt/disk1/minio, provided that each is on its own file system.
+// claimDisks creates directories such as /mnt/disk1/minio before the first start, provided that
+// each is on its own file system.
 func (p *plan) claimDisks() error {
 	create := !anyUnmounted(p.disks)
 	for i, path := range p.disks {
-		if exists(filepath.Join(path, minioSystemDir)) {
-			return errMinIOData(path)
-		}
-		create = create && !exists(filepath.Join(path, "minikv.json")) && exists(filepath.Dir(path)) &&
+		create = create && !isStore(path) && exists(filepath.Dir(path)) &&
 			!slices.ContainsFunc(p.disks[:i], func(other string) bool { return sameDisk([]string{other, path}) })
 	}
 	for _, path := range p.disks {
@@ -66,6 +66,9 @@ func (p *plan) claimDisks() error {
 // data pieces.
 func (p *plan) translateParity() error {
 	value := p.vars[parityVariable]
+	if p.takeover != nil {
+		value = p.takeover.parityFor(len(p.disks), value)
+	}
 	if value == "" {
 		return nil
 	}

@@ -3,13 +3,12 @@ package minio
 import (
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 	"syscall"
 
 	"minikv/cmd/minikv/minio/env"
-"minikv/internal/disks"
+	"minikv/internal/disks"
 )
 
 // resolveDataDirs interprets the path arguments of "minio server", which may contain ranges such as
@@ -23,10 +22,10 @@ func (p *plan) resolveDataDirs(args []string) (string, error) {
 		return "", errDistributed(p.vars["MINIO_DISTRIBUTED_NODES"])
 	}
 	if len(args) == 0 {
+		args = []string{dataDefault}
 		if exists(dataBitnami) {
-			return dataBitnami, nil
+			args[0] = dataBitnami
 		}
-		return dataDefault, nil
 	}
 	var paths []string
 	for _, arg := range args {
@@ -34,6 +33,15 @@ func (p *plan) resolveDataDirs(args []string) (string, error) {
 			return "", errDistributed(strings.Join(args, " "))
 		}
 		paths = append(paths, env.Expand(arg)...)
+	}
+	stores, err := p.planTakeover(paths)
+	if err != nil {
+		return "", err
+	}
+	if stores != nil {
+		// The store is not on the first drive if that was missing at the first start.
+		first := max(slices.IndexFunc(stores, isStore), 0)
+		paths = slices.Concat(stores[first:], stores[:first])
 	}
 	if len(paths) == 1 {
 		return paths[0], nil

@@ -26,7 +26,8 @@ type plan struct {
 	// fromFile marks the settings that came from the configuration file. They are not put into the
 	// environment, so that SIGHUP can reload them.
 	fromFile map[string]bool
-	notes    []string // warnings to log at startup
+	notes    []string  // warnings to log at startup
+	takeover *takeover // nil unless the directories are, or were, MinIO's drives
 
 	// caDir is the directory whose CAs subdirectory has the certificates to trust when connecting to
 	// notification targets. It is empty if there is none.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-"minikv/cmd/minikv/minio/env"
+	"minikv/cmd/minikv/minio/env"
 )
 
 func TestExpand(t *testing.T) {
@@ -95,7 +95,6 @@ func TestClaimAcceptsOnlyEmptyDirectories(t *testing.T) {
 		{there: "photos/ .gitkeep lost+found/ Not_a_bucket/ b/", want: "photos"},
 		{there: "photos/a.jpg", fails: "photos"},
 		{there: "notes.txt", fails: "notes.txt"},
-		{there: ".minio.sys/x", fails: "minikv import"},
 		{there: ""},
 	} {
 		p := &plan{data: t.TempDir()}

@@ -144,5 +144,8 @@ func (p *plan) run() int {
 	for i := 1; i < len(p.disks); i++ {
 		args = append(args, "--data", p.disks[i])
 	}
+	if t := p.takeover; t != nil {
+		return command.MainOnMinIOFolder(args, t.drives, t.secrets)
+	}
 	return command.Main(args)
 }

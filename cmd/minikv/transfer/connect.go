@@ -47,8 +47,12 @@ type S3 struct {
 var ErrURL = s3client.ErrURL
 
 // OpenS3 connects to a server and finds out its region and how buckets are addressed there.
-func OpenS3(ctx context.Context, cfg S3Config) (_ *S3, err error) {
-	s := &S3{credentials: cfg.Credentials, http: s3client.NewHTTP(cfg.TLS, cfg.Connections), partSlots: make(chan struct{}, max(cfg.Connections, 1))}
+func OpenS3(ctx context.Context, cfg S3Config) (*S3, error) {
+	return openS3(ctx, cfg, s3client.NewHTTP(cfg.TLS, cfg.Connections))
+}
+
+func openS3(ctx context.Context, cfg S3Config, client *http.Client) (_ *S3, err error) {
+	s := &S3{credentials: cfg.Credentials, http: client, partSlots: make(chan struct{}, max(cfg.Connections, 1))}
 	if s.url, err = s3client.ParseURL(cfg.URL); err != nil {
 		return nil, err
 	}

@@ -13,8 +13,11 @@ import (
 	"strings"
 	"time"
 
+	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
+	"minikv/internal/miniofolder/keystream"
 	"minikv/internal/object"
+	"minikv/internal/ops"
 	"minikv/internal/pace"
 	"minikv/internal/s3client"
 )
@@ -65,8 +68,8 @@ func NewFromMinIO(ctx context.Context, folder *miniofolder.Deployment, root stri
 }
 
 func isDrives(s Store) bool {
-_, ok := s.(*drives)
-return ok
+	_, ok := s.(*drives)
+	return ok
 }
 
 func (d *drives) String() string { return strings.Join(d.folder.Paths(), " ") }
@@ -135,6 +138,9 @@ func (r *run) importDrives(ctx context.Context, d *drives) error {
 // prepareDrives creates the buckets with the settings that precede the objects, and reports what
 // else the deployment has.
 func (r *run) prepareDrives(ctx context.Context, d *drives) error {
+	for _, text := range d.folder.Notes() {
+		r.note("%s", text)
+	}
 	for _, p := range r.buckets() {
 		if err := r.prepareDrivesBucket(ctx, d, p); err != nil {
 			return fmt.Errorf("bucket %s: %w", p.to, err)

@@ -1,7 +1,10 @@
 package transfer
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/md5"
 	"errors"
 	"io"
 	"iter"
@@ -14,6 +17,7 @@ import (
 	"minikv/internal/miniofolder/keystream"
 	"minikv/internal/miniofolder/rows"
 	"minikv/internal/object"
+	"minikv/proto/metapb"
 )
 
 // passDrives copies the keys of a bucket that the target does not have, and compares the others.

@@ -132,8 +132,8 @@ func sourceID(s Store, bucket string) string {
 		return digest(f.absolutePath(bucket))
 	}
 	if d, ok := s.(*drives); ok {
-return digest(d.folder.ID() + "/" + bucket)
-}
+		return digest(d.folder.ID() + "/" + bucket)
+	}
 	address := strings.ToLower(s.String())
 	if server, ok := s.(*S3); ok && server.client.IsAWS() { // All regional endpoints of AWS share one bucket namespace.
 		address = "amazonaws.com"

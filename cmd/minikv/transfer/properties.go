@@ -3,6 +3,8 @@ package transfer
 import (
 	"context"
 	"strings"
+
+	"minikv/internal/miniofolder"
 )
 
 // property is an attribute of an object, a setting of a bucket, or a kind of identity. Each
@@ -97,13 +99,13 @@ const (
 	propertyAccessBlock       = "public-access-block"
 	propertyPolicy            = "policy"
 	propertyBucketACL         = "bucket-acl"
-propertyChanges = "changes"
-propertyLifecycle = "lifecycle"
-propertyQuota = "quota"
-propertyUsers = "users"
-propertyExclusions = "versioning-exclusions"
-propertyBucketSettings = "bucket-settings"
-propertyServerConfig = "server-config"
+	propertyChanges           = "changes"
+	propertyLifecycle         = "lifecycle"
+	propertyQuota             = "quota"
+	propertyUsers             = "users"
+	propertyExclusions        = "versioning-exclusions"
+	propertyBucketSettings    = "bucket-settings"
+	propertyServerConfig      = "server-config"
 )
 
 // properties is the table of all properties that a transfer copies, compares or reports. Settings
@@ -114,17 +116,17 @@ var properties []*property
 // table.
 func init() {
 	properties = []*property{
-		{name: propertyVersions, title: "older versions"},                                               // see history.go
+		{name: propertyVersions, title: "older versions"},                                                     // see history.go
 		{name: propertyChanges, title: "objects that the source replaced after read-through had copied them"}, // the server detects these; see gateway/origin
 
-// Only MinIO's data folder has these losses; see drives.go.
-{name: miniofolder.LostDamaged, title: "damaged versions"},
-{name: miniofolder.LostTiered, title: "versions on a remote tier"},
-{name: miniofolder.LostLegacyFormat, title: "versions in MinIO's format from before June 2020"},
-{name: miniofolder.LostUnsupported, title: "symbolic links, and names and metadata beyond minikv's limits"},
-{name: propertyExclusions, title: "the prefixes that are excluded from versioning"},
-{name: propertyBucketSettings, title: "all settings of a bucket"},
-{name: propertyServerConfig, title: "the server configuration"},
+		// Only MinIO's data folder has these losses; see drives.go.
+		{name: miniofolder.LostDamaged, title: "damaged versions"},
+		{name: miniofolder.LostTiered, title: "versions on a remote tier"},
+		{name: miniofolder.LostLegacyFormat, title: "versions in MinIO's format from before June 2020"},
+		{name: miniofolder.LostUnsupported, title: "symbolic links, and names and metadata beyond minikv's limits"},
+		{name: propertyExclusions, title: "the prefixes that are excluded from versioning"},
+		{name: propertyBucketSettings, title: "all settings of a bucket"},
+		{name: propertyServerConfig, title: "the server configuration"},
 
 		{name: propertyMetadata, title: "the metadata", object: &objectProperty{code: "m", value: metadataOf}},
 		{name: "mtime", title: "the metadata mtime", object: &objectProperty{code: "d", value: mtimeOf, optional: true, keepIfRemoved: true}},

@@ -55,7 +55,7 @@ type pair struct {
 	objectLosses  losses // found by the last pass
 	writeLosses   losses // from failed writes in the last pass that was not read-only
 	settingLosses losses
-	sourceLosses losses // found while the settings in MinIO's data folder were read
+	sourceLosses  losses // found while the settings in MinIO's data folder were read
 	postponed     losses // settings that read-through writes after the objects
 
 	source string // the sourceID of the source bucket

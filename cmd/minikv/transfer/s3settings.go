@@ -60,7 +60,7 @@ func (s *S3) setting(ctx context.Context, bucket string, prop *property) (text s
 	default:
 		var doc *element
 		if doc, err = s.document(ctx, bucket, nil, of.query, of.root); err == nil {
-text = of.textOf(doc)
+			text = of.textOf(doc)
 		}
 	}
 	switch code := s3client.Code(err); {

@@ -21,6 +21,8 @@ import (
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/minioadmin"
 	"minikv/gateway/s3"
+	"minikv/internal/miniofolder/keystream"
+	"minikv/internal/object"
 	"minikv/sigv4"
 )
 
@@ -53,7 +55,7 @@ type call struct {
 
 	// bucket and key are set only while a key is imported.
 	bucket object.Bucket
-	key object.Key
+	key    object.Key
 
 	// The following fields provide a bucket's tags to policy conditions while the tags are imported.
 	tagsPending bool     // true until the tags have been parsed

@@ -113,6 +113,10 @@ func (c *call) importKey(versions []object.ImportedVersion) (keystream.Result, e
 	switch {
 	case errs.Is(err, errs.Precondition): // The bucket has the key.
 		return keystream.Result{}, nil
+	case errs.Is(err, errs.SourceChanged):
+		err = s3.NewError(s3.CodeInvalidRequest, "The bucket reads through to an origin. Run `minikv origin end` first, or import into another bucket.")
+	case errs.Is(err, errs.Conflict): // An earlier request for the key still runs, so the client should retry.
+		err = errs.WrapKind("", errs.Unavailable, err)
 	case errs.Is(err, errs.BadDigest):
 		return keystream.Result{Damage: &keystream.Damage{Version: uint(opened), Reason: errs.Message(err)}}, nil
 	}

@@ -52,8 +52,8 @@ type Result struct {
 
 // Damage names a version whose data does not match its ETag or checksum.
 type Damage struct {
-	Version uint `json:"version"` // the position in the list
-	Reason string `json:"reason"`
+	Version uint   `json:"version"` // the position in the list
+	Reason  string `json:"reason"`
 }
 
 const (
@@ -91,7 +91,7 @@ func Write(w io.Writer, s Secret, versions []object.ImportedVersion, withData bo
 		return err
 	}
 	stream, nonce := s.stream()
-	body := stream.EncryptWriter(sio.NopCloser(w), nonce, nil)
+	body := stream.EncryptWriter(struct{ io.Writer }{w}, nonce, nil) // The wrapper keeps w open.
 	_, err = body.Write(list)
 	for _, v := range versions {
 		if err == nil && withData && v.Row.Size > 0 {

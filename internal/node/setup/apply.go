@@ -26,6 +26,9 @@ type Store struct {
 	// Did is called with each change, for the audit log. It receives either the name of a bucket, or
 	// the ARN of a user, group or policy.
 	Did func(action iam.Action, bucket, arn string)
+	// KeepImportedPrivate denies Bucket.Anonymous to the buckets that an import has created, so that
+	// MINIO_DEFAULT_BUCKETS does not open a bucket that was private in MinIO.
+	KeepImportedPrivate bool
 }
 
 // Worker applies a Plan to a Store.

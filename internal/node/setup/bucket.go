@@ -122,6 +122,10 @@ func (w *Worker) documents(ctx context.Context, b *Bucket) error {
 			}
 			continue
 		}
+		if name == "policy" && b.Anonymous != "" && w.KeepImportedPrivate && has[documents.ImportRecordName] != nil {
+			w.warnDiffers("bucket", b.Name, "it comes from MinIO, and has no anonymous access")
+			continue
+		}
 		err = w.document(ctx, b, documents.TypeOf(name), want)
 	}
 	return err

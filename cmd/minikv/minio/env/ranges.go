@@ -1,5 +1,11 @@
 package env
 
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
 // rangePattern matches MinIO's notation for a range of names: {1...4}, {01...12} and {a...f}. It
 // also matches the shell's form with two periods.
 var rangePattern = regexp.MustCompile(`\{([0-9]+|[a-z])\.{2,3}([0-9]+|[a-z])\}`)
@@ -36,4 +42,3 @@ func Expand(s string) []string {
 	}
 	return all
 }
-

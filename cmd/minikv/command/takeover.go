@@ -1,0 +1,63 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/client"
+	"minikv/cmd/minikv/transfer"
+	"minikv/gateway"
+	"minikv/internal/miniofolder"
+	"minikv/internal/node"
+	"minikv/internal/ops"
+)
+
+// MainOnMinIOFolder is like Main, but minikv serve takes the place of the MinIO server that had
+// these drives and secrets.
+func MainOnMinIOFolder(args, drives []string, secrets miniofolder.Secrets) int {
+	return runUntilSignal(Machine{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, minio: &node.MinIO{
+		KMSKey: secrets.KMSKey,
+		Folder: gateway.MinIOFolder{
+			Open:    func() (*miniofolder.Deployment, error) { return miniofolder.Open(drives, secrets) },
+			Prepare: transfer.PrepareTakeover(secrets.RootUser),
+		},
+	}}, args)
+}
+
+func newOriginLosses(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "losses", Short: "Show or accept what was not taken over from MinIO's data folder", Args: noArgs,
+		Example: "  minikv origin losses\n  minikv origin losses --accept-loss server-config",
+		Long: "Show the identities, the server configuration and the whole buckets that the MinIO-compatible image " +
+			"could not take over at its first start. The status is degraded until these losses are accepted. " +
+			"For the objects and settings of a bucket, see minikv origin copy.\n\n" +
+			"Exits with 8 if a loss is not accepted.",
+	}
+	accepted := addOriginLosses(c)
+	var left []string
+	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (*ops.TakeoverLosses, error) {
+		a, err := ops.Call(ctx, cl, ops.OriginLosses, &ops.TakeoverLossesRequest{AcceptLoss: *accepted}, nil)
+		if err == nil {
+			left = a.Unaccepted()
+		}
+		return a, err
+	}, func(a *ops.TakeoverLosses) error {
+		for _, text := range a.NotTaken {
+			fmt.Fprintln(e.out, "not taken:", printable(text))
+		}
+		for _, l := range a.Losses {
+			fmt.Fprintf(e.out, "%s: %s: %s\n", transfer.Loss{Accepted: l.Accepted}.Event().Kind, l.Property, l.Reason)
+		}
+		return nil
+	})
+	c.PostRunE = func(*cobra.Command, []string) error {
+		if left != nil {
+			return differsError{lost: left}
+		}
+		return nil
+	}
+	return c
+}

@@ -1,0 +1,64 @@
+// Package takeover lets a gateway that starts on MinIO's data folder run the code of `minikv
+// import`, which is an S3 client, before any port is open. The gateway calls a [Prepare] function
+// with a [Store], whose requests never leave the process.
+package takeover
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+
+	"minikv/internal/miniofolder"
+	"minikv/internal/ops"
+)
+
+// Prepare imports the identities, buckets and settings of a folder into a store without buckets.
+type Prepare func(context.Context, *miniofolder.Deployment, Store) (*Result, error)
+
+// Result is what a Prepare function has done.
+type Result struct {
+	Buckets map[string][]ops.OriginLoss // the buckets that were created, with their lost settings
+	ops.TakeoverLosses
+	Log []string
+}
+
+// URL is the address to use in requests to a Store. Nothing connects to it.
+const URL = "http://localhost"
+
+// Store is the handler of an S3 port, with root's credentials.
+type Store struct {
+	Handler              http.Handler
+	AccessKey, SecretKey string
+}
+
+// RoundTrip implements http.RoundTripper. It keeps the request and the response in memory.
+func (s Store) RoundTrip(sent *http.Request) (*http.Response, error) {
+	var wire bytes.Buffer
+	if err := sent.Write(&wire); err != nil {
+		return nil, err
+	}
+	received, err := http.ReadRequest(bufio.NewReader(&wire))
+	if err != nil {
+		return nil, err
+	}
+	received.RemoteAddr = "127.0.0.1:0"
+	w := &response{header: http.Header{}, status: http.StatusOK}
+	s.Handler.ServeHTTP(w, received.WithContext(sent.Context()))
+	header := http.Header{}
+	for name, values := range w.header {
+		header[http.CanonicalHeaderKey(name)] = values
+	}
+	return &http.Response{StatusCode: w.status, Header: header, ContentLength: int64(w.Len()), Body: io.NopCloser(w), Request: sent}, nil
+}
+
+// response implements http.ResponseWriter.
+type response struct {
+	bytes.Buffer
+	header http.Header
+	status int
+}
+
+func (r *response) Header() http.Header    { return r.header }
+func (r *response) WriteHeader(status int) { r.status = status }
