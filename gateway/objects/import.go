@@ -21,6 +21,9 @@ type ImportRequest struct {
 	Bucket, Key string
 	Origin      uint64                   // BucketRow.Origin; 0 if the bucket has no origin
 	Versions    []object.ImportedVersion // oldest first
+	// SplitBytes is the size above which an object without parts is stored in hidden parts of that
+	// size. Zero means object.PartBytesMax, which is also the maximum.
+	SplitBytes uint64
 }
 
 var (
@@ -44,6 +47,7 @@ var (
 //   - errs.SourceChanged if the bucket's origin is not req.Origin.
 func (o *Objects) ImportKey(ctx context.Context, req ImportRequest) error {
 	const op = "objects.ImportKey"
+	req.SplitBytes = cmp.Or(req.SplitBytes, object.PartBytesMax)
 	list, err := checkImport(&req)
 	if err == nil {
 		err = o.raiseLevel(ctx, object.LevelImport)

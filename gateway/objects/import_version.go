@@ -18,10 +18,6 @@ import (
 // importAbortTimeout limits the attempt to abort the upload of a failed import, also at shutdown.
 const importAbortTimeout = 5 * time.Second
 
-// splitBytes is the size above which an imported object without parts is stored in parts of that
-// size. Tests lower it.
-var splitBytes uint64 = object.PartBytesMax
-
 // importer is the initiator that listings show for the uploads of imports.
 var importer = &metapb.Principal{Id: "minikv-import", Name: "minikv-import"}
 
@@ -50,7 +46,7 @@ func (k *keyImport) writeVersion(ctx context.Context) (err error) {
 	}
 	sum := DigestChecksum(row.Checksum)
 	v.place.Etag, v.place.EtagParts, v.place.Checksum, v.algorithm = row.Etag, row.EtagParts, ProtoChecksum(sum), orDefault(sum.Algorithm)
-	v.place.Split = len(v.Parts) == 0 && row.Size > splitBytes
+	v.place.Split = len(v.Parts) == 0 && row.Size > v.SplitBytes
 	if v.cipher, err = v.chooseCipher(ctx); err != nil {
 		return err
 	}
@@ -155,8 +151,8 @@ func (v *versionImport) completeUpload(ctx context.Context, id []byte) (err erro
 	if v.place.Split {
 		whole = digest.NewHasher(digest.Options{MD5: true, Checksums: digest.SetOf(v.algorithm)})
 		defer whole.Release()
-		for off := uint64(0); off < v.Row.Size; off += splitBytes {
-			parts = append(parts, &metapb.PartRow{Number: uint32(len(parts) + 1), Offset: off, Size: min(splitBytes, v.Row.Size-off)})
+		for off := uint64(0); off < v.Row.Size; off += v.SplitBytes {
+			parts = append(parts, &metapb.PartRow{Number: uint32(len(parts) + 1), Offset: off, Size: min(v.SplitBytes, v.Row.Size-off)})
 		}
 	}
 	done, sums := make([]*metapb.CompletePart, len(parts)), make([]digest.Sums, len(parts))

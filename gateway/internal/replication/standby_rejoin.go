@@ -40,6 +40,9 @@ type rejoin struct {
 	// delivered is the stamp (log position) up to which the new primary has received all changes of
 	// this site's term. It is nil if that is unknown.
 	delivered []byte
+	// imported has the keys whose import ended after that stamp. Their older versions were not sent
+	// either, although they may have earlier stamps.
+	imported map[string]bool
 
 	key        string // key of the last examined version
 	superseded bool   // true if the new primary has written a newer version of key
@@ -98,6 +101,9 @@ func (r *rejoin) run(ctx context.Context) error {
 	own, state := r.State(), w.GetReplication()
 	if r.wasCompletePrimary() && r.peerState.Term == own.Term+1 && !r.peerState.Partial && !object.Walking(w) && !object.NeedsWalk(w) && state.GetParked()+state.GetSkipped() == 0 {
 		r.delivered = object.PositionStamp(w.Position)
+		if err := r.findUnsentImports(ctx, w); err != nil {
+			return err
+		}
 	}
 	reported := time.Now()
 	err = sites.Merge(object.WithCaller(ctx, nil), r.Local, r.peer, sites.Range{}, func(v sites.Version) (bool, error) {
@@ -128,6 +134,28 @@ func (r *rejoin) run(ctx context.Context) error {
 	return nil
 }
 
+// unsentImportsMax bounds rejoin.imported. Beyond it, no version counts as certainly delivered.
+const unsentImportsMax = 100_000
+
+// findUnsentImports fills r.imported from the changes that the worker w has not sent.
+func (r *rejoin) findUnsentImports(ctx context.Context, w *metapb.WorkerRow) error {
+	r.imported = map[string]bool{}
+	for q := (&metapb.ChangesQuery{BucketId: r.Row.Id, Worker: w.Name, Limit: pageSize}); len(r.imported) < unsentImportsMax; {
+		a, err := r.read(ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: q}})
+		if len(a.GetChanges().GetChanges()) == 0 {
+			return err
+		}
+		for _, c := range a.GetChanges().Changes {
+			q.After = c.Number
+			if c.OlderVersions > 0 {
+				r.imported[c.Key] = true
+			}
+		}
+	}
+	r.delivered = nil
+	return nil
+}
+
 // wasCompletePrimary reports whether this site was the primary of its term, and had all versions
 // that earlier primaries had delivered.
 func (r *rejoin) wasCompletePrimary() bool {
@@ -152,7 +180,7 @@ func (r *rejoin) lostWriteKind(v sites.Version) string {
 		if r.wasCompletePrimary() && object.TermOf(pairing.LastChange(v.There)) <= r.State().Term {
 			return ops.LostDeleteVersion
 		}
-	case r.wasDelivered(v.Here) && !reused:
+	case r.wasDelivered(v.Here) && !reused && !r.imported[v.Key]:
 	case (v.There == nil || reused) && v.Here.DeleteMarker:
 		return ops.LostDelete
 	case v.There == nil || reused:
