@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -97,7 +98,7 @@ func (g *Gateway) takeOver(ctx context.Context, interrupted bool) (r takeoverRec
 		return r, err
 	}
 	r.Deployment = folder.ID()
-	if err := g.writeTakeover(ctx, r); err != nil {
+	if err := cmp.Or(g.writeTakeover(ctx, r), g.Origins.AcceptFolderChanges(ctx)); err != nil {
 		return r, err
 	}
 	// This server has no listener, and none of the port's rate limits, logs and domains.
@@ -183,7 +184,18 @@ func (g *Gateway) takeoverLosses(ctx context.Context, q *ops.TakeoverLossesReque
 	if err == nil && len(r.Unaccepted()) < before {
 		err = g.writeTakeover(ctx, r)
 	}
+	if err == nil && slices.Contains(q.AcceptLoss, origin.LostChanges) {
+		err = g.Origins.AcceptFolderChanges(ctx)
+	}
+	g.addFolderChanges(ctx, &r)
 	return &r.TakeoverLosses, err
+}
+
+// addFolderChanges adds the one loss that can arise after the takeover, and is not stored.
+func (g *Gateway) addFolderChanges(ctx context.Context, r *takeoverRecord) {
+	if err := g.Origins.CheckFolderUnchanged(ctx); err == origin.ErrFolderChanged {
+		r.Losses = append(r.Losses, ops.OriginLoss{Property: origin.LostChanges, Reason: errs.Message(err)})
+	}
 }
 
 // takeoverReadMax limits how long the status waits for the record.
@@ -196,6 +208,7 @@ func (g *Gateway) noteTakeoverLosses(ctx context.Context, st *ops.StatusAnswer) 
 	ctx, cancel := context.WithTimeout(ctx, takeoverReadMax)
 	defer cancel()
 	r, _ := g.readTakeover(ctx) // The status reports by itself if the metadata is unavailable.
+	g.addFolderChanges(ctx, &r)
 	if names := strings.Join(r.Unaccepted(), ","); names != "" {
 		st.AddProblem(ops.Problem{
 			Code: ops.ProblemTakeoverLosses.Code, Health: ops.ProblemTakeoverLosses.Health,

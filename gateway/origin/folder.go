@@ -63,6 +63,14 @@ func (f *folder) deployment() (*miniofolder.Deployment, error) {
 	return f.opened, nil
 }
 
+func (f *folder) close() {
+	f.opening.Lock()
+	defer f.opening.Unlock()
+	if f.opened != nil {
+		_ = f.opened.Close() // nothing was written
+	}
+}
+
 // SetFolder makes the bucket of the same name in MinIO's folder the origin of a bucket.
 func (s *Store) SetFolder(ctx context.Context, bucket string) error {
 	from, err := s.folder.deployment()
@@ -73,7 +81,6 @@ func (s *Store) SetFolder(ctx context.Context, bucket string) error {
 		return err
 	}
 	d := &document{Origin: Origin{Bucket: bucket, Deployment: from.ID(), SinceMs: time.Now().UnixMilli()}}
-	d.LastWrite, _ = from.LastWrite()
 	return retryIfStale(func() error {
 		_, row, err := s.document(ctx, bucket)
 		if err != nil {
@@ -96,12 +103,6 @@ func (f *folderBucket) deployment() (*miniofolder.Deployment, error) {
 		return nil, errs.E("origin", errs.Unavailable, "the folder belongs to the MinIO deployment %s instead of %s", d.ID(), f.doc.Deployment)
 	}
 	return d, err
-}
-
-// hasChanged reports whether MinIO may have written to the folder since it became the origin.
-func (f *folderBucket) hasChanged(d *miniofolder.Deployment) bool {
-	last, known := d.LastWrite()
-	return known && !last.Equal(f.doc.LastWrite)
 }
 
 // update changes what the status reports about the bucket, and returns a copy of the result.
@@ -143,7 +144,7 @@ func (s *Store) FolderCopy(ctx context.Context, bucket string) (*ops.FolderCopy,
 		return &ops.FolderCopy{Bucket: bucket, State: ops.FolderUnreadable, Error: errs.Message(err)}, nil
 	}
 	c := f.state()
-	if f.hasChanged(d) {
+	if s.CheckFolderUnchanged(ctx) == ErrFolderChanged {
 		c.State = ops.FolderChanged
 	}
 	recorded, _, err := s.recordedLosses(ctx, bucket)

@@ -3,7 +3,6 @@ package origin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,9 +36,6 @@ type keyLosses struct {
 	keys        uint64
 	key, reason string // of the first one
 }
-
-var errFolderChanged = errs.E("origin", errs.Conflict, "MinIO has run on its folder since minikv took it over, or the folder was moved: "+
-	"later changes of keys that are already copied do not show")
 
 func (f *folderBucket) newPass(accepted []string, report func(ops.OriginCopied) error) (*pass, error) {
 	from, err := f.deployment()
@@ -82,8 +78,10 @@ func (p *pass) copyKeys(ctx context.Context) error {
 	copies.SetLimit(copiersMax)
 	visited := 0
 	err := p.eachUncopied(ctx, func(k *miniofolder.Key) error {
-		if visited++; visited%folderWalkPage == 1 && p.hasChanged(p.from) {
-			return errFolderChanged
+		if visited++; visited%folderWalkPage == 1 {
+			if err := p.s.CheckFolderUnchanged(ctx); err != nil {
+				return err
+			}
 		}
 		if lost := rows.Losses(k); p.blocks(lost) {
 			return p.count(k, lost, false, nil)
@@ -161,8 +159,8 @@ func (p *pass) run(ctx context.Context, end bool) (lost []Loss, err error) {
 	if err == nil {
 		err = p.readBack(ctx)
 	}
-	if errors.Is(err, errFolderChanged) || err == nil && p.hasChanged(p.from) {
-		return []Loss{{Property: LostChanges, Reason: errs.Message(errFolderChanged)}}, nil
+	if err = cmp.Or(err, p.s.CheckFolderUnchanged(ctx)); err == ErrFolderChanged {
+		return []Loss{{Property: LostChanges, Reason: errs.Message(err)}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -242,8 +240,14 @@ func (s *Store) passOnRequest(ctx context.Context, bucket string, accepted []str
 		return nil, nil, err
 	}
 	defer func() { <-s.folder.turn }()
-	if ended, err := p.refresh(ctx); ended || err != nil {
-		p.totals.Ended = ended
+	if slices.Contains(accepted, LostChanges) {
+		if err := s.AcceptFolderChanges(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
+	// The worker may have finished the bucket before it gave up its turn.
+	if p.folderBucket, err = s.folderNamed(ctx, bucket); p.folderBucket == nil {
+		p.totals.Ended = err == nil
 		return p, nil, err
 	}
 	s.folder.space.forget() // the operator may just have deleted directories
@@ -255,19 +259,4 @@ func (s *Store) passOnRequest(ctx context.Context, bucket string, accepted []str
 		lost, err = p.run(ctx, end)
 	}
 	return p, lost, err
-}
-
-// refresh reads the origin again, which the worker may have removed before it gave up its turn. If
-// changes of the folder are accepted, it records their time.
-func (p *pass) refresh(ctx context.Context) (ended bool, err error) {
-	f, err := p.s.folderNamed(ctx, p.row.Name)
-	if f != nil && f.hasChanged(p.from) && slices.Contains(p.accepted, LostChanges) {
-		f.doc.LastWrite, _ = p.from.LastWrite()
-		if err := p.s.storeDocument(ctx, f.row, f.doc); err != nil {
-			return false, err
-		}
-		f, err = p.s.folderNamed(ctx, p.row.Name)
-	}
-	p.folderBucket = cmp.Or(f, p.folderBucket)
-	return f == nil && err == nil, err
 }

@@ -53,9 +53,7 @@ func (p *pass) readBackDirectory(ctx context.Context, prefix string, advise bool
 	if removable || !advise {
 		return removable, nil
 	}
-	if p.hasChanged(p.from) {
-		return false, errFolderChanged
-	}
+	err = p.s.CheckFolderUnchanged(ctx)
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		for _, drive := range p.from.Paths() {
 			if err == nil && !needed[name] && filepath.IsLocal(name) && filepath.Clean(name) == name {

@@ -34,8 +34,15 @@ type folderJob struct {
 // starts only on a bucket that fits as a whole.
 func (s *Store) RunFolderCopy(ctx context.Context) {
 	jobs := map[string]*folderJob{}
-	for listed := false; s.folder != nil && ctx.Err() == nil; _ = pace.Sleep(ctx, folderPollEvery) {
+	for listed, changed := false, false; s.folder != nil && ctx.Err() == nil; _ = pace.Sleep(ctx, folderPollEvery) {
 		if listed && !s.anyOrigin.Load() {
+			continue
+		}
+		warned := changed
+		if changed = s.CheckFolderUnchanged(ctx) == ErrFolderChanged; changed {
+			if !warned {
+				s.folder.Log.Warn("nothing is copied until the loss changes is accepted; see minikv status", zap.Error(ErrFolderChanged))
+			}
 			continue
 		}
 		select {
@@ -104,11 +111,7 @@ func (j *folderJob) prepare(ctx context.Context, f *folderBucket) (err error) {
 		}
 		return nil
 	})
-	switch copied := f.state().CopiedKeys; {
-	case err != nil:
-	case f.hasChanged(j.from):
-		err = errFolderChanged
-	case !j.surveyed || copied != j.copied:
+	if copied := f.state().CopiedKeys; err == nil && (!j.surveyed || copied != j.copied) {
 		j.size, err = j.survey(ctx)
 		j.surveyed, j.copied = err == nil, copied
 	}

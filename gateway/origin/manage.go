@@ -33,8 +33,6 @@ type Origin struct {
 type document struct {
 	Origin
 	Secret []byte `json:"secret,omitempty"` // the secret key, encrypted by the key ring
-	// LastWrite is the time that changes when MinIO runs on its folder.
-	LastWrite time.Time `json:"last_write,omitzero"`
 }
 
 // secretPurpose returns the key ring's purpose string for an origin's secret key, which binds the

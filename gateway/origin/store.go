@@ -55,6 +55,9 @@ func (s *Store) Close() {
 	s.cancel()
 	s.wg.Wait()
 	s.http.Close()
+	if s.folder != nil {
+		s.folder.close()
+	}
 }
 
 // rememberBucket updates the cache of buckets with an origin from a bucket row that was just read.
