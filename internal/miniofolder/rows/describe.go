@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"minikv/gateway/objects"
@@ -39,6 +40,9 @@ func Describe(v *miniofolder.Version) (object.ImportedVersion, *miniofolder.Loss
 		out.Parts, offset = append(out.Parts, part), offset+part.Size
 	}
 	err := setHeaders(row, v.Header)
+	if slices.ContainsFunc(v.Parts, func(p miniofolder.Part) bool { return p.Size > object.PartBytesMax }) {
+		err = fmt.Errorf("a part has more than %d GiB", object.PartBytesMax>>30)
+	}
 	if !valid {
 		err = fmt.Errorf("the ETag %q does not have the form of an MD5", v.ETag)
 	}
