@@ -14,6 +14,7 @@ import (
 
 	"minikv/gateway/iam"
 	"minikv/gateway/metadata"
+	"minikv/gateway/objects"
 	"minikv/gateway/origin"
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
@@ -149,7 +150,7 @@ func (g *Gateway) beginWithoutBuckets(ctx context.Context, interrupted bool) err
 				return err
 			}
 		}
-		permit, err := g.Objects.Allow(ctx, serviceAsk(iam.DeleteBucket, b.Name))
+		permit, err := g.Objects.Allow(ctx, objects.Ask{Who: g.opt.Accounts.Root(), Action: iam.DeleteBucket, Bucket: object.Bucket(b.Name)})
 		if err == nil {
 			err = g.Objects.DeleteBucket(ctx, permit)
 		}

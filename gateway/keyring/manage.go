@@ -148,7 +148,7 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 		return 0, errs.E(op, errs.InvalidRequest, "cannot re-encrypt the key ring: %s", noSlotRemedy)
 	}
 	by = strings.TrimSpace(by)
-	former := []Slot{Secret(by)}
+	former := []Slot{MinIOKey(by), Secret(by)}
 	if key, err := hex.DecodeString(by); err == nil && len(key) == keyLen {
 		former = append(former, File{Read: func() ([]byte, error) { return key, nil }})
 	}

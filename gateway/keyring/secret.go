@@ -1,9 +1,11 @@
 package keyring
 
 import (
+	"crypto/hkdf"
 	"crypto/sha256"
 	"runtime/debug"
 	"slices"
+	"strings"
 
 	"golang.org/x/crypto/argon2"
 )
@@ -18,8 +20,15 @@ func (Secret) kind() uint32 { return kindSecret }
 type Former struct{ Secret }
 
 // MinIOKey is the Slot of MinIO's KMS key, in a store that has taken over MinIO's data folder. It
-// is stored like a cluster secret, so Ring.Unlock accepts it too.
-type MinIOKey struct{ Secret }
+// is stored as the same kind as a cluster secret.
+type MinIOKey string
+
+func (MinIOKey) kind() uint32 { return kindSecret }
+
+// key needs no Argon2, which would delay every start, because MinIO's key has 256 random bits.
+func (k MinIOKey) key(salt []byte, _ bool) ([]byte, error) {
+	return hkdf.Key(sha256.New, []byte(strings.TrimSpace(string(k))), salt, "minikv key ring", keyLen)
+}
 
 // MinIOKeyName is the variable that has the secret of a MinIOKey.
 const MinIOKeyName = "MINIO_KMS_SECRET_KEY"

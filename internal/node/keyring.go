@@ -17,7 +17,7 @@ func (n *Node) ringSlots() []keyring.Slot {
 	file := keyring.File{Read: n.dir.RingKey, Repair: n.dir.RepairRingKey}
 	var slots []keyring.Slot
 	if m := n.opt.MinIO; m != nil && m.KMSKey != "" {
-		slots = append(slots, keyring.MinIOKey{Secret: keyring.Secret(m.KMSKey)})
+		slots = append(slots, keyring.MinIOKey(m.KMSKey))
 	} else if !n.cfg.Clustered() {
 		file.Make = n.dir.MakeRingKey
 		return []keyring.Slot{file}

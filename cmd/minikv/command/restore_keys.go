@@ -58,10 +58,13 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	if key, err := datadir.ReadRingKey(e.files(), o.data); key != nil && err == nil {
 		slots = append(slots, keyring.File{Read: func() ([]byte, error) { return key, nil }})
 	}
-	for _, s := range []string{cfg.ClusterSecret, cfg.ClusterSecretOld, os.Getenv(keyring.MinIOKeyName)} {
+	for _, s := range []string{cfg.ClusterSecret, cfg.ClusterSecretOld} {
 		if s != "" {
 			slots = append(slots, keyring.Secret(s))
 		}
+	}
+	if key := os.Getenv(keyring.MinIOKeyName); key != "" {
+		slots = append(slots, keyring.MinIOKey(key))
 	}
 	if by := keyring.Lacking(ring, slots...); by != "" {
 		lacks = append(lacks, fmt.Sprintf("stored access keys and encrypted objects cannot be decrypted here yet: they were locked with %s. Copy the previous ring.key to %s, "+

@@ -128,7 +128,7 @@ const versionsPage = 1000
 
 // storedVersions returns at most limit versions of the call's key, newest first.
 func (c *call) storedVersions(limit int) (rows []*metapb.ObjectRow, err error) {
-	ask := objects.Ask{Who: iam.Service, Action: iam.ListBucketVersions, Bucket: c.bucket}
+	ask := c.ask(iam.ListBucketVersions, c.bucket)
 	for q := (&metapb.ListVersionsQuery{Prefix: string(c.key)}); len(rows) < limit; {
 		q.Limit = uint32(min(limit-len(rows), versionsPage))
 		page, err := c.Port.Objects.ListVersions(c.HTTP.Context(), ask, q)
