@@ -29,6 +29,7 @@ var sources = map[string]string{
 	"haproxy":        "apt install haproxy",
 	"mc":             "conda-forge's minio-client",
 	"minio":          "conda-forge's minio-server",
+	"minio-2023":     "conda-forge's minio-server=2023.08.23, linked under this name",
 	"btrfs":          "apt install btrfs-progs",
 	"mkfs.btrfs":     "apt install btrfs-progs",
 	"mkfs.ext4":      "apt install e2fsprogs",
