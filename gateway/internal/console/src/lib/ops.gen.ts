@@ -32,6 +32,7 @@ export interface Operations {
   "origin/copy": { request: OriginCopyRequest; response: OriginCopied };
   "origin/end": { request: OriginEndRequest; response: OriginEnded };
   "origin/list": { request: None; response: OriginListAnswer };
+  "origin/losses": { request: TakeoverLossesRequest; response: TakeoverLosses };
   "origin/record": { request: OriginRecordRequest; response: None };
   "origin/set": { request: OriginRequest; response: None };
   "pool/add": { request: PoolAddRequest; response: PoolListAnswer };
@@ -361,6 +362,18 @@ export type DiskRequest = {
   force?: boolean;
 };
 
+export type FolderCopy = {
+  bucket: string;
+  state: string;
+  keys: number;
+  bytes: number;
+  copied_keys: number;
+  copied_bytes: number;
+  missing_bytes?: number;
+  losses?: Array<string>;
+  error?: string;
+};
+
 export type FormatAnswer = {
   from: number;
   level: number;
@@ -591,6 +604,7 @@ export type Origin = {
   from: string;
   region?: string;
   since_ms?: number;
+  folder?: FolderCopy;
 };
 
 export type OriginCopied = {
@@ -601,10 +615,14 @@ export type OriginCopied = {
   cause?: string;
   other_etags?: number;
   losses?: Array<OriginLoss>;
+  finding?: OriginFinding;
+  missing_bytes?: number;
+  ended?: boolean;
 };
 
 export type OriginCopyRequest = {
   bucket: string;
+  accept_loss?: Array<string>;
 };
 
 export type OriginEndRequest = {
@@ -615,6 +633,12 @@ export type OriginEndRequest = {
 
 export type OriginEnded = {
   losses?: Array<OriginLoss>;
+};
+
+export type OriginFinding = {
+  kind: string;
+  name: string;
+  text?: string;
 };
 
 export type OriginListAnswer = {
@@ -639,6 +663,7 @@ export type OriginRequest = {
   from: string;
   region?: string;
   since_ms?: number;
+  folder?: FolderCopy;
   access_key?: string;
   secret_key?: string;
 };
@@ -1388,6 +1413,7 @@ export type StatusAnswer = {
   blob_size: number;
   pools?: Array<StatusPool>;
   backup?: RepoStatusAnswer;
+  folder_copies?: Array<FolderCopy>;
   expiry_paused?: boolean;
   collection_paused?: boolean;
   searching?: boolean;
@@ -1647,6 +1673,15 @@ export type SwitchRequest = {
   bucket: string;
   timeout_ms?: number;
   cancel?: boolean;
+};
+
+export type TakeoverLosses = {
+  losses?: Array<OriginLoss>;
+  not_taken?: Array<string>;
+};
+
+export type TakeoverLossesRequest = {
+  accept_loss?: Array<string>;
 };
 
 export type TopEvent = {

@@ -102,7 +102,9 @@ export function OriginRow({ bucket }: { bucket: string }) {
       title="Origin"
       about="Serves the objects of another S3 server until they are copied."
       value={
-        <RowValue query={query}>{(o) => (o?.folder ? "MinIO's data folder" : o ? <code>{`${o.endpoint}/${o.from}`}</code> : <Off>None</Off>)}</RowValue>
+        <RowValue query={query}>
+          {(o) => (o?.folder ? "MinIO's data folder" : o ? <code>{`${o.endpoint}/${o.from}`}</code> : <Off>None</Off>)}
+        </RowValue>
       }
     >
       {query.data ? (

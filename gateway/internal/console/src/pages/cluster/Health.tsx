@@ -37,13 +37,15 @@ const pages: [codes: RegExp, path: string, label: string][] = [
   [/^(keyring-|ring-key)/, "encryption", "Encryption"],
   [/^settings-/, "settings", "Settings"],
   [/^more-workers/, "deliveries", "Deliveries"],
-  [/^(worker-|staging-)/, "log", "Log"],
+  [/^(worker-|staging-|takeover-)/, "log", "Log"],
   [/./, "nodes", "Nodes"],
 ];
 
 /** A problem's bucket and worker are named only in its message, and a note has no code. */
 function pageOf({ code = "", message }: Warning): [path: string[], label: string] | undefined {
-  const named = (code.startsWith("origin-") ? /bucket ([\w.-]+)/ : /access logs of bucket ([\w.-]+)/).exec(message)?.[1];
+  const named = (code.startsWith("origin-") ? /bucket ([\w.-]+)/ : /access logs of bucket ([\w.-]+)/).exec(
+    message,
+  )?.[1];
   if (named) return [["buckets", named, "settings"], `Settings of ${named}`];
   const bucket = /^(changes|replication|pair|delivery)-/.test(code) && /bucket ([\w.-]+)/.exec(message)?.[1];
   if (bucket) {
@@ -88,7 +90,9 @@ export function Health({ status }: { status: StatusAnswer }) {
           title={
             unavailable
               ? "The store is unavailable: some or all requests fail"
-              : status.folder_copies ? "The store is degraded" : "The store is degraded, but serves all requests"
+              : status.folder_copies
+                ? "The store is degraded"
+                : "The store is degraded, but serves all requests"
           }
         >
           <ul>
