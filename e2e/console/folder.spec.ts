@@ -1,4 +1,5 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { button, dialog } from "./harness/objects";
 import { binary } from "./harness/store";
 import { expect, signIn, test } from "./harness/test";
 
@@ -22,7 +23,11 @@ test("the overview shows the copy from MinIO's folder until its loss is accepted
   await expect(page.getByText("has no soft delete")).toBeVisible();
   await page.getByRole("link", { name: "Settings of photos" }).click();
   await expect(page.getByText("MinIO's data folder")).toBeVisible();
-  await store.run("minikv origin end photos --accept-loss unsupported");
+  await button(page, "Stop").click();
+  await dialog(page).getByLabel("Accept the losses: unsupported").check();
+  await dialog(page).getByRole("textbox").fill("photos");
+  await button(dialog(page), "Stop reading through").click();
+  await expect(dialog(page)).toBeHidden();
   await page.getByRole("link", { name: "Overview" }).click();
   await expect(page.getByText("Largest buckets")).toBeVisible();
   await expect(page.getByText("MinIO's folder")).toHaveCount(0);

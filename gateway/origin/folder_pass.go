@@ -71,12 +71,12 @@ func (p *pass) survey(ctx context.Context) (all size, err error) {
 	return all, err
 }
 
-// copyKeys copies the keys that fit.
-func (p *pass) copyKeys(ctx context.Context) error {
+// copyKeys copies the keys that fit. all is the result of the survey.
+func (p *pass) copyKeys(ctx context.Context, all size) error {
 	p.update(func(c *ops.FolderCopy) { c.State, c.MissingBytes = ops.FolderCopying, 0 })
 	copies, ctx := errgroup.WithContext(ctx)
 	copies.SetLimit(copiersMax)
-	visited := 0
+	visited, keepTenth := 0, !p.s.folder.space.isNegligible(all)
 	err := p.eachUncopied(ctx, func(k *miniofolder.Key) error {
 		if visited++; visited%folderWalkPage == 1 {
 			if err := p.s.CheckFolderUnchanged(ctx); err != nil {
@@ -86,7 +86,7 @@ func (p *pass) copyKeys(ctx context.Context) error {
 		if lost := rows.Losses(k); p.blocks(lost) {
 			return p.count(k, lost, false, nil)
 		}
-		release, err := p.s.folder.space.reserve(ctx, sizeOf(k), true)
+		release, err := p.s.folder.space.reserve(ctx, sizeOf(k), keepTenth)
 		if errs.Is(err, errs.StorageFull) {
 			p.left.add(sizeOf(k))
 			return nil
@@ -151,8 +151,8 @@ func (p *pass) name(kind, name, text string) error {
 
 // run copies what fits, and reads the copies back. It removes the origin if nothing is left, and
 // either nothing is lost, or end is set and all losses are accepted.
-func (p *pass) run(ctx context.Context, end bool) (lost []Loss, err error) {
-	if err = p.copyKeys(ctx); err == nil {
+func (p *pass) run(ctx context.Context, all size, end bool) (lost []Loss, err error) {
+	if err = p.copyKeys(ctx, all); err == nil {
 		p.totals.MissingBytes, err = p.s.folder.space.missing(ctx, p.left)
 		p.totals.MissingBytes = max(p.totals.MissingBytes, p.left.keys) // space may have come back since
 	}
@@ -160,6 +160,7 @@ func (p *pass) run(ctx context.Context, end bool) (lost []Loss, err error) {
 		err = p.readBack(ctx)
 	}
 	if err = cmp.Or(err, p.s.CheckFolderUnchanged(ctx)); err == ErrFolderChanged {
+		p.totals.MissingBytes = 0
 		return []Loss{{Property: LostChanges, Reason: errs.Message(err)}}, nil
 	}
 	if err != nil {
@@ -252,11 +253,11 @@ func (s *Store) passOnRequest(ctx context.Context, bucket string, accepted []str
 	}
 	s.folder.space.forget() // the operator may just have deleted directories
 	all, err := p.survey(ctx)
-	if err == nil && end {
+	if err == nil {
 		p.totals.MissingBytes, err = s.folder.space.missing(ctx, all)
 	}
-	if err == nil && p.totals.MissingBytes == 0 {
-		lost, err = p.run(ctx, end)
+	if err == nil && (!end || p.totals.MissingBytes == 0) {
+		lost, err = p.run(ctx, all, end)
 	}
 	return p, lost, err
 }

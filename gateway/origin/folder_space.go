@@ -89,18 +89,27 @@ func (s *space) costOf(n size) int64 {
 	return int64(float64(n.small+n.versions*versionBytes)*s.replicas + float64(n.bytes-n.small)*s.coded)
 }
 
-// missing returns how much more space a copy of n needs to leave a tenth of the disks free.
+// missing returns how much more space a copy of n needs to leave a tenth of the disks free. A copy
+// that takes at most 1 % of the free space needs none, so a small bucket on a crowded disk moves
+// too.
 func (s *space) missing(ctx context.Context, n size) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.measure(ctx); err != nil || n.keys == 0 {
+	if err := s.measure(ctx); err != nil || s.costOf(n) <= s.usable/100 {
 		return 0, err
 	}
 	return uint64(max(0, s.costOf(n)+s.taken-s.spare)), nil
 }
 
-// reserve returns errs.StorageFull if n does not fit. Only a copy that a client waits for may use
-// the last tenth. The caller calls release when its copy has ended.
+// isNegligible reports whether n may use the last tenth; see missing.
+func (s *space) isNegligible(n size) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.costOf(n) <= s.usable/100
+}
+
+// reserve returns errs.StorageFull if n does not fit. With keepTenth, a tenth of the disks must
+// stay free. The caller calls release when its copy has ended.
 func (s *space) reserve(ctx context.Context, n size, keepTenth bool) (release func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -131,7 +131,7 @@ func (j *folderJob) copyIfFits(ctx context.Context) error {
 		return nil
 	}
 	j.log().Info("copying from MinIO's folder", zap.Uint64("keys", j.size.keys), zap.Uint64("bytes", j.size.bytes))
-	lost, err := j.run(ctx, false)
+	lost, err := j.run(ctx, j.size, false)
 	for _, l := range lost {
 		j.log().Warn("the bucket keeps MinIO's folder as its origin until you accept a loss", zap.String("loss", l.Property), zap.String("cause", l.Reason))
 	}

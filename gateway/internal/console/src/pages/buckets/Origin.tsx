@@ -69,19 +69,29 @@ function CopyRest({ bucket }: { bucket: string }) {
   );
 }
 
-function EndOrigin({ bucket }: { bucket: string }) {
+function EndOrigin({ bucket, losses }: { bucket: string; losses?: string[] }) {
+  const [accept, setAccept] = useState(false);
+  const accept_loss = accept ? losses : undefined;
   const [force, setForce] = useState(false);
   return (
     <FormDialog
       title="Stop reading through"
       submit="Stop reading through"
-      danger={force}
-      confirm={force ? bucket : undefined}
+      danger={force || accept}
+      confirm={force || accept ? bucket : undefined}
       done="The bucket has no origin any more"
-      onSubmit={() => op("origin/end", { bucket, force })}
-      command={minikv(["origin", "end", bucket], { force })}
+      onSubmit={() => op("origin/end", { bucket, force, accept_loss })}
+      command={minikv(["origin", "end", bucket], { force, "accept-loss": accept_loss?.join(",") })}
     >
       <p>The origin keeps its objects. This is refused while objects or their properties exist only there.</p>
+      {losses && (
+        <Checkbox
+          label={`Accept the losses: ${losses.join(", ")}`}
+          hint="Everything that can be read is copied first. “Copy the rest” names what is affected."
+          value={accept}
+          onChange={setAccept}
+        />
+      )}
       <Checkbox
         label="Stop anyway"
         hint="Objects that were not copied disappear from this bucket."
@@ -110,7 +120,9 @@ export function OriginRow({ bucket }: { bucket: string }) {
       {query.data ? (
         <>
           <Button onClick={() => openDialog(<CopyRest bucket={bucket} />)}>Copy the rest</Button>
-          <Button onClick={() => openDialog(<EndOrigin bucket={bucket} />)}>Stop</Button>
+          <Button onClick={() => openDialog(<EndOrigin bucket={bucket} losses={query.data?.folder?.losses} />)}>
+            Stop
+          </Button>
         </>
       ) : (
         <Button icon={Plus} label="Set origin" onClick={() => openDialog(<SetOrigin bucket={bucket} />)}>
