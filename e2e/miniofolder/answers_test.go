@@ -42,8 +42,9 @@ func (l listed) isMarker() bool { return l.XMLName.Local == "DeleteMarker" }
 // version has the properties of a version by name, so that a difference is easy to read.
 type version map[string]string
 
+// newVersion keeps whole seconds, because the listings of minikv have no more, like those of AWS.
 func newVersion(id string, marker bool, modified time.Time, etag string, size int64) version {
-	v := version{"id": id, "modified": modified.UTC().Truncate(time.Millisecond).String()}
+	v := version{"id": id, "modified": modified.UTC().Truncate(time.Second).String()}
 	if !marker {
 		v["etag"], v["size"] = strings.Trim(etag, `"`), fmt.Sprint(size)
 	}
@@ -62,7 +63,10 @@ func (v version) addHeaders(h http.Header) {
 		// Not every release returns these, so requireCompositeChecksum checks them.
 		composite := strings.HasPrefix(name, "X-Amz-Checksum-") && strings.Contains(value, "-")
 		if comparedHeaders.MatchString(name) && !composite && value != "" && value != "STANDARD" {
-			v[name] = strings.TrimPrefix(value, "arn:aws:kms:")
+			v[name] = value
+			if strings.HasSuffix(name, "Key-Id") {
+				v[name] = "present" // Each server has its own form of ARN.
+			}
 		}
 	}
 }
@@ -169,7 +173,8 @@ func (c client) recordInPages(size int) answers {
 			if e.IsLatest {
 				r := c.send("HEAD", path, nil)
 				a.others[path] = fmt.Sprint(r.status)
-				if r.status == http.StatusOK {
+				// For an encrypted key with a final slash, MinIO's HEAD shows the sealed ETag.
+				if r.status == http.StatusOK && !strings.HasSuffix(path, "/") {
 					a.others[path] = r.versionID() + r.header.Get("ETag") + r.header.Get("Last-Modified")
 				}
 			}

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/digest"
 	"minikv/internal/miniofolder"
 )
 
@@ -71,19 +70,7 @@ func readVersion(t *testing.T, path string, from *miniofolder.Version) version {
 		v["first part"] = fmt.Sprint(from.Parts[0].Size)
 	}
 	if from.ETagIsMD5 {
-		assert.Equal(t, from.ETag, etagOf(data, from.Parts), path)
+		assert.Equal(t, from.ETag, fmt.Sprintf("%x", md5.Sum(data)), path)
 	}
 	return v
-}
-
-func etagOf(data []byte, parts []miniofolder.Part) string {
-	if parts == nil {
-		return fmt.Sprintf("%x", md5.Sum(data))
-	}
-	var joiner digest.ETagJoiner
-	for _, p := range parts {
-		joiner.Add(md5.Sum(data[:p.Size]))
-		data = data[p.Size:]
-	}
-	return joiner.ETag().String()
 }

@@ -152,6 +152,8 @@ func requireSettingsApply(c client) {
 		require.Equal(c.t, deleted, r.status == http.StatusNoContent, "%s: %s", key, r.body)
 	}
 	require.Contains(c.t, string(c.send("PUT", "full/more", []byte("more")).body), "Quota")
+	const keyID = "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
+	require.Equal(c.t, c.put("empty/new", "new", sseKMS, kmsName).header.Get(keyID), c.must("HEAD", "formats/kms/1", nil).header.Get(keyID))
 	require.Contains(c.t, string(c.must("GET", "full?encryption", nil).body), "AES256")
 }
 

@@ -272,3 +272,13 @@ func TestFSModeServesWhatUsersChangedByHand(t *testing.T) {
 	require.False(t, added.ETagIsMD5 || edited.ETagIsMD5)
 	requireLoss(t, miniofolder.LostDamaged, lookup(t, d, "broken").Loss)
 }
+
+func TestOnlyETagsThatMustBeHashesAreVerified(t *testing.T) {
+	for etag, want := range map[string]bool{
+		"1cb251ec0d568de6a929b520c4aed8d1": true, "e8a670921865413eab5af03999411a85": false, "1cb251ec0d568de6a929b520c4aed8d1-1": false,
+	} {
+		f := newFolder(layout{})
+		f.Put("b", "k", version{Data: text(4), Metadata: map[string]string{"etag": etag}})
+		require.Equal(t, want, lookup(t, open(t, f), "k").Versions[0].ETagIsMD5, etag)
+	}
+}

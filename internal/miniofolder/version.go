@@ -79,14 +79,23 @@ func (d *Deployment) describe(bucket, key string, r *record) *Version {
 			v.Parts = append(v.Parts, Part{Number: int(r.numbers[i]), Size: size})
 		}
 	}
-	// Some releases hashed the compressed bytes. An ETag that ends in "-1" is also what MinIO makes up
-	// for an object that it has not hashed.
-	v.ETagIsMD5 = valid && int(etag.Parts) == len(v.Parts) && etag.Parts != 1 && !v.isCompressed() &&
+	// Some releases hashed the compressed bytes.
+	v.ETagIsMD5 = valid && int(etag.Parts) == len(v.Parts) && !d.mayBeMadeUp(etag) && !v.isCompressed() &&
 		(v.Encryption == "" || v.Encryption == sseS3 && sealedETag)
 	if v.Loss == nil {
 		v.readChecksums()
 	}
 	return v
+}
+
+// mayBeMadeUp reports whether MinIO could have chosen an ETag without hashing the data. With the
+// flag --no-compat, it takes a random UUID for each object or part, which the ETag of a multipart
+// object does not reveal. The hashes of the shards still protect such data.
+func (d *Deployment) mayBeMadeUp(etag digest.ETag) bool {
+	if d.fsMode {
+		return etag.Parts == 1 // as in unknownETag
+	}
+	return etag.Parts > 0 || etag.Sum[6]>>4 == 4 && etag.Sum[8]>>6 == 2
 }
 
 func headerOf(metadata map[string]string) http.Header {
