@@ -156,7 +156,7 @@ var extensionRows = map[string][]probe{
 	"minio-admin minikv-sync-iam":        {{method: "PUT"}},
 	"minio-admin export-bucket-metadata": {{method: "GET", target: "?bucket=bkt"}},
 	"minio-admin import-bucket-metadata": {{method: "PUT", target: "?bucket=bkt"}},
-	"minio-admin minikv-kms-key":         {{method: "GET", target: "?id=hers", audience: ownAccount}, {method: "PUT", target: "?id=imported", audience: ownAccount}},
+	"minio-admin minikv-kms-key":         {{method: "GET", target: "?id=hers", audience: ownAccount}, {method: "PUT", target: "?id=imported"}},
 	"minio-admin minikv-import-record":   {{method: "GET", target: "?bucket=bkt"}, {method: "PUT", target: "?bucket=bkt", body: "{}"}},
 	"minio-admin minikv-storage-rules":   {{method: "GET", target: "?bucket=bkt", checkAllowed: true}, {method: "PUT", target: "?bucket=bkt", body: `[{"compress":"on"}]`}},
 	"minio-admin list-remote-targets":    {{method: "GET", target: "?bucket=bkt", checkAllowed: true}, {method: "GET", audience: ownBuckets}},

@@ -75,7 +75,7 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	if open {
 		action = "kms:Decrypt"
 	}
-	if !k.isAllowed(ask, account, arn, action) {
+	if !k.isAllowed(ask, account, arn, action, row.GetImported() == fromMinIO) {
 		err := errs.E("kms.Master", errs.AccessDenied, "%s may not use the key %s", who.ARN(), name)
 		if who.AccountID == account { // only callers in the key's account get the detailed message
 			err = errs.WrapKind("kms.Master", errs.AccessDenied, s3.Errorf(s3.CodeAccessDenied,
@@ -112,7 +112,7 @@ func (k *Keys) EnsureMaster(ctx context.Context, owner, name string) (string, er
 		case k.opt.Vault != nil:
 			return ARN(k.opt.Region, account.AccountID, "key", name), nil
 		}
-		row := &metapb.IdentityRow{Id: "KMS" + rand.Text()[:16], Kind: object.KindMaster, Account: owner, Name: name, CreatedMs: time.Now().UnixMilli()}
+		row := &metapb.IdentityRow{Id: "KMS" + rand.Text()[:16], Kind: object.KindMaster, Account: owner, Name: name, CreatedMs: time.Now().UnixMilli(), Imported: fromMinIO}
 		change := &metapb.ChangeIdentity{Account: owner, Any: a.GetIdentities().GetAny(), Put: []*metapb.IdentityRow{row}}
 		_, err = k.meta.Do(ctx, &metapb.Command{Op: &metapb.Command_ChangeIdentity{ChangeIdentity: change}})
 		if !errs.Is(err, errs.Conflict) || try == triesMax {
@@ -128,14 +128,21 @@ func (k *Keys) NameOf(ctx context.Context, arn string) (string, error) {
 	return cmp.Or(row.GetName(), KeyName(arn)), err
 }
 
-func (k *Keys) isAllowed(ask *objects.Ask, account, arn string, action iam.Action) bool {
+// fromMinIO marks the row of a key that EnsureMaster has created. MinIO asks for no permission on
+// a key, so its users' policies have none. Such a key needs no Allow, but a Deny applies.
+const fromMinIO = "minio"
+
+func (k *Keys) isAllowed(ask *objects.Ask, account, arn string, action iam.Action, needsNoAllow bool) bool {
 	switch who := ask.Who; {
 	case who == iam.Service, who == iam.OriginService, who == iam.ReplicationService, who == iam.LogService, who.ReadsEverything:
 		return true
-	case who == iam.Anonymous || who.AccountID != account:
+	case who == iam.Anonymous:
+		return needsNoAllow
+	case who.AccountID != account:
 		return false
 	}
-	return iam.DecideIdentity(&iam.Request{Who: ask.Who, Action: action, Name: arn, Facts: ask.Facts}).Allowed
+	d := iam.DecideIdentity(&iam.Request{Who: ask.Who, Action: action, Name: arn, Facts: ask.Facts})
+	return d.Allowed || needsNoAllow && !d.Denied
 }
 
 // find reads a KMS key by its id or name. It returns nil if the account has no such key.

@@ -25,7 +25,7 @@ func (r *run) prepareDrivesBucket(ctx context.Context, d *drives, p *pair) error
 	to, want := r.to.(*S3), d.settings[p.from]
 	by := parseXML(want[propertyDefaultEncryption]).child("Rule").child("ApplyServerSideEncryptionByDefault")
 	if key := bareKey(by.child("KMSMasterKeyID").Text); key != "" && !r.readOnly() {
-		// After a refusal the key exists, or else adaptEncryption reports that it is missing.
+		// After a refusal, adaptEncryption reports that the key is missing.
 		err := to.admin(ctx, minioadmin.Call{Method: http.MethodPut, Path: kmsKeyPath, Query: url.Values{"id": {key}}}, nil)
 		if err != nil && !isRefusal(err) {
 			return err

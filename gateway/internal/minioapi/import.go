@@ -17,6 +17,7 @@ import (
 	"minikv/gateway/minioadmin"
 	"minikv/gateway/s3"
 	"minikv/internal/object"
+	"minikv/proto/metapb"
 )
 
 // importRecord reads or writes the record of what `minikv import` has copied into a bucket. The
@@ -75,12 +76,11 @@ func (c *call) syncIAM(query url.Values, body []byte) error {
 // kmsKey responds with the description of a KMS key. Clients use it to find the key's name, because
 // responses about objects contain only its ID. A PUT creates the key.
 func (c *call) kmsKey(query url.Values, _ []byte) error {
-	action, field := "DescribeKey", "KeyId"
 	if c.HTTP.Method == http.MethodPut {
-		action, field = "CreateKey", "Name"
+		return c.importKMSKey(query.Get("id"))
 	}
-	ask := c.IdentityAsk(c.conditionKey, func(q any) error { return identity.FillMinIO(url.Values{field: {query.Get("id")}}, nil, q) })
-	answer, err := c.Port.Identities.Do(c.HTTP.Context(), identity.KMS, action, ask)
+	ask := c.IdentityAsk(c.conditionKey, func(q any) error { return identity.FillMinIO(url.Values{"KeyId": {query.Get("id")}}, nil, q) })
+	answer, err := c.Port.Identities.Do(c.HTTP.Context(), identity.KMS, "DescribeKey", ask)
 	if err != nil {
 		return request.IdentityError(err)
 	}
@@ -90,4 +90,21 @@ func (c *call) kmsKey(query url.Values, _ []byte) error {
 	}
 	c.SendAs(s3port.JSON, http.StatusOK, text)
 	return nil
+}
+
+// importKMSKey creates a missing KMS key as the import of an encrypted version would. A bucket's
+// default encryption needs it before the first version arrives.
+func (c *call) importKMSKey(name string) error {
+	switch {
+	case !c.Account.Operator():
+		return s3.NewError(s3.CodeAccessDenied, "This operation requires root credentials.")
+	case !c.Port.Identities.HasLevel(object.LevelImport):
+		return errImportLevel()
+	}
+	v := object.ImportedVersion{KMSKey: name, Row: &metapb.ObjectRow{Seal: &metapb.Seal{Kind: object.SealedByMaster}}}
+	_, err := c.Port.Objects.SealOfImport(c.HTTP.Context(), &metapb.BucketRow{Owner: c.Account.CanonicalID}, v)
+	if err == nil {
+		c.SendEmpty(http.StatusNoContent)
+	}
+	return err
 }
