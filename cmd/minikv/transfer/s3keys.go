@@ -3,7 +3,6 @@ package transfer
 // This file is the client of the admin call that package keystream describes.
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -36,8 +35,7 @@ func (s *S3) checkImportsKeys(ctx context.Context) error {
 	return err
 }
 
-// keyBufferBytes is the size up to which a key's data is sent from memory, and the buffer size for
-// larger keys.
+// keyBufferBytes is the size up to which a key's data is sent from memory.
 const keyBufferBytes = 128 << 10
 
 // sendKey has the server compare a key with the versions. With store, it first stores them unless
@@ -85,10 +83,7 @@ func (s *S3) sendKey(ctx context.Context, bucket, key string, versions []object.
 func sendWhileWriting(write func(io.Writer) error, send func(io.Reader) error) error {
 	r, w := io.Pipe()
 	written := make(chan error, 1)
-	go func() {
-		buffered := bufio.NewWriterSize(w, keyBufferBytes)
-		written <- cmp.Or(write(buffered), buffered.Flush(), w.Close())
-	}()
+	go func() { written <- cmp.Or(write(w), w.Close()) }()
 	err := send(r)
 	_ = r.Close() // Closing a pipe never fails.
 	if cause := <-written; cause != nil && !errors.Is(cause, io.ErrClosedPipe) {

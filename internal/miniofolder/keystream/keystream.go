@@ -5,22 +5,17 @@
 //
 //	uint32 length | JSON list of the versions, oldest first | the data of each version
 //
-// encrypted in fragments with AES-GCM, under a key that is derived from the caller's secret key and
-// the salt. The server commits each version before the body has ended, so every fragment must be
-// authenticated by itself. Signed chunks could do that too, but SHA-256 is several times slower on
-// most processors, and they would expose the objects that MinIO had encrypted.
+// cut into frames that are authenticated with the caller's secret key and the salt (frames.go). The
+// server commits each version before the body has ended, so one hash of the body would come too
+// late. Signed chunks would do, but their SHA-256 is many times slower on most processors.
 package keystream
 
 import (
 	"bytes"
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"io"
 
-	"github.com/secure-io/sio-go"
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
@@ -72,17 +67,6 @@ type version struct {
 	ETagIsMD5 bool     `json:"etag_is_md5,omitempty"`
 }
 
-// Secret is what the cipher's key is derived from. Each body needs a new Salt.
-type Secret struct{ SecretKey, Salt string }
-
-// stream returns the cipher and its nonce, which is constant because no key is used twice.
-func (s Secret) stream() (_ *sio.Stream, nonce []byte) {
-	mac := hmac.New(sha256.New, []byte(s.SecretKey))
-	mac.Write([]byte(Call + "\n" + s.Salt))
-	stream, _ := sio.AES_256_GCM.Stream(mac.Sum(nil)) // The key has the right length.
-	return stream, make([]byte, stream.NonceSize())
-}
-
 // Write writes a body to w. If the data of a version cannot be read, it ends the body there and
 // returns that error.
 func Write(w io.Writer, s Secret, versions []object.ImportedVersion, withData bool) error {
@@ -90,29 +74,23 @@ func Write(w io.Writer, s Secret, versions []object.ImportedVersion, withData bo
 	if err != nil {
 		return err
 	}
-	stream, nonce := s.stream()
-	body := stream.EncryptWriter(struct{ io.Writer }{w}, nonce, nil) // The wrapper keeps w open.
-	_, err = body.Write(list)
+	body := &frameWriter{tagger: newTagger(s), w: w}
+	err = body.copyN(bytes.NewReader(list), int64(len(list)))
 	for _, v := range versions {
 		if err == nil && withData && v.Row.Size > 0 {
 			err = writeData(body, v)
 		}
 	}
-	if closeErr := body.Close(); err == nil {
-		err = closeErr
-	}
 	return err
 }
 
-func writeData(w io.Writer, v object.ImportedVersion) error {
+func writeData(w *frameWriter, v object.ImportedVersion) error {
 	data, err := v.Open(0, int64(v.Row.Size))
 	if err != nil {
 		return err
 	}
 	defer data.Close()
-	// The wrapper hides sio's ReadFrom, which would end the stream.
-	_, err = io.CopyN(struct{ io.Writer }{w}, data, int64(v.Row.Size))
-	return err
+	return w.copyN(data, int64(v.Row.Size))
 }
 
 func encodeList(versions []object.ImportedVersion) ([]byte, error) {
@@ -138,8 +116,7 @@ func encodeList(versions []object.ImportedVersion) ([]byte, error) {
 // Read reads the list of versions from a body. Their Open functions read on in the body, so they
 // must be called in order, but may skip data.
 func Read(body io.Reader, s Secret) ([]object.ImportedVersion, error) {
-	stream, nonce := s.stream()
-	return decode(stream.DecryptReader(body, nonce, nil))
+	return decode(&frameReader{tagger: newTagger(s), r: body})
 }
 
 func decode(plain io.Reader) ([]object.ImportedVersion, error) {
@@ -201,7 +178,7 @@ func decodeVersion(list *json.Decoder) (v object.ImportedVersion, err error) {
 	return v, nil
 }
 
-// reader reads a decrypted body. All lengths are known in advance, so its end is an error.
+// reader reads the content of the frames. All lengths are known in advance, so its end is an error.
 type reader struct {
 	plain    io.Reader
 	position int64
@@ -210,13 +187,8 @@ type reader struct {
 func (r *reader) Read(p []byte) (int, error) {
 	n, err := r.plain.Read(p)
 	r.position += int64(n)
-	switch {
-	case err == io.EOF && n > 0:
-		err = nil
-	case err == io.EOF:
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		err = errs.E(op, errs.InvalidRequest, "the body ends before the data of its last version")
-	case errors.Is(err, sio.NotAuthentic):
-		err = errs.E(op, errs.InvalidRequest, "the body was changed on its way, or is not encrypted with the caller's secret key")
 	}
 	return n, err
 }

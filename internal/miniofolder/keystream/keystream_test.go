@@ -37,8 +37,7 @@ func dataOf(v object.ImportedVersion) (string, error) {
 
 func TestVersionsCanBeSkippedButNotReadTwice(t *testing.T) {
 	var body bytes.Buffer
-	require.NoError(t, Write(&body, secret, versionsOf(strings.Repeat("a", 100_000), "", "the last one"), true))
-	require.NotContains(t, body.String(), "the last one")
+	require.NoError(t, Write(&body, secret, versionsOf(strings.Repeat("a", 300_000), "", "the last one"), true))
 	got, err := Read(&body, secret)
 	require.NoError(t, err)
 	require.Nil(t, got[2].Row.BodyId)
@@ -51,7 +50,7 @@ func TestVersionsCanBeSkippedButNotReadTwice(t *testing.T) {
 
 func TestChangedBodyGivesNoChangedBytes(t *testing.T) {
 	var body bytes.Buffer
-	require.NoError(t, Write(&body, secret, versionsOf(strings.Repeat("a", 100_000)), true))
+	require.NoError(t, Write(&body, secret, versionsOf(strings.Repeat("a", 300_000)), true))
 	_, err := Read(bytes.NewReader(body.Bytes()), Secret{secret.SecretKey, "another salt"})
 	require.ErrorContains(t, err, "was changed")
 
@@ -60,7 +59,7 @@ func TestChangedBodyGivesNoChangedBytes(t *testing.T) {
 	require.NoError(t, err)
 	data, err := dataOf(got[0])
 	require.ErrorContains(t, err, "was changed")
-	require.Less(t, len(data), 100_000)
+	require.Less(t, len(data), 300_000)
 	require.Empty(t, strings.Trim(data, "a"))
 }
 
@@ -81,6 +80,8 @@ func FuzzDecode(f *testing.F) {
 	f.Add(append(list, "onetwo"...))
 	f.Add([]byte("\x00\x00\x00\x04[{}]"))
 	f.Fuzz(func(t *testing.T, plain []byte) {
+		_, err := Read(bytes.NewReader(plain), secret)
+		require.Error(t, err, "the frames have no valid tags")
 		versions, err := decode(bytes.NewReader(plain))
 		require.Equal(t, err == nil, len(versions) > 0)
 		for _, v := range versions {
