@@ -66,6 +66,9 @@ func TestFolderImportCopiesOnceIntoACluster(t *testing.T) {
 	}
 	require.Contains(t, run(0, "--dry-run"), "the copy needs 293")
 	require.Contains(t, run(8, "--verify"), "missing: minikv/k")
+	run(0, "--prefix", "k")
+	require.Equal(t, []string{"k"}, harness.ListKeys(t, followers[1].AWS(), "minikv"))
+	require.Empty(t, harness.ListKeys(t, followers[1].AWS(), "photos"))
 	run(0, "--users")
 	requireSample(t, followers[1])
 	run(0, "--users", "--verify")
