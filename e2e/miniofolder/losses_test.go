@@ -96,6 +96,7 @@ func TestMinIOThatStillWritesIsNoticed(t *testing.T) {
 		minio, stop := f.startMinIO(t)
 		minio.put("photos", "")
 		minio.put("photos/a", "a")
+		minio.pad("photos")
 		var writer sync.WaitGroup
 		writer.Go(func() { // ends when MinIO stops
 			for err := error(nil); err == nil; {

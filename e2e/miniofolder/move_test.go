@@ -40,6 +40,9 @@ func fill(t *testing.T, release string, l layout) filled {
 	c.must("DELETE", "deleted", nil)
 	w.run(c, *steps/2)
 	fillFormats(c, release)
+	for _, bucket := range append([]string{"locked", "null-between"}, randomBuckets...) {
+		c.pad(bucket)
+	}
 	f.want = c.record()
 	stop()
 	return f
@@ -100,7 +103,7 @@ func (f filled) testCommand(t *testing.T) {
 func (f filled) testImage(t *testing.T) {
 	n, release := f.startHeldImage(t)
 	f.want.requireFrom(t, n)
-	require.Equal(t, ops.FolderNoSpace, awaitCopies(t, n, ops.FolderNoSpace)["formats"].State)
+	require.Len(t, awaitCopies(t, n, ops.FolderNoSpace), len(rootClient(t, n).buckets())-1, "all but the empty bucket wait")
 	requireCompositeChecksum(rootClient(t, n))
 	release()
 	for range 3 {

@@ -219,6 +219,9 @@ func (f folder) startHeldImage(t *testing.T) (n *harness.Node, release func()) {
 	return f.startImage(t, "MINIKV_DATA="+disk+"/store"), func() { require.NoError(t, os.Remove(disk+"/filler")) }
 }
 
+// pad makes a bucket wait in startHeldImage. A tiny one is copied also onto a crowded disk.
+func (c client) pad(bucket string) { c.must("PUT", bucket+"/padding", make([]byte, 1<<20)) }
+
 // copies returns the state of each bucket that is still served from the folder.
 func copies(t *testing.T, n *harness.Node) map[string]ops.FolderCopy {
 	var list ops.OriginListAnswer

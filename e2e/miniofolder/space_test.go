@@ -26,11 +26,11 @@ func TestLargeBucketMovesInStages(t *testing.T) {
 		minio.put("small", "")
 		minio.put("small/a", "a")
 		for i := range 175 {
-			minio.must("PUT", fmt.Sprintf("large/%02d/%d", i/5, i), harness.Noise(uint64(i), 4<<20))
+			minio.must("PUT", fmt.Sprintf("large/%02d/%d", i/5, i), harness.Noise(uint64(i), 2<<20))
 		}
 		want := minio.record()
 		stop()
-		disk := harness.SmallDisk(t, "1000m")
+		disk := harness.SmallDisk(t, "500m")
 		run(t, "mv", f.paths()[0], disk)
 		f.dir = disk
 

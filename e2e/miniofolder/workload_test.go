@@ -120,6 +120,7 @@ func fillSettings(c client) {
 	c.put("locked/default", "6")
 
 	c.put("full", "")
+	c.pad("full")
 	c.must("PUT", "full/plain", content(1, 5000))
 	c.put("full?encryption", "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>"+
 		"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>")
