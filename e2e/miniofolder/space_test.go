@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -45,6 +46,9 @@ func TestLargeBucketMovesInStages(t *testing.T) {
 		removable, stages := regexp.MustCompile(regexp.QuoteMeta(f.paths()[0])+`/large[/\d]*`), 0
 		for ; len(copies(t, n)) > 0; stages++ {
 			r := n.CLI(t, "origin", "copy", "large")
+			var usage syscall.Statfs_t
+			require.NoError(t, syscall.Statfs(disk, &usage))
+			require.Greater(t, usage.Bavail, usage.Blocks/12, "about a tenth of the disk stays free")
 			c.must("PUT", "large/new", harness.Noise(1, 1<<20))
 			c.must("DELETE", "large/new", nil)
 			paths := removable.FindAllString(r.Out, -1)

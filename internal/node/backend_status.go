@@ -26,14 +26,14 @@ func (v *localVolume) incarnation() string {
 }
 
 func (v *localVolume) statsReply() *volumepb.StatsReply {
-	st, doubt, load := v.Stats(), v.InDoubt(), v.Load()
+	st, doubt, load, disk := v.Stats(), v.InDoubt(), v.Load(), v.diskUsage()
 	counted := int64(-1)
 	if !doubt.At.IsZero() {
 		counted = time.Since(doubt.At).Milliseconds()
 	}
 	return &volumepb.StatsReply{
 		InDoubt: uint64(doubt.Blobs), InDoubtEpoch: doubt.Oldest, InDoubtSeenMs: counted,
-		DiskFree: uint64(st.FreeBytes), Full: st.Full, Lacking: uint64(st.Lacking), Blobs: uint64(st.Blobs), Bytes: uint64(st.Bytes), Segments: uint64(st.Segments),
+		DiskTotal: disk.TotalBytes, DiskFree: disk.AvailBytes, Full: st.Full, Lacking: uint64(st.Lacking), Blobs: uint64(st.Blobs), Bytes: uint64(st.Bytes), Segments: uint64(st.Segments),
 		SegmentBytes: uint64(st.SegmentBytes), IndexBytes: uint64(st.IndexBytes), Damaged: uint64(st.Damaged), Horizon: st.Horizon,
 		Prepares: uint64(st.Prepares), Deletes: uint64(st.Deletes), Reads: uint64(st.Reads), ReadErrors: uint64(st.ReadErrors),
 		Groups: uint64(st.Groups), Syncs: uint64(st.Syncs), BytesWritten: uint64(st.BytesWritten), WriteFailures: uint64(st.WriteFailures),
