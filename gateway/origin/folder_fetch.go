@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"minikv/gateway/objects"
+	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/rows"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/rows"
 	"minikv/internal/ops"
 )
 

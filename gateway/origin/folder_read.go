@@ -9,9 +9,9 @@ import (
 	"io"
 	"slices"
 
+	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/rows"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

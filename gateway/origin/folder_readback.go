@@ -13,8 +13,8 @@ import (
 
 	"minikv/gateway/iam"
 	"minikv/gateway/objects"
+	"minikv/gateway/origin/rows"
 	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/rows"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 )
@@ -46,7 +46,8 @@ func (p *pass) readBackDirectory(ctx context.Context, prefix string, advise bool
 		if err != nil {
 			return false, err
 		}
-		if removable = removable && done; k.Name != prefix {
+		removable = removable && done
+		if k.Name != prefix {
 			needed[name] = needed[name] || !done
 		}
 	}
@@ -86,9 +87,11 @@ func (p *pass) readBackKey(ctx context.Context, k *miniofolder.Key) (done bool, 
 		return false, err
 	}
 	for _, v := range k.Versions {
-		if err := p.readVersion(ctx, k.Name, idOf(v)); ctx.Err() != nil {
+		err := p.readVersion(ctx, k.Name, idOf(v))
+		if ctx.Err() != nil {
 			return false, ctx.Err()
-		} else if err != nil {
+		}
+		if err != nil {
 			return false, p.count(k, nil, false, fmt.Errorf("its copy cannot be read: %w", err))
 		}
 	}

@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
 	"minikv/internal/miniofolder/keystream"
-	"minikv/internal/miniofolder/rows"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -66,14 +66,8 @@ func (s *S3) sendKey(ctx context.Context, bucket, key string, versions []object.
 		}
 		return send(&body)
 	})
-	if d := result.Damage; err == nil && d != nil {
-		// rows.Import blames the version that was opened last, and the request has read ahead.
-		if d.Version < uint(len(versions)) && !versions[d.Version].Row.DeleteMarker {
-			if data, err := versions[d.Version].Open(0, 0); err == nil {
-				_ = data.Close()
-			}
-		}
-		err = errs.E("", errs.BadDigest, "%s", d.Reason)
+	if err == nil && result.Damage != "" {
+		err = errs.E("", errs.BadDigest, "%s", result.Damage)
 	}
 	return result, err
 }

@@ -106,13 +106,6 @@ func (c *call) receiveKey(secret keystream.Secret) error {
 }
 
 func (c *call) importKey(versions []object.ImportedVersion) (keystream.Result, error) {
-	opened := 0
-	for i, v := range versions {
-		versions[i].Open = func(offset, length int64) (io.ReadCloser, error) {
-			opened = i
-			return v.Open(offset, length)
-		}
-	}
 	err := c.Port.Objects.ImportKey(c.HTTP.Context(), objects.ImportRequest{Bucket: string(c.bucket), Key: string(c.key), Versions: versions})
 	switch {
 	case errs.Is(err, errs.Precondition): // The bucket has the key.
@@ -122,7 +115,7 @@ func (c *call) importKey(versions []object.ImportedVersion) (keystream.Result, e
 	case errs.Is(err, errs.Conflict): // An earlier request for the key still runs, so the client should retry.
 		err = errs.WrapKind("", errs.Unavailable, err)
 	case errs.Is(err, errs.BadDigest):
-		return keystream.Result{Damage: &keystream.Damage{Version: uint(opened), Reason: errs.Message(err)}}, nil
+		return keystream.Result{Damage: errs.Message(err)}, nil
 	}
 	return keystream.Result{Copied: true}, err
 }

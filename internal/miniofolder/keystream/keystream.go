@@ -41,14 +41,8 @@ type Result struct {
 	Difference string `json:"difference,omitempty"`
 	// Newer means that the stored key differs, and was last written after the folder's.
 	Newer bool `json:"newer,omitempty"`
-	// Damage, if set, is why the key was not imported.
-	Damage *Damage `json:"damage,omitempty"`
-}
-
-// Damage names a version whose data does not match its ETag or checksum.
-type Damage struct {
-	Version uint   `json:"version"` // the position in the list
-	Reason  string `json:"reason"`
+	// Damage, if set, names the version whose data does not match its ETag or checksum.
+	Damage string `json:"damage,omitempty"`
 }
 
 const (
