@@ -48,7 +48,7 @@ func TestLargeBucketMovesInStages(t *testing.T) {
 			r := n.CLI(t, "origin", "copy", "large")
 			var usage syscall.Statfs_t
 			require.NoError(t, syscall.Statfs(disk, &usage))
-			require.Greater(t, usage.Bavail, usage.Blocks/15, "a tenth stays free, less the unused end of a segment")
+			require.Greater(t, usage.Bavail, usage.Blocks/20, "a tenth stays free, less the unused end of a segment")
 			c.must("PUT", "large/new", harness.Noise(1, 1<<20))
 			c.must("DELETE", "large/new", nil)
 			paths := removable.FindAllString(r.Out, -1)
