@@ -10,9 +10,10 @@ import (
 )
 
 // An import writes the versions that a key has in another store, oldest first, with commands that
-// carry Command.Import. All but the newest go straight into tableVersions. Until the newest arrives,
-// the key is unfinished: it is in no listing, and other reads and writes of it are refused. A key
-// therefore appears with all its versions at once, and an older one is never current.
+// carry Command.Import. All but the newest go straight into tableVersions. Until the newest
+// arrives, the key is unfinished: it is in no listing, and other reads and writes of it are
+// refused. A key therefore appears with all its versions at once, and an older one is never
+// current.
 //
 // The flag in the StackRow makes that check free for commands that read the row anyway. The
 // ImportRow lets an interrupted import resume, and lets a bucket's imports be found without a scan
@@ -187,8 +188,9 @@ func (t *txn) forgetImportUpload(b *metapb.BucketRow, key string) error {
 	return cmp.Or(err, t.storeImport(b, key, progress))
 }
 
-// discardImport does one step of removing what an import has written of an unfinished key. No client
-// has seen those versions here, so they enter no history or feed, and their locks do not apply.
+// discardImport does one step of removing what an import has written of an unfinished key. No
+// client has seen those versions here, so they enter no history or feed, and their locks do not
+// apply.
 func (t *txn) discardImport(op *metapb.DiscardImport, res *metapb.Result) error {
 	b, err := t.bucket(op.Bucket)
 	if err != nil {

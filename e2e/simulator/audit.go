@@ -182,6 +182,8 @@ func (b *bucket) auditObjects() {
 		b.setVersioning(b.mode)
 	}
 	b.settleRestore()
+	b.settleImports()
+	b.settleFolder()
 	if len(b.excused.suspects) > 0 {
 		b.removeWhere(b.isSuspect)
 	}

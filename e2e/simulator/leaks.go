@@ -17,7 +17,7 @@ import (
 
 // objectTables lists the one-byte key prefixes of the metadata tables that hold objects, references
 // to their data, and their history. coordinator/meta/keys.go describes the tables.
-const objectTables = "ovnuypriWfqmXhOIQN"
+const objectTables = "ovnuypriWfqmXhOIQN34"
 
 // auditLeaks deletes all objects, uploads, snapshots and history, and checks that the store retains
 // no data or metadata rows for them.

@@ -80,6 +80,7 @@ type process struct {
 	dead    atomic.Bool
 	exited  atomic.Bool // set by fatal
 	serving atomic.Bool
+	gateway *gateway.Gateway // set before serving
 }
 
 // supervise is the machine's service manager. It starts a process whenever none runs and no hold
@@ -159,10 +160,13 @@ func (p *process) adjustVolume(c *volume.Config) {
 var clusterSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}}
 
 // adjustGateway gives a cluster a fixed key for its key ring. Deriving the key from the cluster
-// secret would take most of the CPU time of a start.
+// secret would take most of the CPU time of a start. It gives the home site MinIO's folder.
 func (p *process) adjustGateway(o *gateway.Options) {
 	if p.machine.site.clustered() {
 		o.RingSlots = clusterSlots
+	}
+	if m := p.machine; m.site == m.home {
+		o.MinIOFolder = m.folderOptions()
 	}
 }
 
@@ -188,6 +192,7 @@ func (p *process) run(ctx context.Context, opt node.Options) {
 	m.mu.Lock()
 	if !p.dead.Load() {
 		m.refusal, m.onceFlags = nil, nil
+		p.gateway = n.Gateway()
 		p.serving.Store(true)
 	}
 	m.mu.Unlock()

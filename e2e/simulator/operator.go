@@ -173,6 +173,8 @@ func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 		ops.ProblemBackupUpkeep.Code:
 		st.repository.followAdvice(p)
 		return false
+	case ops.ProblemOriginFailing.Code:
+		st.minikv("origin", "copy", folderBucket)
 	case ops.ProblemChangesLost.Code:
 		if !st.diskWasFull.Load() {
 			st.failf("changes are lost although no disk was full: %s", p.Message)

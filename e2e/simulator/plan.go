@@ -48,6 +48,8 @@ const (
 	signIn       feature = "passwords and LDAP"
 	repoBackups  feature = "backups"
 	conversions  feature = "conversions"
+	imports      feature = "imports"
+	minioFolder  feature = "folder"
 	quickRebuild feature = "short out-after"
 )
 
@@ -98,6 +100,11 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	p.faults[clockJump] = rng.IntN(3) == 0
 	p.fsync = pick(rng, append(slices.Repeat([]string{"always"}, 8), "interval", "never"))
 	p.backups = newBackupPlan(rng)
+	p.features[imports] = rng.IntN(2) == 0
+	p.features[minioFolder] = rng.IntN(2) == 0 && p.nodes == 1
+	if p.has(minioFolder) {
+		p.rounds-- // the copy from the folder has a storm of its own
+	}
 	p.faults[hungDisk] = realTime
 	if realTime {
 		p.rounds = 1

@@ -120,6 +120,9 @@ func (s *sim) auditRestore(image *vfs.Mem) {
 	}
 	st.awaitVolumes()
 	for _, b := range s.buckets {
+		if !checkpointOf(chosen).from.After(b.copiedAt) {
+			continue // the backup lacks what was still in MinIO's folder
+		}
 		shown, unreadable := b.observe(st)
 		if len(unreadable) > 0 && isComplete(chosen) {
 			b.failf("the backup %s is complete, but the restored store cannot read %s %v (I35)", chosen.ID, unreadable[0].key, unreadable[0].version)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"minikv/e2e/internal/memnet"
+	"minikv/internal/miniofolder/foldertest"
 	"minikv/internal/vfs"
 )
 
@@ -32,6 +33,7 @@ type sim struct {
 	// thief is the access key that simulateKeyTheft treats as stolen.
 	thief  credentials
 	people people
+	folder *foldertest.Folder // MinIO's folder at the home site, or nil
 
 	// The following fields record the state between storms, for use by later faults.
 	inUse                []*disk // the disks that the home site uses
@@ -74,6 +76,7 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 	s.lastStormEnd.Store(new(time.Now()))
 	s.logf("plan", "seed %d: %s", seed, &s.plan)
 	s.count(fmt.Sprintf("layout: %d x %d disks, code %s", s.plan.nodes, s.plan.disks, s.plan.code))
+	moved := s.fillFolder()
 	s.startSites()
 	if s.plan.has(signIn) {
 		s.createPeople()
@@ -81,6 +84,10 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 	s.createBuckets()
 	s.noteStages(false)
 	s.auditReports()
+	if moved != nil {
+		moved.attachFolder()
+		s.storm()
+	}
 	for range s.plan.rounds {
 		s.prepareDisasters()
 		s.storm()
@@ -176,7 +183,7 @@ func (s *sim) createBuckets() {
 
 func (s *sim) newBucket(name string, mode versioning) *bucket {
 	b := &bucket{sim: s, model: newModel(), name: name, primary: s.home, rng: s.newRand(), expiring: map[string]time.Time{}}
-	b.mode = mode
+	b.mode, b.imported = mode, map[string]*keyImport{}
 	s.buckets = append(s.buckets, b)
 	return b
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/json"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"minikv/e2e/internal/inproc"
+	"minikv/gateway/minioadmin"
 	"minikv/sigv4"
 )
 
@@ -65,7 +67,9 @@ func (r *response) String() string {
 	}
 	if r.code != "" {
 		var e struct{ Message string }
-		_ = xml.Unmarshal(r.body, &e) // the response to a HEAD has no body
+		if xml.Unmarshal(r.body, &e) != nil {
+			_ = json.Unmarshal(r.body, &e) // admin calls answer in JSON, and a HEAD has no body
+		}
 		return fmt.Sprintf("%d %s: %s", r.status, r.code, e.Message)
 	}
 	return strings.TrimSpace(fmt.Sprint(r.status, " ", r.header.Get("x-amz-version-id")))
@@ -84,6 +88,9 @@ func (st *site) send(q request) *response {
 		q.creds = root
 	}
 	signer := sigv4.Signer{AccessKey: q.creds.accessKey, SecretKey: q.creds.secretKey, Region: "us-east-1", Service: "s3"}
+	if strings.HasPrefix(req.URL.Path, minioadmin.Prefix) {
+		signer.Region = "" // as MinIO's admin clients sign
+	}
 	_, err = signer.Sign(req, "UNSIGNED-PAYLOAD", time.Now())
 	st.must(err, "signing a request")
 	a, err := st.http.Do(req)
@@ -99,7 +106,7 @@ func (st *site) send(q request) *response {
 		XMLName xml.Name `xml:"Error"`
 		Code    string
 	}
-	if (!r.ok() || q.method != http.MethodGet) && xml.Unmarshal(r.body, &e) == nil {
+	if (!r.ok() || q.method != http.MethodGet) && xml.Unmarshal(r.body, &e) == nil || !r.ok() && json.Unmarshal(r.body, &e) == nil {
 		r.code = e.Code
 		// A slow copy or multipart completion reports its error in the body, after the status 200.
 		if r.ok() {

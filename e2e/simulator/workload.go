@@ -39,9 +39,14 @@ type bucket struct {
 	// replicated is set if a replication rule copies the bucket to the other site. paired is set if
 	// the bucket has a standby there.
 	replicated, paired bool
+	// hasOrigin is set until an audit has seen the end of the copy from MinIO's folder, at copiedAt.
+	hasOrigin bool
+	copiedAt  time.Time
 
 	past pastState
-	feed feedState
+	// imported has the latest import of each key that was ever imported.
+	imported map[string]*keyImport
+	feed     feedState
 	// stages records the model over time, for the comparison with restored backups.
 	stages []stage
 	// expiring maps each key under the lifecycle rule to the time when its upload began.
@@ -69,7 +74,7 @@ type operation struct {
 
 func uses(f feature) func(*bucket) bool { return func(b *bucket) bool { return b.plan.has(f) } }
 
-func keepsPast(b *bucket) bool { return b.plan.has(softDelete) && !b.paired }
+func keepsPast(b *bucket) bool { return b.plan.has(softDelete) && !b.paired && !b.hasOrigin }
 
 func hasVersions(b *bucket) bool { return b.mode != unversioned }
 
@@ -86,6 +91,7 @@ var operations = []operation{
 	{"rename", 10, func(b *bucket) bool { return !hasVersions(b) }, (*bucket).rename},
 	{"tag", 8, nil, (*bucket).tag},
 	{"multipart upload", 6, uses(multipart), (*bucket).upload},
+	{"import", 8, func(b *bucket) bool { return b.plan.has(imports) && !b.hasQuota && !b.hasOrigin }, (*bucket).importKey},
 	{"delete version", 25, hasVersions, (*bucket).deleteVersion},
 	{"change versioning", 8, changesVersioning, (*bucket).changeVersioning},
 	{"legal hold", 10, func(b *bucket) bool { return b.lockable }, (*bucket).toggleHold},
@@ -129,10 +135,12 @@ func (b *bucket) failf(format string, args ...any) {
 	b.sim.failf("bucket %s: %s", b.name, fmt.Sprintf(format, args...))
 }
 
+func keyNumbered(i int) string { return fmt.Sprintf("%c/%d", 'a'+i%3, i) }
+
 // writableKeys returns keysPerBucket keys that have no write in doubt.
 func (b *bucket) writableKeys() (keys []string) {
 	for i := 0; len(keys) < keysPerBucket; i++ {
-		if key := fmt.Sprintf("%c/%d", 'a'+i%3, i); b.inDoubt[key] == nil {
+		if key := keyNumbered(i); b.inDoubt[key] == nil {
 			keys = append(keys, key)
 		}
 	}

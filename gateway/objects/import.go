@@ -229,8 +229,8 @@ type KeyCreator interface {
 	EnsureMaster(ctx context.Context, owner, name string) (arn string, err error)
 }
 
-// SealOfImport returns the encryption that an encrypted version has in bucket b once it is imported,
-// or nil if the version is not encrypted. It creates a missing KMS key.
+// SealOfImport returns the encryption that an encrypted version has in bucket b once it is
+// imported, or nil if the version is not encrypted. It creates a missing KMS key.
 func (o *Objects) SealOfImport(ctx context.Context, b *metapb.BucketRow, v object.ImportedVersion) (*metapb.Seal, error) {
 	const op = "objects.SealOfImport"
 	keys, creates := o.keys.(KeyCreator)

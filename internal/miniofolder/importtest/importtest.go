@@ -1,4 +1,5 @@
-// Package importtest builds the imported versions of tests that need no folder. Begin with [Object].
+// Package importtest builds the imported versions of tests that need no folder. Begin with
+// [Object].
 package importtest
 
 import (

@@ -1,0 +1,106 @@
+package simulator
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"path"
+	"strconv"
+	"testing/fstest"
+	"time"
+
+	"minikv/gateway"
+	"minikv/internal/miniofolder"
+	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/miniofolder/takeover"
+	"minikv/internal/ops"
+)
+
+// A single process can have a bucket whose origin is MinIO's data folder. The model begins with the
+// folder's versions, and the client works as usual while a storm hits the copy.
+
+const (
+	folderBucket = "moved"
+	// folderDelay is how long the folder takes to open a key, so that the copy lasts most of a storm.
+	folderDelay = 150 * time.Millisecond
+)
+
+// fillFolder creates the folder, and returns its bucket. It returns nil if the plan has no folder.
+func (s *sim) fillFolder() *bucket {
+	if !s.plan.has(minioFolder) {
+		return nil
+	}
+	b := s.newBucket(folderBucket, pick(s.rng, []versioning{unversioned, enabled, enabled, suspended}))
+	s.buckets, s.folder = nil, foldertest.New(foldertest.Layout{}) // attachFolder adds the bucket
+	s.folder.Bucket(b.name, miniofolder.Settings{})
+	for i := range 3 * keysPerBucket {
+		key := keyNumbered(i)
+		count, null := b.importedChainShape()
+		var all []foldertest.Version
+		for n := range count {
+			v, stored := version{}, foldertest.Version{DeleteMarker: true}
+			if n == 0 || b.rng.IntN(4) > 0 {
+				c := b.newContent()
+				v.serial = b.newSerial(c)
+				stored = foldertest.Version{Data: c.bytes(), Metadata: map[string]string{"X-Amz-Meta-Serial": strconv.Itoa(v.serial)}}
+			}
+			if n != null {
+				stored.UUID = foldertest.UUID(1 + n)
+			}
+			v.id, all = foldertest.VersionID(stored.UUID), append(all, stored)
+			b.set(key, append(chain{v}, b.keys[key]...))
+		}
+		s.folder.Put(b.name, key, all...)
+	}
+	return b
+}
+
+// slowDrive delays the opening of each key.
+type slowDrive struct{ fstest.MapFS }
+
+func (d slowDrive) Open(name string) (fs.File, error) {
+	if path.Base(name) == "xl.meta" {
+		time.Sleep(folderDelay)
+	}
+	return d.MapFS.Open(name)
+}
+
+// folderOptions takes over no bucket at the first start, or the copy would end before any fault.
+func (s *sim) folderOptions() *gateway.MinIOFolder {
+	if s.folder == nil {
+		return nil
+	}
+	return &gateway.MinIOFolder{
+		Open: func() (*miniofolder.Deployment, error) {
+			return miniofolder.OpenFS([]miniofolder.Drive{{Name: "/minio", FS: slowDrive{s.folder.Drives[0]}}}, miniofolder.Secrets{})
+		},
+		Prepare: func(context.Context, *miniofolder.Deployment, takeover.Store) (*takeover.Result, error) {
+			return new(takeover.Result), nil
+		},
+	}
+}
+
+// attachFolder creates the bucket, with the folder as its origin.
+func (b *bucket) attachFolder() {
+	b.primary, b.hasOrigin, b.buckets = b.home, true, append(b.buckets, b)
+	b.create()
+	if b.mode == suspended {
+		b.setVersioning(suspended)
+	}
+	b.must(b.home.gateway().running().gateway.Origins.SetFolder(context.Background(), b.name), "attaching the folder")
+}
+
+// settleFolder waits until the worker has copied the bucket and removed its origin.
+func (b *bucket) settleFolder() {
+	if !b.hasOrigin {
+		return
+	}
+	b.eventually(5*time.Minute, func() error {
+		if left := mustCall(b.home, ops.OriginList, nil).Origins; len(left) > 0 {
+			return fmt.Errorf("the copy from MinIO's folder does not end: %+v", left)
+		}
+		return nil
+	})
+	b.count("outcome: a bucket is copied from MinIO's folder")
+	b.hasOrigin, b.copiedAt = false, time.Now()
+}
