@@ -15,6 +15,7 @@ var version = &row{
 	Version: token(2), Amended: token(3), NullVersion: true, DeleteMarker: true, Size: 4, Etag: token(5), EtagParts: 6,
 	ModifiedMs: 7, ReplacedMs: 8, ExpiresMs: 9, Checksum: &metapb.Checksum{Algorithm: 1}, Lock: &metapb.Lock{UntilMs: 10},
 	Tags: []*metapb.Pair{{Name: "a", Value: "1"}}, Attributes: &metapb.Attributes{StorageClass: "STANDARD_IA"},
+	Uuid: token(11), OpaqueEtag: true, BodyId: token(12),
 }
 
 // This test fails if ReplicaVersion gets a new field that VersionOf does not fill.
@@ -23,7 +24,13 @@ func TestVersionOfCopiesEveryField(t *testing.T) {
 	fields := got.Descriptor().Fields()
 	for i := range fields.Len() {
 		f, from := fields.Get(i), source
-		if f.Name() == "storage_class" {
+		switch f.Name() {
+		case "short_parts": // the sender sets it once it has read the parts
+			continue
+		case "split": // the row has a body, but no parts
+			assert.True(t, got.Has(f))
+			continue
+		case "storage_class":
 			from = version.Attributes.ProtoReflect()
 		}
 		assert.True(t, got.Has(f) && got.Get(f).Equal(from.Get(from.Descriptor().Fields().ByName(f.Name()))), "%s", f.Name())
@@ -38,6 +45,7 @@ func TestDiffers(t *testing.T) {
 		{OtherContent, func(o *row) { o.DeleteMarker = false }},
 		{OtherContent, func(o *row) { o.NullVersion = false }},
 		{OtherContent, func(o *row) { o.Size++ }},
+		{OtherContent, func(o *row) { o.Uuid = nil }},
 		{OtherContent, func(o *row) { o.ModifiedMs++ }},
 		{OtherContent, func(o *row) { o.EtagParts++ }},
 		{OtherContent, func(o *row) { o.Checksum = nil }},
