@@ -71,7 +71,7 @@ func (p *pass) readBackKey(ctx context.Context, k *miniofolder.Key) (done bool, 
 		err = cmp.Or(err, p.name(ops.FoundNote, k.Name, note))
 	}
 	if k.Leftovers > 0 {
-		err = cmp.Or(err, p.name(ops.FoundNote, k.Name, fmt.Sprintf("%d records are on too few drives to count, and are not copied", k.Leftovers)))
+		err = cmp.Or(err, p.name(ops.FoundNote, k.Name, fmt.Sprintf("%d leftovers are not copied: files that are not objects, or records on too few drives", k.Leftovers)))
 	}
 	if err != nil || k.Unlisted || !isKey(k.Name) || len(k.Versions) == 0 {
 		return false, err

@@ -75,7 +75,7 @@ func newOriginCopy(e *env) *cobra.Command {
 			"stopped when you run the command again.\n\n" +
 			"The report lists the properties that the copies lack. Exits with 8 unless --accept-loss " +
 			"names all of them.\n\nFrom MinIO's folder, it copies what fits while a tenth of the disk stays free, reads the copies back, and " +
-			"prints the paths that you may then delete. It exits with 8 if more is left, and removes the origin if nothing is left or lost.",
+			"with fsync always prints the paths that you may then delete. It exits with 8 if more is left, and removes the origin if nothing is left or lost.",
 	}
 	accepted := addOriginLosses(c)
 	conn.add(c, e)
@@ -163,7 +163,7 @@ func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket strin
 	}
 	if a.MissingBytes > 0 {
 		err = incompleteError(fmt.Sprintf("the rest of %s needs %s more disk space. Add a disk, or delete the paths above, which ends the way back to MinIO. "+
-			"Then repeat the command. Paths are named only with fsync always", bucket, bytesText(a.MissingBytes)))
+			"Then repeat the command", bucket, bytesText(a.MissingBytes)))
 	}
 	if a.Failed > 0 {
 		err = fmt.Errorf("%d objects of %s could not be copied; the last was %s: %s", a.Failed, bucket, printable(a.Key), a.Cause)

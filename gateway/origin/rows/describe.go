@@ -6,10 +6,12 @@ package rows
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
@@ -76,12 +78,17 @@ func setHeaders(row *metapb.ObjectRow, h http.Header) error {
 		return err
 	}
 	row.Attributes = objects.AttributesOf(&metadata)
-	tags, err := s3.ParseTagHeader(h.Get("X-Amz-Tagging"))
+	// MinIO accepts tags that S3 refuses, such as aws:name, which must not cost the object.
+	tags, err := s3.ParseQuery(h.Get("X-Amz-Tagging"))
 	if err != nil {
 		return err
 	}
 	for _, tag := range tags {
-		row.Tags = append(row.Tags, &metapb.Pair{Name: tag.Key, Value: tag.Value})
+		if len(tags) > object.TagsMax || !utf8.ValidString(tag.Name+" "+tag.Value) ||
+			utf8.RuneCountInString(tag.Name) > object.TagKeyMax || utf8.RuneCountInString(tag.Value) > object.TagValueMax {
+			return errors.New("it has too many tags, or one that is too long or not UTF-8")
+		}
+		row.Tags = append(row.Tags, &metapb.Pair{Name: tag.Name, Value: tag.Value})
 	}
 	upper := http.Header{} // MinIO accepts these values in any case
 	for name := range h {

@@ -73,3 +73,11 @@ func TestKeyWithLossIsImportedOnlyIfAcceptedAndRevivesNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestTagsThatOnlyMinIOAcceptsAreKept(t *testing.T) {
+	v := threeVersions().Versions[0]
+	v.Header.Set("X-Amz-Tagging", "aws:x=1&b=%23")
+	described, loss := Describe(v)
+	require.Nil(t, loss)
+	require.Equal(t, "aws:x #", described.Row.Tags[0].Name+" "+described.Row.Tags[1].Value)
+}
