@@ -195,7 +195,7 @@ func TestLaggingReplicaIsDropped(t *testing.T) {
 		}})
 		c.fakes[3].prepare = hanging
 		r := &peakMemoryReader{r: bytes.NewReader(body(40 << 20)), s: s}
-		w, err := s.Write(context.Background(), r, WriteOptions{Size: 40 << 20, Digests: md5Only})
+		w, err := s.Write(context.Background(), settledReader{r}, WriteOptions{Size: 40 << 20, Digests: md5Only})
 		require.NoError(t, err)
 		written, err := w.Written(context.Background())
 		require.NoError(t, err)
@@ -205,6 +205,15 @@ func TestLaggingReplicaIsDropped(t *testing.T) {
 		require.LessOrEqual(t, c.fakes[3].calls, lagBytesMax>>20+blobsInFlight+1)
 		s.Close()
 	})
+}
+
+// settledReader lets all other goroutines run before each read. Canceled calls have then released
+// their memory, however they are scheduled.
+type settledReader struct{ io.Reader }
+
+func (s settledReader) Read(b []byte) (int, error) {
+	synctest.Wait()
+	return s.Reader.Read(b)
 }
 
 // With many uploads, the calls to a hanging replica use up the memory before any single upload lags
