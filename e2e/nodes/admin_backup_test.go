@@ -130,7 +130,9 @@ func TestRestoredObjectThatMostVolumesHaveDeleted(t *testing.T) {
 		}
 		return nil
 	})
-	require.Contains(t, pluck(do(t, s, ops.Status, nil).Problems, func(p ops.Problem) ops.ProblemCode { return p.Code }), ops.ProblemReplicasRefused.Code)
+	await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool {
+		return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemReplicasRefused.Code })
+	})
 	s.requireContents(t, bucket, objects)
 	s.putAll(t, bucket, objects)
 	awaitStatus(t, leader, "a healthy store", healthy)
