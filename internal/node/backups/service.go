@@ -337,6 +337,10 @@ func (s *Service) checkHasNewest(ctx context.Context, backups []repo.Backup) err
 		return errs.E("", errs.Conflict, "this store does not have the state of the newest backup, %s of %s. Its own backups would replace that one over time, "+
 			"and the store that made it would make no more. Restore that backup, choose another backup.to, or add --force", b.ID(), b.Time.UTC().Format(time.RFC3339))
 	}
+	if len(backups) > 0 {
+		return errs.E("", errs.Conflict, "no manifest of the repository can be read, so its backups may be those of another store. "+
+			"Run minikv repo verify, choose another backup.to, or add --force")
+	}
 	return nil
 }
 
