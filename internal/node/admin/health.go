@@ -131,11 +131,10 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 	case a.Counts == nil:
 		r.add(ops.ProblemLeaderUnreachable, "the leader %s is unreachable", a.Leader)
 	}
-	if judgeMixedClusters(a, r) {
-		return
-	}
+	mixed := judgeMixedClusters(a, r)
 	for _, c := range a.Coordinators {
 		switch {
+		case mixed && c.Up: // Roles and log positions in different clusters cannot be compared.
 		case !c.Up && slices.ContainsFunc(a.Coordinators, func(old ops.StatusCoordinator) bool { return hasReplaced(a, c, old) }):
 		case slices.ContainsFunc(a.Coordinators, func(member ops.StatusCoordinator) bool { return hasReplaced(a, member, c) }):
 			r.add(ops.ProblemCoordinatorOutdated, "coordinator %s runs with an old directory, which a newer one has replaced in the Raft group: "+

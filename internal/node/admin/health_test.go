@@ -44,6 +44,20 @@ func TestCoordinatorWithoutLeaderContactIsReported(t *testing.T) {
 	require.Equal(t, ops.Healthy, a.Health, a.Reasons)
 }
 
+func TestUnfinishedRestoreHidesNoOtherProblem(t *testing.T) {
+	a := &ops.StatusAnswer{Cluster: "new", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
+		{Node: "n1", Cluster: "new", State: "leader", Up: true, Voter: true, AppliedIndex: meta.RestoredIndexMin + 1, StorageFull: true},
+		{Node: "n2", Cluster: "old", State: "candidate", Up: true, AppliedIndex: 8},
+		{Node: "n3", State: "down", Voter: true},
+	}}
+	judge(a, &metapb.Layout{})
+	var codes []ops.ProblemCode
+	for _, p := range a.Problems {
+		codes = append(codes, p.Code)
+	}
+	require.ElementsMatch(t, []ops.ProblemCode{ops.ProblemLeaderFull.Code, ops.ProblemCoordinatorOutdated.Code, ops.ProblemCoordinatorUnreachable.Code}, codes)
+}
+
 func TestStatusNamesARemovedCoordinatorThatRuns(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
 		{Node: "n1", State: "leader", Up: true, Voter: true}, {Node: "n3", State: "follower", Up: true, AppliedIndex: 8},
