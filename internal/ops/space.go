@@ -27,3 +27,11 @@ func ComesBack(bytes uint64, latest time.Time) string {
 	return fmt.Sprintf("%s of deleted data will be reclaimed within seconds, or when its downloads have finished, by %s at the latest",
 		BytesText(bytes), latest.UTC().Format("15:04 MST"))
 }
+
+// CountText returns a number with a noun, such as "1 disk" or "2 disks".
+func CountText[N int | int64 | uint32 | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

@@ -76,7 +76,7 @@ func lacksOf(b *ops.RepoBackupInfo) (problems []string) {
 }
 
 func backupText(b *ops.RepoBackupInfo) string {
-	return fmt.Sprintf("backup %s of %s: %s in %s, %s", b.ID, timeText(b.Time), countText(b.Objects, "object"), countText(b.Buckets, "bucket"), bytesText(b.Bytes))
+	return fmt.Sprintf("backup %s of %s: %s in %s, %s", b.ID, timeText(b.Time), ops.CountText(b.Objects, "object"), ops.CountText(b.Buckets, "bucket"), bytesText(b.Bytes))
 }
 
 // repoEvents shows the events of a backup or a restore.
@@ -201,7 +201,7 @@ func printBackups(w io.Writer, a *ops.RepoListAnswer) error {
 	if err := table(w, "ID TIME OBJECTS SIZE LOCKED-UNTIL STATE", rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "%s with %s in %s\n", countText(uint64(len(rows)), "backup"), bytesText(uint64(a.Bytes)), a.Repository)
+	_, err := fmt.Fprintf(w, "%s with %s in %s\n", ops.CountText(len(rows), "backup"), bytesText(uint64(a.Bytes)), a.Repository)
 	return err
 }
 
@@ -226,7 +226,7 @@ func newRepoAdopt(e *env) *cobra.Command {
 	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (*ops.RepoListAnswer, error) {
 		return ops.Call(ctx, cl, ops.RepoAdopt, &q, nil)
 	}, func(a *ops.RepoListAnswer) error {
-		_, err := fmt.Fprintf(e.out, "this store writes to %s, which has %s\n", a.Repository, countText(uint64(len(a.Backups)), "backup"))
+		_, err := fmt.Fprintf(e.out, "this store writes to %s, which has %s\n", a.Repository, ops.CountText(len(a.Backups), "backup"))
 		return err
 	})
 	return c

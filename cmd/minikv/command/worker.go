@@ -41,7 +41,7 @@ func newWorker(e *env) *cobra.Command {
 			"refuses. The target will never receive it. WORKER is a name from minikv worker ls.",
 	}
 	runSkip(e, skip, func(_ context.Context, _ *client.Client, _, worker string) (string, error) { return worker, nil },
-		func(changes uint64) string { return "skipped " + countText(changes, "change") })
+		func(changes uint64) string { return "skipped " + ops.CountText(changes, "change") })
 	c.AddCommand(skip)
 
 	ack := &cobra.Command{
@@ -52,7 +52,7 @@ func newWorker(e *env) *cobra.Command {
 	}
 	ack.Flags().BoolVar(&all, "all", false, "acknowledge the losses of all buckets")
 	run(ack, ops.WorkerAcknowledge, func(a *ops.WorkersAnswer) error {
-		_, err := fmt.Fprintf(e.out, "acknowledged the loss of %s\n", countText(a.Changes, "change"))
+		_, err := fmt.Fprintf(e.out, "acknowledged the loss of %s\n", ops.CountText(a.Changes, "change"))
 		return err
 	})
 	return c
@@ -85,14 +85,6 @@ func printOldest(w io.Writer, what string, changes []ops.PendingChange) error {
 		}
 	}
 	return nil
-}
-
-// countText returns a number with a noun in the singular or plural.
-func countText(n uint64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return strconv.FormatUint(n, 10) + " " + noun + "s"
 }
 
 // statusWorkerLines is the maximum number of notification and replication workers that minikv

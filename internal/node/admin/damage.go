@@ -72,7 +72,7 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		judgeUnreadable(a, l, r)
 	}
 	if d.UnreadableKept > 0 {
-		a.Notes = append(a.Notes, fmt.Sprintf("%s of deleted objects cannot be read: do not undelete those objects", pluralize(int(d.UnreadableKept), "blob")))
+		a.Notes = append(a.Notes, fmt.Sprintf("%s of deleted objects cannot be read: do not undelete those objects", ops.CountText(d.UnreadableKept, "blob")))
 	}
 	if d.Repairable == 0 {
 		return
@@ -96,7 +96,7 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 // judgeUnreadable reports blobs with too few intact replicas or pieces. It calls them lost only if
 // repair has failed and no unreachable volume may still have them.
 func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
-	blobs := pluralize(int(a.Damage.Unreadable), "blob")
+	blobs := ops.CountText(a.Damage.Unreadable, "blob")
 	if a.Damage.Partial {
 		blobs = "at least " + blobs
 	}
@@ -129,7 +129,7 @@ func noteWeakReplicas(a *ops.StatusAnswer, l *metapb.Layout) {
 	for _, p := range layout.Coded(l) {
 		if code := object.Code(p.Pool); code.Pieces()-code.Data() >= int(a.Replicas) {
 			a.Notes = append(a.Notes, fmt.Sprintf("small objects of the pool %v, and those written while it lacked disks, have %s and survive "+
-				"fewer failures than its code: see minikv pool list", code, pluralize(int(a.Replicas), "replica")))
+				"fewer failures than its code: see minikv pool list", code, ops.CountText(a.Replicas, "replica")))
 		}
 	}
 }

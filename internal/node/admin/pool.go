@@ -78,7 +78,7 @@ func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops
 		a.Pools = append(a.Pools, x)
 		if r.Whole != r.Code {
 			a.Notes = append(a.Notes, fmt.Sprintf("The code %v alone %s, but small blobs and the ends of large objects have only %s; "+
-				"%s.", code, survivalText(r.Code, l), pluralize(int(replicas.Row.Replication), "replica"), replicationAdvice(&r, replicas)))
+				"%s.", code, survivalText(r.Code, l), ops.CountText(replicas.Row.Replication, "replica"), replicationAdvice(&r, replicas)))
 		}
 		if code != 0 && !hasSpare(l, code) {
 			a.Notes = append(a.Notes, fmt.Sprintf("The pool %v has no spare disk: it is rebuilt only after a lost disk is replaced, "+

@@ -71,7 +71,7 @@ func limitByMetadata(ctx context.Context, a *ops.PoolListAnswer, l *metapb.Layou
 	}
 	if lowered {
 		a.Notes = append(a.Notes, fmt.Sprintf("The objects alone survive more, but the metadata is on %s of %s in %s.",
-			pluralize(whole.Volumes+1, "disk"), pluralize(whole.Nodes+1, "node"), pluralize(whole.Zones+1, "zone")))
+			ops.CountText(whole.Volumes+1, "disk"), ops.CountText(whole.Nodes+1, "node"), ops.CountText(whole.Zones+1, "zone")))
 	}
 	return nil
 }

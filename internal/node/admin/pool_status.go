@@ -12,13 +12,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-func pluralize(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
-}
-
 // survivalText describes in plain words which failures the data survives.
 func survivalText(s layout.Survival, l *metapb.Layout) string {
 	switch {
@@ -33,16 +26,16 @@ func survivalText(s layout.Survival, l *metapb.Layout) string {
 			nodes[v.Node], zones[v.Zone] = true, true
 		}
 	}
-	text := "survives the loss of any " + pluralize(s.Volumes, "disk")
+	text := "survives the loss of any " + ops.CountText(s.Volumes, "disk")
 	if len(nodes) == 1 {
 		return text + ", but not of the whole machine"
 	}
 	alternatives := false
 	if s.Nodes > 0 {
-		text, alternatives = text+" or any "+pluralize(s.Nodes, "node"), s.Nodes < s.Volumes
+		text, alternatives = text+" or any "+ops.CountText(s.Nodes, "node"), s.Nodes < s.Volumes
 	}
 	if s.Zones > 0 && len(zones) > 1 {
-		text, alternatives = text+" or any "+pluralize(s.Zones, "zone"), alternatives || s.Zones < s.Volumes
+		text, alternatives = text+" or any "+ops.CountText(s.Zones, "zone"), alternatives || s.Zones < s.Volumes
 	}
 	if alternatives {
 		text += " (not at the same time)"
@@ -104,7 +97,7 @@ func toleranceText(volumes int) string {
 	if volumes <= 0 {
 		return "has no redundancy"
 	}
-	return "survives the loss of " + pluralize(volumes, "more disk")
+	return "survives the loss of " + ops.CountText(volumes, "more disk")
 }
 
 // rebuildAdvice returns advice on how to restore the redundancy of a pool that has unreachable
