@@ -5,6 +5,7 @@ package miniofolder
 import (
 	"errors"
 	"net/http"
+	"os"
 	"sync"
 	"testing"
 
@@ -86,6 +87,34 @@ func TestTieredObjectIsALossAndRevivesNothing(t *testing.T) {
 			require.Equal(t, "older", string(c.must("GET", older, nil).body))
 			require.Len(t, c.list("photos?versions"), 2)
 		}
+	})
+}
+
+// Users delete the bucket's directory once the store is healthy.
+//
+//ci:part folder
+func TestStrayFilesAreALoss(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, release string) {
+		f := newFolder(t, release, oneDrive)
+		minio, stop := f.startMinIO(t)
+		minio.put("photos", "")
+		minio.must("PUT", "photos/bare", harness.Noise(1, 500_000))
+		stop()
+		require.NoError(t, os.Remove(f.paths()[0]+"/photos/bare/xl.meta"))
+		require.NoError(t, os.WriteFile(f.paths()[0]+"/photos/notes.txt", []byte("by hand"), 0o600))
+
+		n, image := startMinikv(t), f.startImage(t)
+		require.Equal(t, []string{miniofolder.LostStrayFiles}, awaitCopies(t, image, ops.FolderHeld)["photos"].Losses)
+		require.NotZero(t, image.CLI(t, "status").Code)
+		for _, ran := range []harness.Ran{f.importInto(t, n), image.CLI(t, "origin", "copy", "photos")} {
+			out := requireCode(t, codeLosses, ran)
+			require.Contains(t, out, "photos/notes.txt")
+			require.Contains(t, out, "photos/bare/")
+			require.NotContains(t, out, "may be deleted")
+		}
+		requireCode(t, 0, f.importInto(t, n, "--accept-loss", miniofolder.LostStrayFiles))
+		requireCode(t, 0, image.CLI(t, "origin", "end", "photos", "--accept-loss", miniofolder.LostStrayFiles))
+		require.Empty(t, copies(t, image))
 	})
 }
 

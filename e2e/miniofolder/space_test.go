@@ -3,10 +3,10 @@
 package miniofolder
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"regexp"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,9 +46,10 @@ func TestLargeBucketMovesInStages(t *testing.T) {
 		removable, stages := regexp.MustCompile(regexp.QuoteMeta(f.paths()[0])+`/large[/\d]*`), 0
 		for ; len(copies(t, n)) > 0; stages++ {
 			r := n.CLI(t, "origin", "copy", "large")
-			var usage syscall.Statfs_t
-			require.NoError(t, syscall.Statfs(disk, &usage))
-			require.Greater(t, usage.Bavail, usage.Blocks/20, "a tenth stays free, less the unused end of a segment")
+			var status ops.StatusAnswer
+			require.NoError(t, json.Unmarshal([]byte(n.CLI(t, "status", "--json").Out), &status))
+			v := status.Volumes[0]
+			require.GreaterOrEqual(t, v.Free+v.Used-v.Bytes, v.Capacity/10, "a tenth is free, or preallocated for new writes: %+v", v)
 			c.must("PUT", "large/new", harness.Noise(1, 1<<20))
 			c.must("DELETE", "large/new", nil)
 			paths := removable.FindAllString(r.Out, -1)

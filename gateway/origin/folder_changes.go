@@ -15,7 +15,7 @@ const lastWriteDocument = "minio-last-write"
 
 // ErrFolderChanged means that MinIO may have written to its folder since the store took it over.
 var ErrFolderChanged = errs.E("origin", errs.Conflict, "MinIO has run on its folder since minikv took it over, or the folder was moved: "+
-	"new users and buckets, and changes of what is already copied, do not show")
+	"new users and buckets, and changes of what is already copied, do not show (see \"Go back to MinIO\" in docs/guides/migrate-from-minio.md)")
 
 // lastWrite returns "" if the folder is gone.
 func (s *Store) lastWrite() string {

@@ -67,11 +67,14 @@ func (p *pass) readBackDirectory(ctx context.Context, prefix string, advise bool
 
 // readBackKey reports whether the folder has nothing of a key that the store needs.
 func (p *pass) readBackKey(ctx context.Context, k *miniofolder.Key) (done bool, err error) {
+	if k.Stray != nil {
+		return false, p.count(k, []*miniofolder.Loss{k.Stray}, false, nil)
+	}
 	for _, note := range k.Notes {
 		err = cmp.Or(err, p.name(ops.FoundNote, k.Name, note))
 	}
 	if k.Leftovers > 0 {
-		err = cmp.Or(err, p.name(ops.FoundNote, k.Name, fmt.Sprintf("%d leftovers are not copied: files that are not objects, or records on too few drives", k.Leftovers)))
+		err = cmp.Or(err, p.name(ops.FoundNote, k.Name, fmt.Sprintf("%d leftovers are not copied: too few drives have them, so MinIO did not serve them either", k.Leftovers)))
 	}
 	if err != nil || k.Unlisted || !isKey(k.Name) || len(k.Versions) == 0 {
 		return false, err

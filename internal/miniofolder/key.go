@@ -12,6 +12,7 @@ const (
 	LostLegacyFormat = "legacy-format"
 	LostUnsupported  = "unsupported"
 	LostEncryption   = "encryption"
+	LostStrayFiles   = "stray-files"
 )
 
 // Loss says why something in the folder cannot be read.
@@ -43,7 +44,10 @@ type Key struct {
 	// Leftovers counts what MinIO would not have served either: versions on too few drives, and files
 	// that belong to no object.
 	Leftovers int
-	Notes     []string // how ties between drives were decided
+	// Stray is set if Name is such a file. It may be the only copy of data that a user put there, or
+	// of an object that has lost its metadata.
+	Stray *Loss
+	Notes []string // how ties between drives were decided
 }
 
 // exists reports whether k, which may be nil, has or may have versions.

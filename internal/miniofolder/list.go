@@ -205,7 +205,7 @@ func (l *lister) walk(base string, dir, parent *directory) error {
 				scanned[s.name] = sub.withoutFilesOf(k)
 			}
 		case n.kinds.has(isFile) && !inObject && !dir.partial:
-			k = &Key{Name: key, Leftovers: 1}
+			k = &Key{Name: key, Leftovers: 1, Stray: lost(LostStrayFiles, "the file belongs to no object, so MinIO did not serve it either")}
 		}
 		if err == nil {
 			err = l.emit(k)

@@ -45,7 +45,7 @@ func (c FolderCopy) Text() string {
 	case FolderVerifying:
 		return text + " until its copies are read back"
 	case FolderNoSpace:
-		return fmt.Sprintf("%s, because its copy needs %s more disk space. Add a disk, or delete MinIO's directory of a bucket that is copied, or run "+
+		return fmt.Sprintf("%s, because its copy needs %s more disk space. Enlarge the volume, or delete MinIO's directory of a bucket that is copied, or run "+
 			"minikv origin copy %s to move it in stages. Deleting MinIO's files ends the way back to MinIO", text, BytesText(c.MissingBytes), c.Bucket)
 	case FolderHeld:
 		return fmt.Sprintf("%s until you run minikv origin end %s with --accept-loss; all else is copied", text, c.Bucket)

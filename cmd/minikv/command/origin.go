@@ -162,7 +162,7 @@ func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket strin
 		return nil, err
 	}
 	if a.MissingBytes > 0 {
-		err = incompleteError(fmt.Sprintf("the rest of %s needs %s more disk space. Add a disk, or delete the paths above, which ends the way back to MinIO. "+
+		err = incompleteError(fmt.Sprintf("the rest of %s needs %s more disk space. Enlarge the volume, or delete the paths above, which ends the way back to MinIO. "+
 			"Then repeat the command", bucket, bytesText(a.MissingBytes)))
 	}
 	if a.Failed > 0 {

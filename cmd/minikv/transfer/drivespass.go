@@ -61,7 +61,9 @@ func (r *run) eachKey(ctx context.Context, d *drives, p *pair, each func(k *mini
 		if err := cmp.Or(listErr, err, ctx.Err()); err != nil {
 			return err
 		}
-		if k.Leftovers > 0 {
+		if k.Stray != nil {
+			r.reportLosses(p, k.Name, []*miniofolder.Loss{k.Stray})
+		} else if k.Leftovers > 0 {
 			leftovers, example = leftovers+k.Leftovers, cmp.Or(example, k.Name)
 		}
 		for _, text := range k.Notes {
