@@ -135,7 +135,10 @@ func TestImportedVersionsKeepTheirPartsETagsAndEncryption(t *testing.T) {
 	name, err := x.Keys.NameOf(t.Context(), h.Get("x-amz-server-side-encryption-aws-kms-key-id"))
 	require.NoError(t, err)
 	require.Equal(t, "their-key", name)
-	x.Expect(inproc.Denied, x.CreateUser(inproc.Root, "ann", `{"Version":"2012-10-17","Statement":`+inproc.AllowsAll+"}"), "GET", "/bkt/secret", "")
+	// As in MinIO, the key needs no permission of its own. A Deny still applies.
+	policy := `{"Version":"2012-10-17","Statement":[` + inproc.AllowsAll
+	x.Expect("200", x.CreateUser(inproc.Root, "ann", policy+"]}"), "GET", "/bkt/secret", "")
+	x.Expect(inproc.Denied, x.CreateUser(inproc.Root, "ben", policy+`,{"Effect":"Deny","Action":"kms:*","Resource":"*"}]}`), "GET", "/bkt/secret", "")
 
 	found, err := x.Objects.VerifyContents(t.Context(), objects.ContentsOptions{},
 		func(w objects.WrongContent) error { return fmt.Errorf("%+v", w) }, func(objects.Contents) error { return nil })
