@@ -131,6 +131,20 @@ func TestAdoptionOfNewerBackupsNeedsForce(t *testing.T) {
 	backUp(t, n)
 }
 
+func TestAdoptionOfUnreadableBackupsNeedsForce(t *testing.T) {
+	t.Parallel()
+	r := inDirectory(t)
+	backUp(t, r.newStore())
+	for _, folder := range []string{"heads", "manifests"} {
+		require.NoError(t, flipByte(filepath.Join(r.url, r.largestIn(folder))))
+	}
+	for range 2 { // The second store finds the unreadable manifest in a good head.
+		other := r.serve(t.TempDir())
+		require.Contains(t, run(t, other, 1, "repo", "adopt").Err, "no manifest")
+		run(t, other, 0, "repo", "adopt", "--force")
+	}
+}
+
 func TestFullTargetKeepsItsBackups(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)

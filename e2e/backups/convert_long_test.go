@@ -249,10 +249,11 @@ func TestChangedCodeNeedsNewPlan(t *testing.T) {
 	run(t, n, 0, "convert", "start", "busy", "--no-backup", "--limit", "1KiB")
 	run(t, n, 0, "storage", "set", "--code", "replicas")
 	run(t, n, 0, "storage", "set", "busy", "--compress", "on")
+	run(t, n, 0, "pool", "add", "2+1", "--yes")
 	run(t, n, 0, "storage", "set", "other", "--code", "2+2")
 	require.Equal(t, ops.ConvertRunning, answer[ops.ConvertStatusAnswer](t, n, 0, "convert", "status").State)
 
-	for _, change := range [][]string{{"pool", "add", "3+1", "--default", "--yes"}, {"storage", "set", "busy", "--code", "3+1"}} {
+	for _, change := range [][]string{{"pool", "add", "3+1", "--default", "--yes"}, {"storage", "set", "busy", "--code", "3+1"}, {"pool", "remove", "2+1"}} {
 		run(t, n, 0, change...)
 		require.Contains(t, run(t, n, 8, "convert", "status").Err, "minikv convert start")
 		require.Contains(t, run(t, n, 1, "convert", "resume").Err, "minikv convert start")

@@ -61,7 +61,6 @@ func checkDamage(t *testing.T, folder string, damage func(name string) error) {
 	default:
 		require.Equal(t, want, objectsIn(t, r.serve(r.restore()), "data"))
 	}
-	require.Contains(t, run(t, r.serve(t.TempDir()), 1, "repo", "adopt").Err, "--force")
 	require.True(t, maps.Equal(before, filesIn(t, r.url)))
 
 	if folder == "heads" {

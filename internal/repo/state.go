@@ -197,3 +197,6 @@ func (s *State) newest() (File, error) {
 	}
 	return newest, nil
 }
+
+// HasBackups reports whether there is any backup, including those with a damaged manifest.
+func (s *State) HasBackups() bool { return len(s.Backups)+len(s.unreadable) > 0 }

@@ -316,7 +316,7 @@ func (s *Service) takeOver(ctx context.Context, r *repo.Repository, owner repo.P
 		return err
 	}
 	if !force {
-		if err := s.checkHasNewest(ctx, state.Backups); err != nil {
+		if err := s.checkHasNewest(ctx, state); err != nil {
 			return err
 		}
 	}
@@ -326,8 +326,8 @@ func (s *Service) takeOver(ctx context.Context, r *repo.Repository, owner repo.P
 
 // checkHasNewest returns an error unless this store has passed through the state of the newest
 // backup. Otherwise, that backup may be the only copy of some data, or its store may still run.
-func (s *Service) checkHasNewest(ctx context.Context, backups []repo.Backup) error {
-	for _, b := range slices.Backward(backups) {
+func (s *Service) checkHasNewest(ctx context.Context, state *repo.State) error {
+	for _, b := range slices.Backward(state.Backups) {
 		if b.Time.IsZero() { // its manifest cannot be read
 			continue
 		}
@@ -337,7 +337,7 @@ func (s *Service) checkHasNewest(ctx context.Context, backups []repo.Backup) err
 		return errs.E("", errs.Conflict, "this store does not have the state of the newest backup, %s of %s. Its own backups would replace that one over time, "+
 			"and the store that made it would make no more. Restore that backup, choose another backup.to, or add --force", b.ID(), b.Time.UTC().Format(time.RFC3339))
 	}
-	if len(backups) > 0 {
+	if state.HasBackups() {
 		return errs.E("", errs.Conflict, "no manifest of the repository can be read, so its backups may be those of another store. "+
 			"Run minikv repo verify, choose another backup.to, or add --force")
 	}
