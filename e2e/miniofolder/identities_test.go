@@ -78,6 +78,21 @@ func fillIdentities(c client) {
 		c.put("photos/"+key, key)
 	}
 	c.put("photos?policy", strings.Replace(string(policy("Allow", "s3:GetObject", "photos/public")), `"Effect"`, `"Principal":"*","Effect"`, 1))
+	for bucket, statements := range closedBuckets {
+		c.put(bucket, "")
+		c.put(bucket+"/emil", "secret")
+		statements = strings.ReplaceAll(statements, `"Resource":"`, `"Action":"s3:GetObject","Resource":"arn:aws:s3:::`+bucket+"/")
+		c.put(bucket+"?policy", `{"Version":"2012-10-17","Statement":[`+statements+"]}")
+	}
+}
+
+// closedBuckets have policies that open the key emil to nobody, because MinIO applies them only to
+// anonymous requests.
+var closedBuckets = map[string]string{
+	"excepted": `{"Effect":"Allow","Principal":"*","Resource":"*"},{"Effect":"Deny","Principal":"*","Resource":"e*"}`,
+	"by-name":  `{"Effect":"Allow","Principal":"*","Resource":"*","Condition":{"StringEquals":{"aws:username":"emil"}}}`,
+	"by-type":  `{"Effect":"Allow","Principal":"*","Resource":"*","Condition":{"StringEquals":{"aws:principaltype":"User"}}}`,
+	"variable": `{"Effect":"Allow","Principal":"*","Resource":"${aws:username}"}`,
 }
 
 // rights returns the status that each access key gets for some requests.
@@ -87,6 +102,9 @@ func (c client) rights() map[string]int {
 		for _, request := range []string{"GET photos/a", "GET photos/secret", "GET photos", "PUT photos/probe", "DELETE photos/probe"} {
 			method, target, _ := strings.Cut(request, " ")
 			all[key+" "+request] = c.as(key).send(method, target, nil).status
+		}
+		for bucket := range closedBuckets {
+			all[key+" GET "+bucket] = c.as(key).send("GET", bucket+"/emil", nil).status
 		}
 	}
 	c.send("DELETE", "photos/probe", nil)

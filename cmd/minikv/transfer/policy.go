@@ -94,10 +94,11 @@ func canonicalJSON(v any) string {
 }
 
 // adaptPolicy rewrites a bucket policy so that it has the same effect in the target as in the
-// source. It renames the bucket in resources, and accounts for MinIO's handling of Deny statements.
+// source. It renames the bucket in resources, and accounts for the fact that MinIO applies a bucket
+// policy only to anonymous requests.
 func (r *run) adaptPolicy(_ context.Context, p *pair, text string) (adapted, lost string) {
 	policy, statements := statementsOf(text)
-	edited := false
+	edited, denies := false, hasDeny(text)
 	for _, s := range statements {
 		for _, name := range []string{"Resource", "NotResource"} {
 			resources := listOf(s[name])
@@ -109,10 +110,11 @@ func (r *run) adaptPolicy(_ context.Context, p *pair, text string) (adapted, los
 			}
 		}
 		switch from, to := isMinIO(r.from), isMinIO(r.to); {
-		case s["Effect"] != "Deny" || from == to || p.settingsUnread:
-		case from: // MinIO applies a bucket policy only to anonymous requests.
-			member(member(s, "Condition"), "StringEquals")["aws:PrincipalType"], edited = "Anonymous", true
-		default:
+		case from == to || p.settingsUnread:
+		case from && (denies || !isSameForEveryone(s)):
+			limitToAnonymous(s)
+			edited = true
+		case s["Effect"] == "Deny":
 			lost = "MinIO applies the Deny statements of a bucket policy only to anonymous requests"
 		}
 	}
@@ -120,6 +122,37 @@ func (r *run) adaptPolicy(_ context.Context, p *pair, text string) (adapted, los
 		text = string(b)
 	}
 	return text, lost
+}
+
+// isSameForEveryone reports whether a statement certainly gives a user only what it gives an
+// anonymous client. Such statements stay unchanged, so that `mc anonymous` recognizes its own.
+func isSameForEveryone(s map[string]any) bool {
+	operators, _ := s["Condition"].(map[string]any)
+	for _, condition := range operators {
+		keys, _ := condition.(map[string]any)
+		if len(keys) != 1 || keys["s3:prefix"] == nil {
+			return false
+		}
+	}
+	everyone := s["Principal"] == "*" || canonicalJSON(s["Principal"]) == canonicalJSON(map[string]any{"AWS": "*"})
+	return everyone && !strings.Contains(canonicalJSON(s), "${")
+}
+
+// limitToAnonymous adds a condition to a statement, without replacing one that it has.
+func limitToAnonymous(s map[string]any) {
+	const key = "aws:PrincipalType"
+	equals, limited := member(member(s, "Condition"), "StringEquals"), false
+	for name, values := range equals {
+		if strings.EqualFold(name, key) {
+			equals[name], limited = "Anonymous", true
+			if !slices.Contains(listOf(values), any("Anonymous")) {
+				equals[name] = "Nobody" // The statement never applied in MinIO.
+			}
+		}
+	}
+	if !limited {
+		equals[key] = "Anonymous"
+	}
 }
 
 // member returns the JSON object parent[name], which it creates if necessary.
