@@ -63,6 +63,7 @@ func (c client) try(method, target string, body []byte, headers ...string) (resp
 		return response{}, err
 	}
 	q.URL.RawQuery = query
+	q.Close = c.key != harness.RootUser // MinIO can reset a connection after it has refused a request.
 	for _, header := range headers {
 		name, value, _ := strings.Cut(header, ": ")
 		q.Header.Set(name, value)

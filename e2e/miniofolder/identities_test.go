@@ -33,7 +33,7 @@ func policy(effect, action, resource string) json.RawMessage {
 
 var (
 	userPolicies = map[string]string{
-		"ann": "readwrite,no-secret", "bob": "readonly", "carl": "readwrite", "dora": "", "emil": "", "fred": "writeonly", "disabled": "readwrite",
+		"ann": "readwrite,no-secret,no-policy", "bob": "readonly", "carl": "readwrite", "dora": "", "emil": "", "fred": "writeonly", "disabled": "readwrite",
 	}
 	keyOwners = map[string]string{
 		"anns-key": "ann", "restricted": "carl", "switched-off": "carl", "roots-key": harness.RootUser, "roots-restricted": harness.RootUser,
@@ -42,7 +42,10 @@ var (
 
 func fillIdentities(c client) {
 	all := &minioadmin.Identities{
-		Policies: map[string]json.RawMessage{"no-secret": policy("Deny", "s3:*", "photos/secret"), "photos": policy("Allow", "s3:*", "photos/*")},
+		Policies: map[string]json.RawMessage{
+			"no-secret": policy("Deny", "s3:*", "photos/secret"), "no-policy": policy("Deny", "s3:PutBucketPolicy", "photos"),
+			"photos": policy("Allow", "s3:*", "photos/*"),
+		},
 		Groups: map[string]minioadmin.Group{
 			"team": {Version: 1, Status: "enabled", Members: []string{"dora"}}, "former": {Version: 1, Status: "enabled", Members: []string{"emil"}},
 		},
@@ -106,6 +109,13 @@ func (c client) rights() map[string]int {
 		for bucket := range closedBuckets {
 			all[key+" GET "+bucket] = c.as(key).send("GET", bucket+"/emil", nil).status
 		}
+	}
+	ann := c.as("ann")
+	ann.send("DELETE", "photos?publicAccessBlock", nil)
+	ann.send("PUT", "photos?acl", nil, "X-Amz-Acl: public-read")
+	all["upload with an ACL"] = ann.send("PUT", "photos/probe", nil, "X-Amz-Acl: public-read").status
+	for _, target := range []string{"photos", "photos/probe"} {
+		all["after the ACLs: "+target] = c.as("").send("GET", target, nil).status
 	}
 	c.send("DELETE", "photos/probe", nil)
 	return all

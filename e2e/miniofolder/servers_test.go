@@ -54,11 +54,12 @@ var (
 type folder struct {
 	layout
 	release, dir string
-	kmsKey       string // empty without a KMS
+	kmsKey       string   // empty without a KMS
+	variables    []string // more variables for MinIO and the image
 }
 
 func newFolder(t *testing.T, release string, l layout) folder {
-	return folder{l, release, t.TempDir(), kmsKey}
+	return folder{l, release, t.TempDir(), kmsKey, nil}
 }
 
 func forEachRelease(t *testing.T, test func(t *testing.T, release string)) {
@@ -100,7 +101,7 @@ func (f folder) serverEnv(t *testing.T) []string {
 	for name, value := range f.env() {
 		env = append(env, name+"="+value)
 	}
-	return env
+	return append(env, f.variables...)
 }
 
 func run(t *testing.T, program string, args ...string) {

@@ -23,24 +23,30 @@ const bucketARN = "arn:aws:s3:::"
 // AWS's semantics.
 type translation struct {
 	implied [][2]string // pairs of an action and another action that it implies
+	// withheld has more such pairs, which apply only where a statement withholds the first action.
+	withheld [][2]string
 	// exact disables wildcard matching of actions, and lets only BUCKET/* imply the bucket.
 	exact bool
 }
 
 var (
-	// firstTranslation is the translation of earlier releases. It is needed to recognize the policies
-	// that they stored.
+	// firstTranslation and secondTranslation are those of earlier releases. They are needed to
+	// recognize the policies that these stored.
 	firstTranslation = translation{exact: true, implied: [][2]string{
 		{"s3:GetObject", "s3:GetObjectVersion"}, {"s3:GetObjectVersion", "s3:GetObject"}, {"s3:DeleteObject", "s3:DeleteObjectVersion"},
 		{"s3:ListBucket", "s3:ListBucketVersions"},
 		{"s3:PutObject", "s3:PutObjectTagging"}, // MinIO needs no permission for the tags of an upload
 	}}
-	currentTranslation = translation{implied: append(slices.Clone(firstTranslation.implied), [][2]string{
+	secondTranslation = translation{implied: append(slices.Clone(firstTranslation.implied), [][2]string{
 		{"s3:GetObject", "s3:GetObjectTagging"}, {"s3:GetObjectVersion", "s3:GetObjectTagging"}, // MinIO needs no permission to copy tags
 		{"s3:GetObject", "s3:GetObjectVersionTagging"}, {"s3:GetObjectVersion", "s3:GetObjectVersionTagging"},
 		{"s3:GetObjectTagging", "s3:GetObjectVersionTagging"}, {"s3:PutObjectTagging", "s3:PutObjectVersionTagging"},
 		{"s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"},
 	}...)}
+	// In MinIO, only a bucket policy can make data public.
+	currentTranslation = translation{implied: secondTranslation.implied, withheld: [][2]string{
+		{"s3:PutBucketPolicy", "s3:PutBucketPublicAccessBlock"}, {"s3:PutBucketPolicy", "s3:PutBucketAcl"},
+	}}
 )
 
 // translateMinIOPolicy validates a MinIO policy and returns a text that has the same effect under
@@ -55,7 +61,7 @@ func translateMinIOPolicy(text string) (string, error) {
 // isTranslationOf reports whether stored is the result of translating text, with the current or an
 // earlier translation.
 func isTranslationOf(stored, text string) bool {
-	return slices.ContainsFunc([]translation{currentTranslation, firstTranslation}, func(t translation) bool {
+	return slices.ContainsFunc([]translation{currentTranslation, secondTranslation, firstTranslation}, func(t translation) bool {
 		here, err := t.translate(text)
 		return err == nil && sameText(here, stored)
 	})
@@ -83,7 +89,11 @@ func (t translation) translate(text string) (string, error) {
 			}
 		}
 		for _, name := range []string{"Action", "NotAction"} {
-			add(name, t.impliedActions(stringsOf(statement[name])))
+			pairs := t.implied
+			if (statement["Effect"] == "Deny") == (name == "Action") {
+				pairs = slices.Concat(pairs, t.withheld)
+			}
+			add(name, t.impliedActions(pairs, stringsOf(statement[name])))
 		}
 		for _, name := range []string{"Resource", "NotResource"} {
 			buckets, _ := t.buckets(statement, name)
@@ -100,13 +110,13 @@ func (t translation) translate(text string) (string, error) {
 }
 
 // impliedActions returns the actions that a statement's own actions imply but do not already cover.
-func (t translation) impliedActions(own []string) (more []string) {
+func (t translation) impliedActions(pairs [][2]string, own []string) (more []string) {
 	names := func(pattern, action string) bool {
 		matched, _ := path.Match(strings.ToLower(pattern), strings.ToLower(action)) // path.Match works because actions contain no slash
 		return pattern == action || matched && !t.exact
 	}
 	for _, pattern := range own {
-		for _, b := range t.implied {
+		for _, b := range pairs {
 			if names(pattern, b[0]) && !slices.ContainsFunc(own, func(p string) bool { return names(p, b[1]) }) {
 				more = append(more, b[1])
 			}

@@ -47,6 +47,25 @@ func (r *run) prepareDrivesBucket(ctx context.Context, d *drives, p *pair) error
 				"with --bucket %s=NEWNAME. No object was copied", name, p.from)
 		}
 	}
+	return r.ignorePublicACLs(ctx, p)
+}
+
+// ignorePublicACLs keeps ACLs from publishing the objects of a new bucket. MinIO has no ACLs, so
+// its users' policies do not restrict them, and its clients may send them without meaning to. The
+// record treats the block as a default of the target, so later runs leave it to the operator.
+func (r *run) ignorePublicACLs(ctx context.Context, p *pair) error {
+	to, prop := r.to.(*S3), propertyNamed(propertyAccessBlock)
+	if _, recorded := p.record.settings[prop.name]; recorded || r.readOnly() || p.record.source != p.source {
+		return nil
+	}
+	if own, err := to.setting(ctx, p.to, prop); own != "" || err != nil {
+		return err
+	}
+	block := document(prop.setting.root, leaf("IgnorePublicAcls", "true"))
+	if err := to.configure(ctx, p.to, prop, block); err != nil {
+		return fmt.Errorf("%s: %w", prop.title, err)
+	}
+	p.record.settings[prop.name], p.record.dirty = appliedSetting{Here: digest(canonicalXML(block))}, true
 	return nil
 }
 

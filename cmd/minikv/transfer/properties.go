@@ -101,6 +101,7 @@ const (
 	propertyBucketACL         = "bucket-acl"
 	propertyChanges           = "changes"
 	propertyLifecycle         = "lifecycle"
+	propertyNotification      = "notification"
 	propertyQuota             = "quota"
 	propertyUsers             = "users"
 	propertyExclusions        = "versioning-exclusions"
@@ -214,7 +215,7 @@ func init() {
 		{name: propertyBucketACL, title: "the bucket's ACL", lacks: productMinIO, setting: &setting{
 			read: (*S3).readBucketACL, write: (*S3).writeBucketACL, canonical: strings.TrimSpace, obstacle: (*run).aclObstacle,
 		}},
-		uncopyable("notification", "the event notifications", "NotificationConfiguration", 0),
+		uncopyable(propertyNotification, "the event notifications", "NotificationConfiguration", 0),
 		uncopyable("replication", "the replication rules", "ReplicationConfiguration", 0),
 		uncopyable("inventory", "the inventory configurations", "ListInventoryConfigurationsResult", productMinikv|productMinIO),
 		uncopyable("analytics", "the analytics configurations", "ListBucketAnalyticsConfigurationResult", productMinikv|productMinIO),

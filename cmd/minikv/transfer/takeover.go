@@ -54,7 +54,11 @@ func (r *run) takeOver(ctx context.Context, result *takeover.Result) error {
 	}
 	for _, p := range r.buckets() {
 		// Clients write before the objects are copied, so all settings are needed at once.
-		if err := r.syncSettings(ctx, p, afterObjects); err != nil {
+		err := r.takeNotifications(ctx, p)
+		if err == nil {
+			err = r.syncSettings(ctx, p, afterObjects)
+		}
+		if err != nil {
 			return fmt.Errorf("bucket %s: %w", p.to, err)
 		}
 		result.Buckets[p.to] = nil
@@ -68,4 +72,21 @@ func (r *run) takeOver(ctx context.Context, result *takeover.Result) error {
 		}
 	}
 	return nil
+}
+
+// takeNotifications copies a bucket's notification rules. Only a takeover can do that, because the
+// server has MinIO's variables, so that the ARNs name the same targets.
+func (r *run) takeNotifications(ctx context.Context, p *pair) error {
+	settings, prop := r.from.(*drives).settings[p.from], propertyNamed(propertyNotification)
+	rules := settings[prop.name]
+	if rules == "" {
+		return nil
+	}
+	delete(settings, prop.name) // syncSettings would report them as lost.
+	err := r.to.(*S3).configure(ctx, p.to, prop, rules)
+	if isRefusal(err) {
+		p.sourceLosses.add(prop.name, "", refusedReason(prop, err))
+		return nil
+	}
+	return err
 }
