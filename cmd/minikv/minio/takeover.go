@@ -110,6 +110,7 @@ func (t *takeover) findStores(paths, named []string) (stores []string, err error
 		case isStore(path): // The user has added this disk to the store.
 			stores = append(stores, path)
 			continue
+		case exists(filepath.Join(own, elsewhereFile)) && slices.ContainsFunc(named, isStore): // The user has moved the store.
 		case named != nil && hasStoreDir(path) && !slices.ContainsFunc(named, func(n string) bool { return absolute(n) == absolute(own) }):
 			return nil, usagef("%s exists, but MINIKV_DATA or MINIKV_DISKS_PATHS names %s as the store. Remove the setting, or move the store there", own, named[0])
 		case !exists(filepath.Join(own, elsewhereFile)):

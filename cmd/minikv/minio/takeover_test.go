@@ -1,7 +1,6 @@
 package minio
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +30,8 @@ func TestPlaceOfTheStoreOnMinIOsDrives(t *testing.T) {
 		"named, MinIO deleted":  {env: "MINIKV_DATA=other", add: "other/minikv.json", remove: "disk{1...6}", want: "other"},
 		"named like a drive":    {env: "MINIKV_DATA=disk1", want: "disk1/.minikv"},
 		"named like a bucket":   {env: "MINIKV_DATA=disk1/store", fails: "among MinIO's buckets"},
+		"moved after the start": {env: "MINIKV_DATA=other", add: "other/minikv.json " + markers, want: "other"},
+		"moved, but not there":  {env: "MINIKV_DATA=other", add: markers, fails: "move the store there"},
 		"named after the start": {env: "MINIKV_DATA=other", add: store, fails: "Remove the setting"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -40,9 +41,11 @@ func TestPlaceOfTheStoreOnMinIOsDrives(t *testing.T) {
 			for _, path := range env.Expand(c.remove) {
 				require.NoError(t, os.RemoveAll(path))
 			}
-			for _, path := range env.Expand(cmp.Or(c.add, "unrelated")) {
-				require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
-				require.NoError(t, os.WriteFile(path, nil, 0o600))
+			for _, pattern := range strings.Fields(c.add) {
+				for _, path := range env.Expand(pattern) {
+					require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+					require.NoError(t, os.WriteFile(path, nil, 0o600))
+				}
 			}
 			p, err := newPlan([]string{"server", "disk{1...6}"}, strings.Fields(c.env))
 			if c.fails != "" {
