@@ -166,6 +166,7 @@ func (c client) record() answers { return c.recordInPages(1000) }
 func (c client) recordInPages(size int) answers {
 	a, limit := answers{map[string][]version{}, map[string]string{}}, fmt.Sprint("&max-keys=", size)
 	for _, bucket := range c.buckets() {
+		a.others[bucket] = "exists"
 		for _, e := range c.list(bucket + "?versions" + limit) {
 			path := bucket + "/" + e.Key
 			assert.Equal(c.t, a.keys[path] == nil, e.IsLatest, "%q %s", path, e.ID)

@@ -36,13 +36,14 @@ func fill(t *testing.T, release string, l layout) filled {
 	run(t, "cp", "-a", f.dir+"/.", f.earlier.dir)
 
 	c, stop = f.startMinIO(t)
-	c.must("DELETE", "deleted/key", nil)
-	c.must("DELETE", "deleted", nil)
 	w.run(c, *steps/2)
 	fillFormats(c, release)
 	for _, bucket := range append([]string{"locked", "null-between"}, randomBuckets...) {
 		c.pad(bucket)
 	}
+	// This comes last, because a MinIO that has just started can create a deleted bucket again.
+	c.must("DELETE", "deleted/key", nil)
+	c.must("DELETE", "deleted", nil)
 	f.want = c.record()
 	stop()
 	return f

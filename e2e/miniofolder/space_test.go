@@ -3,10 +3,10 @@
 package miniofolder
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"regexp"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,12 +26,12 @@ func TestLargeBucketMovesInStages(t *testing.T) {
 		minio.put("large", "")
 		minio.put("small", "")
 		minio.put("small/a", "a")
-		for i := range 175 {
+		for i := range 350 {
 			minio.must("PUT", fmt.Sprintf("large/%02d/%d", i/5, i), harness.Noise(uint64(i), 2<<20))
 		}
 		want := minio.record()
 		stop()
-		disk := harness.SmallDisk(t, "500m")
+		disk := harness.SmallDisk(t, "1000m")
 		run(t, "mv", f.paths()[0], disk)
 		f.dir = disk
 
@@ -46,10 +46,11 @@ func TestLargeBucketMovesInStages(t *testing.T) {
 		removable, stages := regexp.MustCompile(regexp.QuoteMeta(f.paths()[0])+`/large[/\d]*`), 0
 		for ; len(copies(t, n)) > 0; stages++ {
 			r := n.CLI(t, "origin", "copy", "large")
-			var status ops.StatusAnswer
-			require.NoError(t, json.Unmarshal([]byte(n.CLI(t, "status", "--json").Out), &status))
-			v := status.Volumes[0]
-			require.GreaterOrEqual(t, v.Free+v.Used-v.Bytes, v.Capacity/10, "a tenth is free, or preallocated for new writes: %+v", v)
+			var usage syscall.Statfs_t
+			require.NoError(t, syscall.Statfs(disk, &usage))
+			free := int64(usage.Bavail) * int64(usage.Bsize) >> 20
+			t.Logf("%d MiB are free", free)
+			require.Greater(t, free, int64(100-2*16), "a tenth stays free, less two preallocated segments")
 			c.must("PUT", "large/new", harness.Noise(1, 1<<20))
 			c.must("DELETE", "large/new", nil)
 			paths := removable.FindAllString(r.Out, -1)
@@ -57,7 +58,7 @@ func TestLargeBucketMovesInStages(t *testing.T) {
 			for _, path := range paths {
 				require.NoError(t, os.RemoveAll(path))
 			}
-			require.Len(t, c.list("large?list-type=2"), 175)
+			require.Len(t, c.list("large?list-type=2"), 350)
 		}
 		require.Greater(t, stages, 2)
 		require.NoError(t, os.RemoveAll(f.paths()[0]+"/large"))

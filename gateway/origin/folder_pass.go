@@ -91,10 +91,15 @@ func (p *pass) copyKeys(ctx context.Context, all size) error {
 			p.left.add(sizeOf(k))
 			return nil
 		}
-		if err == nil {
-			copies.Go(func() error { defer release(); return p.copyKey(ctx, k) })
+		if err != nil {
+			return err
 		}
-		return cmp.Or(err, ctx.Err())
+		copyKey := func() error { defer release(); return p.copyKey(ctx, k) }
+		if sizeOf(k).bytes >= smallBytesMax && p.s.folder.space.isScarce() {
+			return copyKey()
+		}
+		copies.Go(copyKey)
+		return ctx.Err()
 	})
 	return cmp.Or(copies.Wait(), err)
 }
