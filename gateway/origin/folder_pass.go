@@ -94,11 +94,7 @@ func (p *pass) copyKeys(ctx context.Context, all size) error {
 		if err != nil {
 			return err
 		}
-		copyKey := func() error { defer release(); return p.copyKey(ctx, k) }
-		if sizeOf(k).bytes >= smallBytesMax && p.s.folder.space.isScarce() {
-			return copyKey()
-		}
-		copies.Go(copyKey)
+		copies.Go(func() error { defer release(); return p.copyKey(ctx, k) })
 		return ctx.Err()
 	})
 	return cmp.Or(copies.Wait(), err)

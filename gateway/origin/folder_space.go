@@ -19,7 +19,6 @@ type size struct {
 
 const (
 	smallBytesMax = 1 << 20
-	scarceBytes   = 512 << 20
 	// versionBytes estimates the space of a version's rows and log entry on each copy of the metadata.
 	versionBytes = 1 << 10
 )
@@ -107,15 +106,6 @@ func (s *space) isNegligible(n size) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.costOf(n) <= s.usable/100
-}
-
-// isScarce reports whether so little space is left that the volumes create short segments. They
-// write concurrent large blobs as one group, and leave the end of a segment unused if a group does
-// not fit there, which would waste a quarter of such a segment.
-func (s *space) isScarce() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.usable < scarceBytes
 }
 
 // reserve returns errs.StorageFull if n does not fit. With keepTenth, a tenth of the disks must

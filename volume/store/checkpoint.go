@@ -379,6 +379,7 @@ func (st *Store) resume(c *checkpointHeader, files []*segment.File) error {
 		}
 		if e.role == roleActive {
 			l.active = (*st.segments.Load())[uint32(f.Number)]
+			l.capacity.Store(f.Capacity)
 			continue
 		}
 		l.spare = f

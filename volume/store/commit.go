@@ -236,6 +236,7 @@ func (l *log) rotate(group int64) error {
 		l.seal(a.Pos(), record.Full)
 	}
 	l.active, l.began = l.st.addSegment(f), time.Now()
+	l.capacity.Store(f.Capacity)
 	if len(l.pendingSeals) > 0 {
 		if err := l.active.Append(l.sealRecord()); err != nil {
 			return l.fail(err)

@@ -46,7 +46,8 @@ type log struct {
 	wantRecords int
 	nextWake    time.Time // when the committer's timer fires; zero if none is set
 
-	spareNeeded atomic.Bool // a write is waiting for the spare that is being created
+	spareNeeded atomic.Bool  // a write is waiting for the spare that is being created
+	capacity    atomic.Int64 // size in bytes of the segment that became active last
 	wake        chan struct{}
 	stopped     chan struct{}
 
@@ -183,7 +184,7 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 		if l.filling == nil {
 			l.filling = newBatch(l.size, l.st.o.zeroCopyMin)
 		}
-		if l.filling.used+size <= len(l.filling.buf) {
+		if l.filling.used == 0 || l.filling.used+size <= l.groupMax() {
 			break
 		}
 		if err := l.waitRoom(ctx); err != nil {
@@ -199,6 +200,12 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 	b.sync = b.sync || it.wait == waitSynced
 	b.ready = b.ready || it.wait != waitNone
 	return b, at, nil
+}
+
+// groupMax returns the size in bytes up to which a batch takes further records. The end of a
+// segment stays unused if a group does not fit there, so short segments get small groups.
+func (l *log) groupMax() int {
+	return int(min(int64(l.size), max(l.capacity.Load()/16, shortSegment)))
 }
 
 // waitRoom waits until the full batch has been taken for a commit. The caller must hold l.mu, which

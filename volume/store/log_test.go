@@ -108,3 +108,24 @@ func TestPutAllocatesLittle(t *testing.T) {
 	}
 	must(t, st.Close())
 }
+
+// TestShortSegmentsAreFilled checks that concurrent large blobs do not leave the end of a short
+// segment, as on a small disk, unused because their group does not fit there.
+func TestShortSegmentsAreFilled(t *testing.T) {
+	st, err := Open(t.TempDir(), Options{LargeSegment: 12 * mib, Reserve: -1, Ballast: -1, noSpares: true})
+	must(t, err)
+	defer st.Close()
+	const writers, each = 16, 4
+	var wg sync.WaitGroup
+	for w := range writers {
+		wg.Go(func() {
+			for n := range each {
+				put(t, st, w*each+n, 1<<20)
+			}
+		})
+	}
+	wg.Wait()
+	if names := segments(t, st.o.FS, st.dir); len(names) > 6 {
+		t.Fatalf("64 blobs, of which 11 fit in a segment, take the segments %v", names)
+	}
+}
