@@ -40,7 +40,8 @@ func (t *txn) beginLoad() error {
 
 // refuseWhileLoading has the kind Locked, which clients get as 503 at once and with its message.
 func refuseWhileLoading() error {
-	return refuse(errs.Locked, "the restore of a backup into this store is not finished: continue it with minikv restore --repo or minikv repo load")
+	return refuse(errs.Locked, "the restore of a backup into this store is not finished: repeat minikv restore --repo or minikv repo load; "+
+		"after a complete repo load, stop the nodes and run minikv restore FILE")
 }
 
 // disturbsLoad reports whether a command would be lost with the replaced metadata, or would move or

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	op = "miniofolder"
+	op = "" // Users read these errors, and each names the folder.
 
 	systemBucket = ".minio.sys"
 	formatPath   = systemBucket + "/format.json"

@@ -6,7 +6,6 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
@@ -17,6 +16,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/minio/sha256-simd"
 	"github.com/minio/sio"
 	stream "github.com/secure-io/sio-go"
 	"golang.org/x/crypto/chacha20"

@@ -166,7 +166,10 @@ var checksumAlgorithms = map[uint64]digest.Algorithm{
 func (v *Version) readChecksums() {
 	text := []byte(v.record.system["crc"])
 	if len(text) > 0 && v.objectKey != nil {
-		text, _ = openDARE(mac(v.objectKey, "object-checksum"), text) // nil after an error
+		var err error
+		if text, err = openDARE(mac(v.objectKey, "object-checksum"), text); err != nil {
+			return // MinIO has only the same key, so its clients did not get this checksum either.
+		}
 	}
 	flags, n := binary.Uvarint(text)
 	a := checksumAlgorithms[flags&^(checksumTrailing|checksumMultipart|checksumOfParts|checksumFullObject)]

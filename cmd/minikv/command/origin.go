@@ -15,7 +15,6 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
 	"minikv/cmd/minikv/transfer"
-	"minikv/gateway/origin"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
@@ -102,7 +101,7 @@ func addOriginLosses(c *cobra.Command) *[]string {
 // checkLosses returns a usage error if a value of --accept-loss is not the name of a property that
 // can be lost.
 func checkLosses(names []string) error {
-	known := append(transfer.Properties(), origin.LostChanges)
+	known := transfer.Properties()
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return usagef("--accept-loss: %q is not allowed; allowed: %s", name, strings.Join(known, ", "))
@@ -133,6 +132,7 @@ func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket strin
 			q.AcceptLoss = accepted
 		}
 	}
+	remedy := "Enlarge the volume"
 	a, err := ops.Call(ctx, cl, ops.OriginCopy, q, func(line json.RawMessage) error {
 		var c ops.OriginCopied
 		if err := json.Unmarshal(line, &c); err != nil {
@@ -141,6 +141,7 @@ func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket strin
 		switch f := c.Finding; {
 		case f == nil:
 		case f.Kind == ops.FoundRemovable:
+			remedy = "Enlarge the volume, or delete the paths above, which ends the way back to MinIO"
 			return j.print(f, "may be deleted: %s", printable(errs.ShellWord(f.Name)))
 		default:
 			return j.print(f, "%s: %s/%s: %s", f.Kind, bucket, printable(f.Name), printable(f.Text))
@@ -162,8 +163,7 @@ func copyFromOrigin(ctx context.Context, e *env, cl *client.Client, bucket strin
 		return nil, err
 	}
 	if a.MissingBytes > 0 {
-		err = incompleteError(fmt.Sprintf("the rest of %s needs %s more disk space. Enlarge the volume, or delete the paths above, which ends the way back to MinIO. "+
-			"Then repeat the command", bucket, bytesText(a.MissingBytes)))
+		err = incompleteError(fmt.Sprintf("the rest of %s needs %s more disk space. %s. Then repeat the command", bucket, bytesText(a.MissingBytes), remedy))
 	}
 	if a.Failed > 0 {
 		err = fmt.Errorf("%d objects of %s could not be copied; the last was %s: %s", a.Failed, bucket, printable(a.Key), a.Cause)

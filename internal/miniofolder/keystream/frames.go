@@ -4,10 +4,11 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/binary"
 	"io"
 	"slices"
+
+	"github.com/minio/sha256-simd"
 
 	"minikv/internal/errs"
 )
