@@ -222,7 +222,8 @@ func TestConversionContinuesOnAnotherNode(t *testing.T) {
 	run(t, nodes[0], 0, "pool", "remove", "2+2")
 	harness.StatusShows(t, nodes[0], "all replicas", func(st ops.StatusAnswer) bool { return len(st.Reasons) == 0 })
 	require.Equal(t, want, versionsIn(t, nodes[0].AWS(), "still"))
-	run(t, nodes[0], 0, "verify", "--deep")
+	verified := nodes[0].Ask(t, "verify", "--deep")
+	require.Zero(t, verified.Code, "%s%s", verified.Out, verified.Err)
 }
 
 //ci:part backups

@@ -31,6 +31,22 @@ func successorOf(t *testing.T, f *harness.Fleet, old *harness.Node) (leader *har
 	return leader
 }
 
+// backUpUntil starts a backup, and returns when it has reached the gate. It starts another one if
+// an election, as on a busy machine, has ended the backup before that.
+func backUpUntil(t *testing.T, f *harness.Fleet, g *gate) <-chan harness.Ran {
+	for deadline := time.After(patience); ; {
+		done := inBackground(t, f.Leader(), "repo", "backup")
+		select {
+		case <-g.reached:
+			return done
+		case ran := <-done:
+			require.Equal(t, 5, ran.Code, "%s%s", ran.Out, ran.Err)
+		case <-deadline:
+			t.Fatal("no request has reached the gate")
+		}
+	}
+}
+
 // TestLeaderFailsAtEachWrite tries to break I36. The write of the failed leader arrives only after
 // its successor has made a backup and deleted the previous one.
 //
@@ -50,11 +66,10 @@ func TestLeaderFailsAtEachWrite(t *testing.T) {
 			for _, method := range []string{http.MethodPut, http.MethodDelete} {
 				for _, folder := range []string{"/packs/", "/catalog/", "/metadata/", "/manifests/", "/heads/"} {
 					t.Log(method, folder)
-					old := f.Leader()
-					put(t, old, "data", "0", harness.ForVolumes(method+folder))
+					put(t, f.Leader(), "data", "0", harness.ForVolumes(method+folder))
 					g := p.holdAfter(t, 0, func(r *http.Request) bool { return r.Method == method && strings.Contains(r.URL.Path, folder) })
-					interrupted := inBackground(t, old, "repo", "backup")
-					g.awaitRequest(t)
+					interrupted := backUpUntil(t, f, g)
+					old := f.Leader()
 					fault.begin(old)
 					p.gate.Store(nil)
 					r.offline(0, "repo", "verify", "--deep")
