@@ -22,8 +22,24 @@ type round struct {
 	reclaimed bool
 }
 
+// noSpacePolls is how often freeBytes asks before it believes that nothing is free. A new leader
+// reports that until the volumes have sent their heartbeats, and the end of a round can take long:
+// it waits for deletions on all volumes, including those of a lost leader.
+const noSpacePolls = 10
+
 // freeBytes returns the raw bytes that fit into the tightest of the pools before a disk is full.
 func (c *Converter) freeBytes(ctx context.Context, codes []string) (uint64, error) {
+	for polls := 1; ; polls++ {
+		if free, err := c.reportedFreeBytes(ctx, codes); err != nil || free > 0 || polls == noSpacePolls {
+			return free, err
+		}
+		if err := pace.Sleep(ctx, c.every); err != nil {
+			return 0, err
+		}
+	}
+}
+
+func (c *Converter) reportedFreeBytes(ctx context.Context, codes []string) (uint64, error) {
 	a, err := ops.Call(ctx, c.admin, ops.PoolList, &ops.None{}, nil)
 	if err != nil {
 		return 0, err
