@@ -55,11 +55,16 @@ type space struct {
 	synced          bool // whether acknowledged writes are durable
 }
 
-// measureEvery is how long a measurement of the free space is used.
-const measureEvery = time.Second
+// measureEvery is how long a measurement of the free space is used. It is repeated earlier when
+// copies have taken half of the spare space, and at least measureBytesMin, because costOf leaves
+// out the unused ends of segments.
+const (
+	measureEvery    = time.Second
+	measureBytesMin = 4 << 20
+)
 
 func (s *space) measure(ctx context.Context) error {
-	if time.Since(s.measured) < measureEvery {
+	if time.Since(s.measured) < measureEvery && s.taken-s.inFlight < max(s.spare/2, measureBytesMin) {
 		return nil
 	}
 	pools, err := ops.Call(ctx, s.admin, ops.PoolList, &ops.None{}, nil)
