@@ -104,6 +104,9 @@ func (n *Node) logMembership(members []consensus.Member, before bool) (now bool)
 		// Raft does not ensure that a removed member receives the entry that removes it, so ask the
 		// leader.
 		now = n.leaderLists(members, before)
+	} else if before && !now {
+		// A coordinator that has joined with an empty log first receives lists from before its time.
+		now = n.leaderLists(members, false)
 	}
 	switch {
 	case before && !now:

@@ -43,3 +43,22 @@ func TestARemovalIsLoggedWithoutItsEntry(t *testing.T) {
 		require.Equal(t, 1, logs.FilterMessageSnippet("a member of the Raft group again").Len())
 	})
 }
+
+// A coordinator that has started empty applies old lists of members while it catches up.
+func TestOldListOfMembersIsNotTakenForARemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, w := newNode(t, "c")
+		defer n.Stop()
+		core, logs := observer.New(zap.InfoLevel)
+		n.log = zap.New(core)
+		w.members = []consensus.Member{{ID: "aa", Address: "a:1,a:2", Voter: true}}
+		w.statuses["a:1"] = &coordpb.StatusReply{Incarnation: "aa", Ready: true, Servers: []*coordpb.Server{{Incarnation: "aa"}, {Incarnation: "cc"}}}
+		go n.promote()
+		settle(time.Minute)
+		require.Zero(t, logs.Len())
+
+		w.do(func() { w.statuses["a:1"] = &coordpb.StatusReply{Incarnation: "aa", Ready: true} })
+		settle(time.Minute)
+		require.Equal(t, 1, logs.FilterMessageSnippet("was removed from the Raft group").Len())
+	})
+}
