@@ -113,22 +113,28 @@ func (s *Server) Collect(ctx context.Context, runs Runs) (done Collected, err er
 	}
 }
 
-// sweepCommitted checks the next page of committed blobs below the horizon with the leader. If a
-// prepare and its commit hint arrive after the run was deleted, they leave a committed blob that
-// nothing else would ever delete.
+// sweepCommitted takes the next page of all blobs, and checks those that are committed and below
+// the horizon with the leader. If a prepare and its commit hint arrive after the run was deleted,
+// they leave a committed blob that nothing else would ever delete.
 func (s *Server) sweepCommitted(ctx context.Context, runs Runs, horizon uint64) (done Collected, err error) {
 	s.sweepMu.Lock()
 	defer s.sweepMu.Unlock()
-	page, err := s.ListCommitted(s.sweepCursor, pageBlobs, horizon)
+	page, err := s.List(s.sweepCursor, pageBlobs)
 	if err != nil {
 		return done, err
 	}
-	if len(page) == 0 {
-		s.sweepCursor = object.BlobID{}
-		return done, nil
+	var next object.BlobID // an empty page starts the sweep again
+	if len(page) > 0 {
+		next = page[len(page)-1].ID
 	}
-	if done, err = s.resolve(ctx, runs, page, &InDoubt{}); err == nil {
-		s.sweepCursor = page[len(page)-1].ID
+	page = slices.DeleteFunc(page, func(b object.BlobInfo) bool {
+		return b.State != object.BlobCommitted || b.Epochs.Cluster >= horizon
+	})
+	if len(page) > 0 {
+		done, err = s.resolve(ctx, runs, page, &InDoubt{})
+	}
+	if err == nil {
+		s.sweepCursor = next
 	}
 	return done, err
 }

@@ -77,9 +77,10 @@ func (e *Entry) SetState(s State) { e.lengthState = e.lengthState&(1<<24-1) | ui
 const (
 	partBits      = 6
 	parts         = 1 << partBits
-	sizeMin       = 16 // number of home slots that a part starts with
-	overflow      = 64 // extra slots after the last home slot, for collisions
-	maxLoadTenths = 8  // a part grows when its load factor reaches this many tenths
+	sizeMin       = 16  // number of home slots that a part starts with
+	overflow      = 64  // extra slots after the last home slot, for collisions
+	emptySlotsMax = 512 // a larger part frees its slots when its last entry is deleted
+	maxLoadTenths = 8   // a part grows when its load factor reaches this many tenths
 )
 
 // Table is an in-memory hash table of entries. The zero value is an empty table. All methods may be
@@ -310,6 +311,9 @@ func (t *Table) Delete(id object.BlobID, segment uint32) bool {
 	}
 	p.slots[i] = Entry{}
 	p.used--
+	if p.used == 0 && len(p.slots) > emptySlotsMax {
+		p.slots = nil
+	}
 	t.count.Add(-1)
 	return true
 }

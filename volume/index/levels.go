@@ -21,6 +21,8 @@ type Index struct {
 	mu     sync.RWMutex
 	levels atomic.Pointer[levels]
 	dead   atomic.Pointer[map[uint32]struct{}] // the set of dropped segments; copy-on-write
+
+	prepared preparedSet
 }
 
 type levels struct {
@@ -115,6 +117,7 @@ func (x *Index) Put(e Entry) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	x.levels.Load().overlay.Put(e)
+	x.prepared.stored(&e)
 }
 
 // Add inserts entries for IDs that a recent lookup did not find. It checks only the levels in
@@ -128,6 +131,7 @@ func (x *Index) Add(entries []Entry, known []bool) {
 		e := &entries[i]
 		hash := e.ID.Hash()
 		known[i] = l.frozen != nil && l.frozen.mayContain(hash) || !l.overlay.add(hash, e)
+		x.prepared.stored(e)
 	}
 }
 
@@ -146,6 +150,7 @@ func (x *Index) Move(e Entry) (old, now Entry, replaced bool, err error) {
 		ok, err = l.base.get(k, &o)
 		return o, ok
 	}, x.isDead)
+	x.prepared.stored(&now)
 	return old, now, replaced, err
 }
 
@@ -159,8 +164,16 @@ func (x *Index) Update(id object.BlobID, change func(e *Entry)) (found bool, err
 		e, ok, err = l.getBelowOverlay(id)
 		return e, ok
 	}, func(e *Entry) {
-		if found = !x.isDead(e.Segment); found {
-			change(e)
+		found = !x.isDead(e.Segment)
+		if !found {
+			return
+		}
+		was := e.State()
+		change(e)
+		if now := e.State(); now != was && now == Prepared {
+			x.prepared.add(id)
+		} else if now != was && was == Prepared {
+			x.prepared.remove(id)
 		}
 	})
 	return found, err
@@ -171,7 +184,11 @@ func (x *Index) Update(id object.BlobID, change func(e *Entry)) (found bool, err
 func (x *Index) Forget(id object.BlobID, segment uint32) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	return x.levels.Load().overlay.Delete(id, segment)
+	forgotten := x.levels.Load().overlay.Delete(id, segment)
+	if forgotten {
+		x.prepared.add(id) // the older entry may be prepared
+	}
+	return forgotten
 }
 
 // Drop permanently hides all entries that refer to a segment. This is safe because segment numbers
@@ -213,7 +230,7 @@ func (x *Index) Dead() int { return len(*x.dead.Load()) }
 // Bytes returns the memory size of the index, including the mapped base.
 func (x *Index) Bytes() int64 {
 	l := x.levels.Load()
-	n := l.overlay.Bytes() + l.base.Bytes()
+	n := l.overlay.Bytes() + l.base.Bytes() + x.prepared.ids.Bytes()
 	if l.frozen != nil {
 		n += l.frozen.Bytes()
 	}
@@ -270,6 +287,9 @@ func (m *Merge) Replace(base *Base) {
 	m.x.mu.Lock()
 	defer m.x.mu.Unlock()
 	m.x.levels.Store(&levels{overlay: m.x.levels.Load().overlay, base: base})
+	if m.rebuilt != nil {
+		m.x.prepared.seeded.Store(false)
+	}
 	dead := maps.Clone(*m.x.dead.Load())
 	left := map[uint32]struct{}{} // dropped segments to which the new overlay still refers
 	m.x.levels.Load().overlay.Scan(object.BlobID{}, func(e *Entry) bool {

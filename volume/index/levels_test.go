@@ -146,6 +146,32 @@ func TestLevelsAgainstAMap(t *testing.T) {
 					t.Fatalf("scanned %d of %d", seen, len(model))
 				}
 			},
+			"move": func(t *rapid.T) {
+				e := MakeEntry(id.Draw(t, "id"), 21, 0, 5, rapid.SampledFrom([]State{Prepared, Committed, Evicted}).Draw(t, "state"), 1)
+				_, now, _, err := x.Move(e)
+				if err != nil {
+					t.Fatal(err)
+				}
+				model[e.ID] = now
+			},
+			"reopen": func(t *rapid.T) {
+				if frozen == nil {
+					merge(t, fs, "/base", x)
+					x = New(x.Base())
+				}
+			},
+			"prepared": func(t *rapid.T) {
+				var want []Entry
+				err := x.Scan(object.BlobID{}, func(e *Entry) bool {
+					if e.State() == Prepared {
+						want = append(want, *e)
+					}
+					return true
+				})
+				if got := preparedEntries(t, x, rapid.IntRange(1, 400).Draw(t, "page")); err != nil || !slices.Equal(got, want) {
+					t.Fatalf("%d prepared entries, want %d, %v", len(got), len(want), err)
+				}
+			},
 			"many": func(t *rapid.T) {
 				ids := rapid.SliceOfN(id, 0, 200).Draw(t, "ids")
 				got := make([]Entry, len(ids))
@@ -348,6 +374,11 @@ func TestBytesPerBlob(t *testing.T) {
 	const blobs = 100_000
 	for n := range uint64(blobs) {
 		x.Put(MakeEntry(testID(n), 1, 8, 5, Prepared, 1))
+	}
+	for n := range uint64(blobs) {
+		if _, err := x.Update(testID(n), func(e *Entry) { e.SetState(Committed) }); err != nil {
+			t.Fatal(err)
+		}
 	}
 	merge(t, fs, "/base", x)
 	f, err := x.Base().MakeFilter(func() bool { return true })

@@ -377,21 +377,19 @@ func infoOf(e *index.Entry) object.BlobInfo {
 // The results have no shard epoch (see Stat). List returns errs.Unavailable and no blobs if the
 // index cannot be read or the volume is closed.
 func (st *Store) List(after object.BlobID, limit int) ([]object.BlobInfo, error) {
-	return st.list("store.List", after, limit, func(*index.Entry) bool { return true })
+	return st.list("store.List", st.index.Scan, after, limit, func(*index.Entry) bool { return true })
 }
 
-// ListPrepared is like List, but returns only uncommitted blobs whose epoch is less than below.
+// ListPrepared is like List, but returns only uncommitted blobs whose epoch is less than below. Its
+// cost depends on the number of uncommitted blobs, except in the first call after Open.
 func (st *Store) ListPrepared(after object.BlobID, limit int, below uint64) ([]object.BlobInfo, error) {
-	return st.list("store.ListPrepared", after, limit, func(e *index.Entry) bool { return e.State() == index.Prepared && uint64(e.Epoch) < below })
+	return st.list("store.ListPrepared", st.scanPrepared, after, limit, func(e *index.Entry) bool { return uint64(e.Epoch) < below })
 }
 
 // TallyPrepared is like ListPrepared, but also calls see with the epoch of each uncommitted blob
 // that is too recent to be listed. Paging through all results reports each such blob once.
 func (st *Store) TallyPrepared(after object.BlobID, limit int, below uint64, see func(epoch uint64)) ([]object.BlobInfo, error) {
-	return st.list("store.TallyPrepared", after, limit, func(e *index.Entry) bool {
-		if e.State() != index.Prepared {
-			return false
-		}
+	return st.list("store.TallyPrepared", st.scanPrepared, after, limit, func(e *index.Entry) bool {
 		if uint64(e.Epoch) < below {
 			return true
 		}
@@ -402,12 +400,12 @@ func (st *Store) TallyPrepared(after object.BlobID, limit int, below uint64, see
 
 // ListCommitted is like List, but returns only committed blobs whose epoch is less than below.
 func (st *Store) ListCommitted(after object.BlobID, limit int, below uint64) ([]object.BlobInfo, error) {
-	return st.list("store.ListCommitted", after, limit, func(e *index.Entry) bool { return e.State() == index.Committed && uint64(e.Epoch) < below })
+	return st.list("store.ListCommitted", st.index.Scan, after, limit, func(e *index.Entry) bool { return e.State() == index.Committed && uint64(e.Epoch) < below })
 }
 
-func (st *Store) list(op string, after object.BlobID, limit int, want func(*index.Entry) bool) ([]object.BlobInfo, error) {
+func (st *Store) list(op string, scan indexScan, after object.BlobID, limit int, want func(*index.Entry) bool) ([]object.BlobInfo, error) {
 	var infos []object.BlobInfo
-	err := st.scanLive(after, func(e *index.Entry) bool {
+	err := st.scanLiveWith(scan, after, func(e *index.Entry) bool {
 		if want(e) {
 			infos = append(infos, infoOf(e))
 		}

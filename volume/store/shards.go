@@ -109,7 +109,7 @@ func (st *Store) listShard(op string, shard, shards int, after object.BlobID, li
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	return st.list(op, after, limit, func(e *index.Entry) bool { return st.shardOf(e.ID, shards) == uint32(shard) && want(e) })
+	return st.list(op, st.index.Scan, after, limit, func(e *index.Entry) bool { return st.shardOf(e.ID, shards) == uint32(shard) && want(e) })
 }
 
 func checkShard(shard, shards int) error {
@@ -130,8 +130,20 @@ func (st *Store) scanShard(shard, shards int, after object.BlobID, visit func(*i
 // hashes, until visit returns false. It returns errs.Unavailable if the index cannot be read or the
 // volume is closed.
 func (st *Store) scanLive(after object.BlobID, visit func(*index.Entry) bool) error {
+	return st.scanLiveWith(st.index.Scan, after, visit)
+}
+
+// indexScan is the method Scan of the index, or scanPrepared.
+type indexScan func(after object.BlobID, visit func(*index.Entry) bool) error
+
+func (st *Store) scanPrepared(after object.BlobID, visit func(*index.Entry) bool) error {
+	return st.index.ScanPrepared(after, &st.closing, visit)
+}
+
+// scanLiveWith is like scanLive, but considers only the entries that scan visits.
+func (st *Store) scanLiveWith(scan indexScan, after object.BlobID, visit func(*index.Entry) bool) error {
 	closed := false
-	err := st.index.Scan(after, func(e *index.Entry) bool {
+	err := scan(after, func(e *index.Entry) bool {
 		if closed = st.closing.Load(); closed {
 			return false
 		}
