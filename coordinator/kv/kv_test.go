@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -313,6 +315,34 @@ func TestNewestIsSharedUntilTheNextBatch(t *testing.T) {
 		require.Equal(t, want, binary.BigEndian.Uint64(v))
 		require.NoError(t, n.Close())
 	}
+	require.NoError(t, d.Close()) // fails if a snapshot was left open
+}
+
+// Readers take the shared snapshot without a lock, and commits do not wait for them.
+func TestNewestHasEveryBatchThatWasCommittedBefore(t *testing.T) {
+	const batches = 2000
+	d := open(t, vfs.NewMem(), "d")
+	var committed atomic.Uint64
+	var readers sync.WaitGroup
+	for range 3 {
+		readers.Go(func() {
+			for least := uint64(0); least < batches; runtime.Gosched() {
+				least = max(least, committed.Load())
+				n, err := d.Newest()
+				if !assert.NoError(t, err) {
+					return
+				}
+				assert.GreaterOrEqual(t, n.Index, least)
+				least = n.Index
+				assert.NoError(t, n.Close())
+			}
+		})
+	}
+	for committed.Load() < batches {
+		commitBatch(t, d, committed.Load()+1)
+		committed.Add(1)
+	}
+	readers.Wait()
 	require.NoError(t, d.Close()) // fails if a snapshot was left open
 }
 

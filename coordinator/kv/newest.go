@@ -29,9 +29,9 @@ type Newest struct {
 	// Memo caches a value that readers derive from this state. It is discarded with the snapshot.
 	Memo atomic.Value
 
-	db      *DB
+	commits uint64 // DB.commits before the snapshot was taken
 	created time.Time
-	refs    int // guarded by db.mu; includes the DB's own reference
+	refs    atomic.Int64 // includes the DB's own reference
 
 	mu sync.Mutex // guards idle
 	// idle holds iterators for later calls of Get, because creating one costs as much as a lookup.
@@ -41,35 +41,50 @@ type Newest struct {
 // Newest returns a shared snapshot that includes every batch whose Commit has returned. The caller
 // must close it soon.
 func (d *DB) Newest() (*Newest, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if n := d.newest; n != nil && time.Since(n.created) > newestAgeMax {
-		d.newest = nil
-		if n.refs--; n.refs == 0 {
-			if err := n.free(); err != nil {
-				return nil, err
-			}
+	if n := d.acquireNewest(); n != nil {
+		return n, nil
+	}
+	d.newestMu.Lock()
+	defer d.newestMu.Unlock()
+	if n := d.acquireNewest(); n != nil { // another reader has just taken the snapshot
+		return n, nil
+	}
+	commits := d.commits.Load() // read first, so that the snapshot has at least these batches
+	n := &Newest{Snapshot: *d.Snapshot(), commits: commits, created: time.Now()}
+	n.refs.Store(1)
+	var err error
+	if n.Index, _, err = n.Applied(); err != nil {
+		return nil, errors.Join(err, n.Close())
+	}
+	n.refs.Add(1) // the DB's reference
+	err = d.replaceNewest(n)
+	if d.commits.Load() != commits { // that batch came too early to drop n, which keeps old rows alive
+		err = errors.Join(err, d.replaceNewest(nil))
+	}
+	if err != nil {
+		return nil, errors.Join(err, n.Close())
+	}
+	return n, nil
+}
+
+// acquireNewest returns the shared snapshot with a new reference, or nil if there is none or it is
+// outdated. It takes no lock.
+func (d *DB) acquireNewest() *Newest {
+	n := d.newest.Load()
+	if n == nil || n.commits != d.commits.Load() || time.Since(n.created) > newestAgeMax {
+		return nil
+	}
+	for refs := n.refs.Load(); refs > 0; refs = n.refs.Load() {
+		if n.refs.CompareAndSwap(refs, refs+1) {
+			return n
 		}
 	}
-	if d.newest == nil {
-		n := &Newest{Snapshot: *d.Snapshot(), db: d, created: time.Now(), refs: 1}
-		var err error
-		if n.Index, _, err = n.Applied(); err != nil {
-			return nil, errors.Join(err, n.free())
-		}
-		d.newest = n
-	}
-	d.newest.refs++
-	return d.newest, nil
+	return nil
 }
 
 // Close releases the caller's reference to the snapshot.
 func (n *Newest) Close() error {
-	n.db.mu.Lock()
-	n.refs--
-	last := n.refs == 0
-	n.db.mu.Unlock()
-	if last {
+	if n.refs.Add(-1) == 0 {
 		return n.free()
 	}
 	return nil
@@ -110,15 +125,18 @@ func (n *Newest) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return value, found && err == nil, errs.Wrap("kv.Get", err)
 }
 
-// dropNewest makes the next call of Newest take a new snapshot. Earlier readers keep the old
-// snapshot until they close it.
+// dropNewest makes the next call of Newest take a new snapshot. It does not wait for a reader that
+// is taking one, whose result the count of commits marks as outdated.
 func (d *DB) dropNewest() error {
-	d.mu.Lock()
-	n := d.newest
-	d.newest = nil
-	d.mu.Unlock()
-	if n == nil {
-		return nil
+	d.commits.Add(1)
+	return d.replaceNewest(nil)
+}
+
+// replaceNewest makes n, which may be nil, the shared snapshot. Readers keep the previous one until
+// they close it.
+func (d *DB) replaceNewest(n *Newest) error {
+	if old := d.newest.Swap(n); old != nil {
+		return old.Close()
 	}
-	return n.Close()
+	return nil
 }

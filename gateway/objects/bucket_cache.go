@@ -17,7 +17,7 @@ const (
 
 // bucketCache holds recently read bucket rows, which save a PUT its metadata read.
 type bucketCache struct {
-	mu   sync.Mutex
+	mu   sync.RWMutex
 	rows map[object.Bucket]cachedBucket
 }
 
@@ -43,9 +43,10 @@ func (r *bucketCache) put(name object.Bucket, row *metapb.BucketRow, asked time.
 // writes may be authorized with it: their command names the bucket's ID and revision, and the
 // coordinator refuses it if those have changed.
 func (r *bucketCache) get(name object.Bucket) *metapb.BucketRow {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if kept := r.rows[name]; kept.row != nil && time.Since(kept.at) < bucketCacheTTL {
+	r.mu.RLock()
+	kept := r.rows[name]
+	r.mu.RUnlock()
+	if kept.row != nil && time.Since(kept.at) < bucketCacheTTL {
 		return kept.row
 	}
 	return nil

@@ -3,12 +3,15 @@ package objects
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // readers tracks the reads in progress on this gateway, so that the blobs of deleted objects are
 // not removed while they may still be read. A read sees the metadata as of its start or later, so
 // it never needs data that was deleted before it began.
 type readers struct {
+	newest atomic.Pointer[readerGroup] // the last of groups, which new reads join without the lock
+
 	mu     sync.Mutex
 	groups []*readerGroup // oldest first
 }
@@ -16,27 +19,30 @@ type readers struct {
 // readerGroup counts the open reads that began after the Raft index from was known to be committed.
 type readerGroup struct {
 	from uint64
-	open int
+	open atomic.Int64
 }
 
 // enter registers a read, and must be called before the read queries the metadata. Call leave when
 // the data has been read; further calls of leave have no effect.
 func (r *readers) enter() (leave func()) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.groups) == 0 {
-		r.groups = append(r.groups, &readerGroup{})
-	}
-	g := r.groups[len(r.groups)-1]
-	g.open++
-	left := false
-	return func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if !left {
-			left = true
-			g.open--
+	for {
+		g := r.newest.Load()
+		if g == nil {
+			r.safeIndex(0) // creates the first group
+			continue
 		}
+		g.open.Add(1)
+		// safeIndex replaces the newest group before it looks for empty ones. So if g is still the
+		// newest, safeIndex will see this read.
+		if r.newest.Load() == g {
+			var left atomic.Bool
+			return func() {
+				if !left.Swap(true) {
+					g.open.Add(-1)
+				}
+			}
+		}
+		g.open.Add(-1)
 	}
 }
 
@@ -50,7 +56,8 @@ func (r *readers) safeIndex(decided uint64) uint64 {
 		r.groups = append(r.groups, &readerGroup{from: decided})
 	}
 	last := r.groups[len(r.groups)-1]
-	r.groups = slices.DeleteFunc(r.groups, func(g *readerGroup) bool { return g.open == 0 && g != last })
+	r.newest.Store(last)
+	r.groups = slices.DeleteFunc(r.groups, func(g *readerGroup) bool { return g.open.Load() == 0 && g != last })
 	return r.groups[0].from
 }
 

@@ -1,6 +1,9 @@
 package objects
 
 import (
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -56,4 +59,29 @@ func TestCopiesRegisterAsReadersOfSource(t *testing.T) {
 		require.Equal(t, heard, w.Unread(heard), "nobody reads")
 		require.NoError(t, read())
 	}
+}
+
+// enter takes no lock, so safeIndex may replace a group while a read joins it.
+func TestSafeIndexNeverPassesAnOpenRead(t *testing.T) {
+	var r readers
+	var decided, safe atomic.Uint64
+	var reads sync.WaitGroup
+	for range 3 {
+		reads.Go(func() {
+			for decided.Load() < 200_000 {
+				leave := r.enter()
+				seen := decided.Load() // the oldest metadata that this read can see
+				runtime.Gosched()
+				if now := safe.Load(); now > seen {
+					t.Errorf("data that was deleted at %d is released during a read at %d", now, seen)
+				}
+				leave()
+			}
+		})
+	}
+	for decided.Load() < 200_000 {
+		safe.Store(r.safeIndex(decided.Add(1)))
+	}
+	reads.Wait()
+	require.EqualValues(t, 200_000, r.safeIndex(200_000))
 }

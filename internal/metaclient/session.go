@@ -22,14 +22,14 @@ type session struct {
 	lowest uint64     // the lowest outstanding sequence number, or next if there is none
 	// done holds the released sequence numbers above lowest.
 	done      map[uint64]bool
-	freed     chan struct{} // closed and replaced when lowest advances
+	freed     chan struct{} // closed when lowest advances; nil if nothing waits for that
 	abandoned abandonedCommands
 	ended     bool // the coordinator no longer knows the session
 	endedCh   chan struct{}
 }
 
 func newSession() *session {
-	s := &session{id: make([]byte, 16), next: 1, lowest: 1, done: map[uint64]bool{}, freed: make(chan struct{}), endedCh: make(chan struct{})}
+	s := &session{id: make([]byte, 16), next: 1, lowest: 1, done: map[uint64]bool{}, endedCh: make(chan struct{})}
 	rand.Read(s.id)
 	return s
 }
@@ -49,7 +49,7 @@ func (s *session) acquire(ctx context.Context) (sequence uint64, ok bool, err er
 			s.mu.Unlock()
 			return sequence, true, nil
 		}
-		freed := s.freed
+		freed := s.lowestAdvances()
 		s.mu.Unlock()
 		select {
 		case <-freed:
@@ -58,6 +58,15 @@ func (s *session) acquire(ctx context.Context) (sequence uint64, ok bool, err er
 			return 0, false, errs.WrapKind("metaclient.Do", errs.NotProposed, ctx.Err())
 		}
 	}
+}
+
+// lowestAdvances returns a channel that is closed when s.lowest next advances. The caller must hold
+// s.mu.
+func (s *session) lowestAdvances() <-chan struct{} {
+	if s.freed == nil {
+		s.freed = make(chan struct{})
+	}
+	return s.freed
 }
 
 // release records that no command with this sequence number will be proposed again.
@@ -73,8 +82,10 @@ func (s *session) release(sequence uint64) {
 		delete(s.done, s.lowest)
 		s.lowest++
 	}
-	close(s.freed)
-	s.freed = make(chan struct{})
+	if s.freed != nil {
+		close(s.freed)
+		s.freed = nil
+	}
 }
 
 // lowestOutstanding returns the lowest sequence number that is still in use. It is sent with every

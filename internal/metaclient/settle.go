@@ -80,7 +80,7 @@ func (s *session) abandonedState() (commands int, lowest uint64, passed <-chan s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lowest <= s.abandoned.highest {
-		passed = s.freed
+		passed = s.lowestAdvances()
 	}
 	return s.abandoned.commands, s.lowest, passed
 }

@@ -56,7 +56,11 @@ func (b *bufferedCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 type lineBuffer struct {
 	w io.Writer
 
-	mu    sync.Mutex // guards the fields below, and orders the writes to w
+	// writeMu orders the writes to w, and guards spare. It is acquired before mu.
+	writeMu sync.Mutex
+	spare   []byte // the buffer that replaces lines during a write
+
+	mu    sync.Mutex // guards the fields below
 	lines []byte
 	timer *time.Timer // flushes the buffered lines after bufferTimeMax
 	armed bool
@@ -64,15 +68,23 @@ type lineBuffer struct {
 
 // Write appends a line to the buffer. It first flushes the buffer if the line would not fit.
 func (l *lineBuffer) Write(p []byte) (int, error) {
+	var err error
+	for !l.add(p) {
+		err = errors.Join(err, l.flush(len(p)))
+	}
+	return len(p), err
+}
+
+// add appends a line to the buffer, and reports whether there was room for it.
+func (l *lineBuffer) add(line []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var err error
-	if len(l.lines)+len(p) > bufferBytesMax {
-		err = l.flush()
+	if !l.hasRoom(len(line)) {
+		return false
 	}
-	l.lines = append(l.lines, p...)
+	l.lines = append(l.lines, line...)
 	if l.armed {
-		return len(p), err
+		return true
 	}
 	l.armed = true
 	if l.timer == nil {
@@ -80,23 +92,30 @@ func (l *lineBuffer) Write(p []byte) (int, error) {
 	} else {
 		l.timer.Reset(bufferTimeMax)
 	}
-	return len(p), err
+	return true
+}
+
+// hasRoom reports whether n more bytes fit. An empty buffer takes a line of any length. The caller
+// must hold l.mu.
+func (l *lineBuffer) hasRoom(n int) bool {
+	return len(l.lines) == 0 || len(l.lines)+n <= bufferBytesMax
 }
 
 // Sync writes the buffered lines.
-func (l *lineBuffer) Sync() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.armed = false
-	return l.flush()
-}
+func (l *lineBuffer) Sync() error { return l.flush(bufferBytesMax) }
 
-// flush writes the buffered lines. The caller must hold l.mu.
-func (l *lineBuffer) flush() error {
-	if len(l.lines) == 0 {
+// flush writes the buffered lines, unless there is room for n more bytes. While it writes, other
+// goroutines add their lines to the second buffer.
+func (l *lineBuffer) flush(n int) error {
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
+	l.mu.Lock()
+	if l.hasRoom(n) {
+		l.mu.Unlock()
 		return nil
 	}
-	_, err := l.w.Write(l.lines)
-	l.lines = l.lines[:0]
+	l.lines, l.spare, l.armed = l.spare[:0], l.lines, false
+	l.mu.Unlock()
+	_, err := l.w.Write(l.spare)
 	return err
 }

@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -64,5 +65,24 @@ func TestLogLinesAreBufferedWithinLimits(t *testing.T) {
 		require.LessOrEqual(t, len(text), bufferBytesMax)
 		require.Greater(t, len(text), bufferBytesMax/2)
 		require.NoError(t, l.Sync())
+	})
+}
+
+func TestSlowWriteOfTheLogDoesNotBlockNewLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		l := &lineBuffer{w: w}
+		for _, line := range []string{"first\n", "second\n"} {
+			_, err := l.Write([]byte(line))
+			require.NoError(t, err)
+			if line == "first\n" {
+				time.Sleep(bufferTimeMax) // the timer's write now waits for the pipe
+				synctest.Wait()
+			}
+		}
+		got := make([]byte, len("first\nsecond\n"))
+		_, err := io.ReadFull(r, got)
+		require.NoError(t, err)
+		require.Equal(t, "first\nsecond\n", string(got))
 	})
 }
