@@ -89,6 +89,7 @@ type Options struct {
 	InlineMax       int
 	Staging         objects.Staging
 	Compression     object.Compression
+	CodedBytesMin   int
 	WriteLimit      time.Duration
 	LifecycleDay    time.Duration
 

@@ -56,7 +56,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 		Root: opt.Accounts.Root().CanonicalID, Region: opt.Region,
 	})
 	g.onClose(g.replication.Close)
-	g.converter = convert.New(meta, g.Objects, backend.Operations, opt.WorkerInterval)
+	g.converter = convert.New(meta, g.Objects, backend.Operations, opt.WorkerInterval, opt.CodedBytesMin)
 
 	g.AccessLogs = accesslog.New(accesslog.Config{Objects: g.Objects, Accounts: directory, Every: opt.LogInterval, Log: g.log.Named("access-logs")})
 	g.onClose(g.AccessLogs.Close)
@@ -91,7 +91,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	g.Objects = objects.New(g.Origins, backend.Volumes, objects.Options{
 		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt,
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,
-		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay, Compression: opt.Compression,
+		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay, Compression: opt.Compression, CodedBytesMin: opt.CodedBytesMin,
 		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow, Away: backend.Away, Full: backend.Full,
 		Claimed: backend.Claimed, Unsynced: backend.Unsynced,
 		OnInlineRefused: func(err error) {

@@ -107,7 +107,7 @@ func (s *convertScan) visitObject(key, value []byte) (more bool, err error) {
 
 // visitRun counts a run of a row, which the given number of objects share.
 func (s *convertScan) visitRun(key []byte, run *metapb.Run, code object.Code, sharers uint64, held bool) error {
-	if _, differs := layout.Recode(run, code); !differs {
+	if _, differs := layout.RecodeFrom(run, code, int(s.q.GetCodedBytesMin())); !differs {
 		return nil
 	}
 	row := new(metapb.RunRow)

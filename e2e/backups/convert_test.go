@@ -52,3 +52,34 @@ func TestConversionChangesNothingThatClientsSee(t *testing.T) {
 		contents.requireIn(t, n)
 	}
 }
+
+func TestSmallestCodedBlobAppliesToUploadsAndConversions(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Disks: 4, Args: []string{"--code", "2+2", "--queue.delay", "0s", "--code-min-size", "2MiB"}})
+	const middle, large = 1 << 20, 2 << 20
+	createBucket(t, n.AWS(), "sizes", false)
+	put(t, n, "sizes", "middle", harness.Noise(1, middle))
+	put(t, n, "sizes", "large", harness.Noise(2, large))
+	bytesByCode := func() map[string]uint64 {
+		all := map[string]uint64{}
+		for _, p := range answer[ops.StorageUsageAnswer](t, n, 0, "storage", "usage", "sizes").Pools {
+			all[p.Code] = p.Bytes
+		}
+		return all
+	}
+	require.Equal(t, map[string]uint64{"replicas": middle, "2+2": large}, bytesByCode())
+	require.Zero(t, answer[ops.ConvertPlanAnswer](t, n, 0, "convert", "plan").Runs)
+
+	for _, step := range []struct {
+		size string
+		want map[string]uint64
+	}{{"auto", map[string]uint64{"2+2": middle + large}}, {"4MiB", map[string]uint64{"replicas": middle + large}}} {
+		n.Set("--code-min-size", step.size)
+		n.Restart()
+		plan, done := convertTo(t, n, "2+2", 0)
+		require.Equal(t, plan.Bytes, done.ConvertedBytes)
+		require.Equal(t, step.want, bytesByCode())
+		require.Equal(t, harness.Noise(1, middle), harness.Get(t, n.AWS(), "sizes", "middle"))
+	}
+	require.Contains(t, harness.ServeFails(t, nil, "--data", t.TempDir(), "--code-min-size", "64KiB"), "128KiB to 8MiB")
+}

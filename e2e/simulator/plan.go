@@ -50,6 +50,7 @@ const (
 	conversions  feature = "conversions"
 	imports      feature = "imports"
 	minioFolder  feature = "folder"
+	fewStripes   feature = "high code-min-size"
 	quickRebuild feature = "short out-after"
 )
 
@@ -105,6 +106,7 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	if p.has(minioFolder) {
 		p.rounds-- // the copy from the folder has a storm of its own
 	}
+	p.features[fewStripes] = rng.IntN(4) == 0
 	p.faults[hungDisk] = realTime
 	if realTime {
 		p.rounds = 1
@@ -155,6 +157,7 @@ func (p *plan) settings() []string {
 		"--down-after=10s", "--rebalance.delay=1m", "--lifecycle.day=" + lifecycleDay.String(), "--changes.keep=1d",
 		"--customer-keys-plaintext", "--plaintext-basic",
 		"--out-after=" + choose(quickRebuild, "20s", "10m"),
+		"--code-min-size=" + choose(fewStripes, "384KiB", "auto"),
 		"--staging.mode=" + choose(staging, "on", "off"),
 		"--compression=" + choose(compression, "encrypted", "off"),
 		"--soft-delete.period=" + choose(softDelete, p.period().String(), "off"),

@@ -14,7 +14,7 @@ import (
 // Options configures an Objects. The zero value is valid.
 type Options struct {
 	// BudgetBytes limits the memory for incoming bodies. Outgoing bodies get an additional half of
-	// this amount. Zero means 256 MiB.
+	// this amount. Zero means 256 MiB, or a quarter of the process's memory limit if that is less.
 	BudgetBytes int64
 	// BudgetWait is how long a body waits for memory before it fails with errs.SlowDown. Zero means 30
 	// s.
@@ -57,6 +57,9 @@ type Options struct {
 	Unsynced bool
 	// Compression applies to objects for which no storage rule sets one. The zero value means off.
 	Compression object.Compression
+	// CodedBytesMin is the size of the smallest blob that is erasure-coded. Zero means 64 KiB for each
+	// data piece, which is also the lowest value that has an effect.
+	CodedBytesMin int
 }
 
 // Objects performs a gateway's operations on buckets and objects. It is safe for concurrent use.
@@ -98,6 +101,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 		store: payload.NewStore(placement{meta, volumes}, payload.Options{
 			BudgetBytes:   opt.BudgetBytes,
 			BudgetWait:    opt.BudgetWait,
+			CodedBytesMin: opt.CodedBytesMin,
 			VolumeTimeout: opt.VolumeTimeout,
 			OnBadReplica:  opt.OnBadReplica,
 			Distance:      opt.Distance,

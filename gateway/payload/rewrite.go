@@ -45,7 +45,7 @@ func (w *Write) readBack(ctx context.Context, code object.Code, sum uint32) erro
 	if err != nil {
 		return err
 	}
-	if _, differs := layout.Recode(written.Run, code); differs {
+	if _, differs := layout.RecodeFrom(written.Run, code, w.s.opt.CodedBytesMin); differs {
 		return errs.E("payload.Rewrite", errs.Unavailable, "this gateway does not know the pool %v", code)
 	}
 	copied := w.s.newStoredReader(ctx, written.Run, pace.New(nil, 0))

@@ -28,9 +28,9 @@ const (
 // erasure-coded. The blob still counts as being filled, so the deadlock argument in the package
 // comment also covers this memory.
 func (w *Write) takeParity(ctx context.Context, b *blob) error {
-	// A blob of the full blob size is erasure-coded even below BlobMin. Otherwise, a store with a
+	// A blob of the full blob size is erasure-coded even below the minimum. Otherwise, a store with a
 	// small blob size would have no stripes.
-	if w.code == 0 || b.stored < stripe.BlobMin(w.code) && b.size < w.blobBytes {
+	if w.code == 0 || b.stored < max(stripe.BlobMin(w.code), w.s.opt.CodedBytesMin) && b.size < w.blobBytes {
 		return nil
 	}
 	b.shape = stripe.Of(w.code, b.stored)

@@ -26,12 +26,15 @@ type Placement interface {
 // Options configures a Store. The zero value is valid.
 type Options struct {
 	// BudgetBytes is the memory for uploads. Downloads have a separate budget of half this size. The
-	// default is 256 MiB.
+	// default is 256 MiB, or a quarter of the process's memory limit if that is less.
 	BudgetBytes int64
 	// BudgetWait is how long a request waits for memory before it gets errs.SlowDown. The default is
 	// 30 s.
 	BudgetWait    time.Duration
 	VolumeTimeout time.Duration // limit for one call to a volume; the default is 30 s
+	// CodedBytesMin is the size in bytes below which a blob that is not full is replicated instead of
+	// erasure-coded. It is raised to stripe.BlobMin.
+	CodedBytesMin int
 	// OnBadReplica, if not nil, is called when a volume fails a read or write of a blob, or lags too
 	// far behind.
 	OnBadReplica func(volume uint32, blob object.BlobID, err error)

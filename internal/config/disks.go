@@ -29,6 +29,8 @@ type Disks struct {
 	Lost    []string // IDs or paths of lost disks, which startup does not wait for
 	Timeout time.Duration
 	Code    string // erasure code of a new store: CodeAuto, CodeOff or K+M
+	// CodeMinSize is the size in bytes of the smallest blob that is erasure-coded, or 0 for auto.
+	CodeMinSize int64
 }
 
 var diskSettings = []*setting{
@@ -48,6 +50,9 @@ var diskSettings = []*setting{
 		allowed: "auto, off, or K+M such as 4+2, with K at least 2, M from 1 to 4 and at most K, and K+M at most 16",
 		usage:   "erasure code of a new store; auto chooses one for a single process with 4 or more disks, and off keeps replicas. A new cluster waits for K+M disks; set it on every node",
 		set:     fieldSetter(func(c *Config) *string { return &c.Disks.Code }, parseCode)},
+	{key: "code-min-size", typ: "size", def: "auto", group: groupStore, allowed: "auto (64KiB for each data piece, which is also the least) or a size from 128KiB to 8MiB",
+		usage: "smallest blob that uploads and conversions erasure-code, unless it has the full blob.size; smaller ones are replicated. Set it on every gateway",
+		set:   fieldSetter(func(c *Config) *int64 { return &c.Disks.CodeMinSize }, sizeIn(128<<10, 8<<20, true))},
 }
 
 func init() {

@@ -44,12 +44,19 @@ func Blobs(r *metapb.Run) iter.Seq2[object.BlobID, int] {
 }
 
 // Recode returns the ranges that a run has if each blob is stored as a PUT with the given code
-// would store it, and reports whether any blob changes its pool. The counters stay the same.
+// would store it by default, and reports whether any blob changes its pool. The counters stay the
+// same.
 func Recode(r *metapb.Run, code object.Code) (ranges []*metapb.CounterRange, changed bool) {
+	return RecodeFrom(r, code, 0)
+}
+
+// RecodeFrom is like Recode, for a gateway that replicates the blobs of fewer than bytesMin bytes.
+func RecodeFrom(r *metapb.Run, code object.Code, bytesMin int) (ranges []*metapb.CounterRange, changed bool) {
 	full, _ := object.StoredRun(r)
+	bytesMin = min(max(bytesMin, stripe.BlobMin(code)), int(full))
 	for id, length := range Blobs(r) {
 		var pool uint32
-		if code != 0 && id.Counter() < object.StripeCountersMax && length >= min(stripe.BlobMin(code), int(full)) {
+		if code != 0 && id.Counter() < object.StripeCountersMax && length >= bytesMin {
 			pool = uint32(code)
 		}
 		changed = changed || pool != uint32(id.Pool())

@@ -73,8 +73,8 @@ func (n *Node) gatewayOptions() gateway.Options {
 			NewStores: c.StagesNewStores(), AllStores: c.StagingMode == "on",
 			Max: c.StagingMax, InlineMax: c.InlineMaxWhileStaging(), BacklogBytes: uint64(c.StagingBacklog),
 		},
-		Compression: compression,
-		Node:        cmp.Or(c.Node, admin.Alone), ReachAllow: c.ReachAllow, NotifyTargets: c.NotifyTargets, S3URL: c.S3URL,
+		Compression: compression, CodedBytesMin: int(c.Disks.CodeMinSize),
+		Node: cmp.Or(c.Node, admin.Alone), ReachAllow: c.ReachAllow, NotifyTargets: c.NotifyTargets, S3URL: c.S3URL,
 		Dial: n.opt.DialOutside, Now: n.opt.Now, WorkerInterval: n.opt.Intervals.Workers,
 
 		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,

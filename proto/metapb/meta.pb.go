@@ -25614,9 +25614,10 @@ func (x *RunMove) GetWritten() *Written {
 // rules name.
 type ConvertibleQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"` // empty for all buckets
-	Cursor        []byte                 `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"` // empty for the first page
-	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`  // the page ends once its runs have this size; 0 means no limit
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`                                       // empty for all buckets
+	Cursor        []byte                 `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`                                       // empty for the first page
+	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                                        // the page ends once its runs have this size; 0 means no limit
+	CodedBytesMin uint32                 `protobuf:"varint,4,opt,name=coded_bytes_min,json=codedBytesMin,proto3" json:"coded_bytes_min,omitempty"` // the gateway's setting code-min-size, or 0 for its default
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25668,6 +25669,13 @@ func (x *ConvertibleQuery) GetCursor() []byte {
 func (x *ConvertibleQuery) GetBytes() uint64 {
 	if x != nil {
 		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ConvertibleQuery) GetCodedBytesMin() uint32 {
+	if x != nil {
+		return x.CodedBytesMin
 	}
 	return 0
 }
@@ -28534,11 +28542,12 @@ const file_meta_proto_rawDesc = "" +
 	"\aRunMove\x12\x16\n" +
 	"\x03row\x18\x01 \x01(\fB\x04\x88\xb5\x18\x12R\x03row\x12\x18\n" +
 	"\x04base\x18\x02 \x01(\fB\x04\x88\xb5\x18\x12R\x04base\x127\n" +
-	"\awritten\x18\x03 \x01(\v2\x17.minikv.meta.v1.WrittenB\x04\x88\xb5\x18\x12R\awritten\"X\n" +
+	"\awritten\x18\x03 \x01(\v2\x17.minikv.meta.v1.WrittenB\x04\x88\xb5\x18\x12R\awritten\"\x80\x01\n" +
 	"\x10ConvertibleQuery\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\fR\x06cursor\x12\x14\n" +
-	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\"\x9a\x01\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12&\n" +
+	"\x0fcoded_bytes_min\x18\x04 \x01(\rR\rcodedBytesMin\"\x9a\x01\n" +
 	"\x11ConvertibleAnswer\x12/\n" +
 	"\x04runs\x18\x01 \x03(\v2\x1b.minikv.meta.v1.ConvertibleR\x04runs\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12!\n" +

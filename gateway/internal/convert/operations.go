@@ -29,14 +29,16 @@ type Converter struct {
 	objects *objects.Objects
 	admin   ops.Caller    // for the free space, compaction and the state of the backups
 	every   time.Duration // the interval at which workers are polled
+	// codedBytesMin is objects.Options.CodedBytesMin, by which this gateway writes the new runs.
+	codedBytesMin int
 
 	polled atomic.Pointer[metapb.ConversionRow]
 	round  round // only the worker uses it
 }
 
 // New returns the Converter of a gateway. Without admin, it leaves the work to other gateways.
-func New(meta metadata.Store, o *objects.Objects, admin ops.Caller, every time.Duration) *Converter {
-	return &Converter{meta: meta, objects: o, admin: admin, every: cmp.Or(every, time.Second)}
+func New(meta metadata.Store, o *objects.Objects, admin ops.Caller, every time.Duration, codedBytesMin int) *Converter {
+	return &Converter{meta: meta, objects: o, admin: admin, every: cmp.Or(every, time.Second), codedBytesMin: codedBytesMin}
 }
 
 // Operations returns the admin operations of conversions.
@@ -66,6 +68,7 @@ func (c *Converter) currentLayout(ctx context.Context) (*metapb.Layout, error) {
 }
 
 func (c *Converter) page(ctx context.Context, q *metapb.ConvertibleQuery) (*metapb.ConvertibleAnswer, error) {
+	q.CodedBytesMin = uint32(c.codedBytesMin)
 	a, err := c.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Convertible{Convertible: q}})
 	return a.GetConvertible(), err
 }
@@ -82,20 +85,20 @@ func (c *Converter) plan(ctx context.Context, q *ops.ConvertPlanRequest, progres
 		if err = cmp.Or(err, progress(plan)); err != nil {
 			return nil, err
 		}
-		addPage(plan, l, page)
+		c.addPage(plan, l, page)
 		cursor = page.Next
 	}
 	return plan, nil
 }
 
-func addPage(plan *ops.ConvertPlanAnswer, l *metapb.Layout, page *metapb.ConvertibleAnswer) {
+func (c *Converter) addPage(plan *ops.ConvertPlanAnswer, l *metapb.Layout, page *metapb.ConvertibleAnswer) {
 	plan.SharedBytes += page.SharedBytes
 	plan.HeldBytes += page.HeldBytes
-	for _, c := range page.Runs {
-		code, converted := object.Code(c.Pool), proto.CloneOf(c.Run)
-		converted.Ranges, _ = layout.Recode(c.Run, code)
-		_, length := object.StoredRun(c.Run)
-		before, survived := costOf(l, c.Run)
+	for _, r := range page.Runs {
+		code, converted := object.Code(r.Pool), proto.CloneOf(r.Run)
+		converted.Ranges, _ = layout.RecodeFrom(r.Run, code, c.codedBytesMin)
+		_, length := object.StoredRun(r.Run)
+		before, survived := costOf(l, r.Run)
 		after, survives := costOf(l, converted)
 		plan.Runs, plan.Bytes, plan.RawBefore, plan.RawAfter = plan.Runs+1, plan.Bytes+length, plan.RawBefore+before, plan.RawAfter+after
 		if survives < survived {

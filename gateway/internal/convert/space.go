@@ -63,7 +63,7 @@ func (c *Converter) reserve(ctx context.Context, page *metapb.ConvertibleAnswer)
 		return false, err
 	}
 	var need ops.ConvertPlanAnswer
-	addPage(&need, l, page)
+	c.addPage(&need, l, page)
 	free, err := c.freeBytes(ctx, need.Codes)
 	if err != nil {
 		return false, err
