@@ -1,7 +1,9 @@
 package payload
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,8 +24,8 @@ const (
 )
 
 // Budget limits the total number of bytes of buffer memory. It serves waiting accounts round-robin,
-// and the requests of one account in order of arrival. It consists of a common part and a reserve;
-// see the package comment.
+// and the requests of one account in the order in which their holders first asked for memory. It
+// consists of a common part and a reserve; see the package comment.
 type Budget struct {
 	wait   time.Duration
 	stalls atomic.Uint64 // number of holders that were interrupted for stalling
@@ -43,6 +45,7 @@ type Budget struct {
 	queue        []*share          // the shares that have waiters; the first is served next
 	holders      holderList        // the holders that sweep checks for stalls
 	lastSweep    time.Time
+	tickets      uint64 // the last ticket that was given out
 }
 
 // share tracks the memory that one account holds and waits for.
@@ -50,12 +53,13 @@ type share struct {
 	bounded bool      // limited to a fair share; false for requests without an account
 	active  bool      // counted in Budget.active
 	held    int64     // bytes held from the common part
-	waiting []*waiter // in order of arrival
+	waiting []*waiter // sorted by ticket
 }
 
 // waiter is a queued request for n bytes. ready is closed when the request is granted.
 type waiter struct {
 	n       int64
+	ticket  uint64
 	holder  *holder
 	share   *share
 	ready   chan struct{}
@@ -92,21 +96,25 @@ func (b *Budget) Used() int64 {
 // memory does not become available within b.wait.
 func (b *Budget) acquire(ctx context.Context, who *holder, n int64) (grant, error) {
 	b.mu.Lock()
-	sh := b.shareOf(who)
+	sh, ticket := b.shareOf(who), b.ticketOf(who)
 	if b.ownsReserve(who, n) || len(sh.waiting) == 0 && !b.contended() {
 		if g, ok := b.allocate(who, sh, n); ok {
 			b.mu.Unlock()
 			return g, nil
 		}
 	}
-	w := &waiter{n: n, holder: who, share: sh, ready: make(chan struct{})}
+	w := &waiter{n: n, ticket: ticket, holder: who, share: sh, ready: make(chan struct{})}
 	if len(sh.waiting) == 0 {
 		b.queue = append(b.queue, sh)
 	}
-	sh.waiting = append(sh.waiting, w)
+	at, _ := slices.BinarySearchFunc(sh.waiting, ticket, func(o *waiter, t uint64) int { return cmp.Compare(o.ticket, t) })
+	sh.waiting = slices.Insert(sh.waiting, at, w)
 	b.updateActive(sh)
 	if who != nil {
 		who.awaitsMemory = true
+	}
+	if at == 0 && len(sh.waiting) > 1 { // w may fit where the request that it has passed does not
+		b.serveWaiters()
 	}
 	b.mu.Unlock()
 
@@ -117,6 +125,21 @@ func (b *Budget) acquire(ctx context.Context, who *holder, n int64) (grant, erro
 		return grant{}, err
 	}
 	return w.got, nil
+}
+
+// ticketOf returns the position of a holder's request in the queue of its account. A holder keeps
+// its ticket while it has memory, so a blob that has begun is filled before later ones begin.
+// Otherwise, under overload, every upload would hold a part of its blob and wait for the rest. The
+// caller must hold b.mu.
+func (b *Budget) ticketOf(who *holder) uint64 {
+	b.tickets++
+	if who == nil {
+		return b.tickets
+	}
+	if who.held == 0 {
+		who.ticket = b.tickets
+	}
+	return who.ticket
 }
 
 // await blocks until w is granted, ctx is done, or b.wait has passed. After a short wait, an upload

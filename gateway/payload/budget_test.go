@@ -43,6 +43,39 @@ func TestBudgetIsFirstComeFirstServed(t *testing.T) {
 	})
 }
 
+// A blob that has a part of its memory gets the rest before blobs that have not begun.
+func TestBudgetServesTheOldestBlobFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(100, 0, time.Minute)
+		first, second, third := new(holder), new(holder), new(holder)
+		firstHeld := mustAcquire(t, b, first, 30)
+		mustAcquire(t, b, second, 30)
+		other := mustAcquire(t, b, nil, 30)
+		served := make(chan *holder, 3)
+		ask := func(who *holder, n int64) {
+			go func() {
+				if _, err := b.acquire(t.Context(), who, n); err == nil {
+					served <- who
+				}
+			}()
+			synctest.Wait()
+		}
+		ask(third, 30)
+		ask(second, 30)
+		firstHeld = append(firstHeld, mustAcquire(t, b, first, 10)...) // passes both, and fits at once
+		other[0].release()
+		require.Same(t, second, <-served)
+
+		for _, g := range firstHeld {
+			g.release()
+		}
+		require.Same(t, third, <-served)
+		ask(new(holder), 30)
+		ask(first, 10)
+		require.Empty(t, served, "a holder without memory has lost its place")
+	})
+}
+
 func TestBudgetWaitIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(10, 0, time.Second)

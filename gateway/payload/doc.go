@@ -47,9 +47,9 @@
 // until its blob is full. The reserve covers all that the owner can need, so the owner never waits
 // for memory again before that blob is prepared. It waits only for its client, whose idle time the
 // HTTP server limits. Thus, while any upload waits, one upload is making progress, and the memory
-// that it releases goes to the next waiter. The queue is first in, first out within an account and
-// round-robin between accounts, and the reserve ignores fair shares. A request that waits longer
-// than BudgetWait gets errs.SlowDown, which limits the wait behind many slow clients.
+// that it releases goes to the next waiter. The queue serves the oldest blob of an account first,
+// and the accounts round-robin. The reserve ignores fair shares. A request that waits longer than
+// BudgetWait gets errs.SlowDown, which limits the wait behind many slow clients.
 //
 // A reader waits for its first buffer while it holds no memory, and takes more buffers only if they
 // are free.

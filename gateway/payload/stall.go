@@ -30,6 +30,7 @@ type holder struct {
 	unsent     func() int64
 	busy       atomic.Bool // true while the holder is not waiting for its client
 	watchState             // guarded by Budget.mu
+	ticket     uint64      // see Budget.ticketOf; guarded by Budget.mu
 }
 
 // watchState is the state that a Budget keeps for each holder to detect stalls.
