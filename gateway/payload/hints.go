@@ -14,8 +14,8 @@ import (
 // it.
 const (
 	hintsMax    = 1 << 16
-	hintsLinger = 20 * time.Millisecond
-	hintsBatch  = 4096 // maximum number of blob ids in one call
+	hintsLinger = 200 * time.Millisecond // each flush costs a call and a write on every volume
+	hintsBatch  = 4096                   // maximum number of blob ids in one call
 )
 
 // hintSender sends commit and abort hints to volumes, asynchronously and in batches. It runs one

@@ -314,7 +314,7 @@ func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	ctx, span := tracing.StartBlob(ctx, "blob.write", a.id, l.number, size)
 	var hung bool
 	var err error
-	if a.t.multiVolume() || a.id.Coded() {
+	if (a.t.multiVolume() || a.id.Coded()) && mayHang(l.volume) {
 		hung, err = callOrAbandon(ctx, func() error { return a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data) })
 	} else {
 		err = a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data)

@@ -39,6 +39,10 @@ func NewVolumeClient(p *Pool, addr, node string, ref VolumeRef) (*VolumeClient, 
 // Peer returns the Peer for the volume's node.
 func (c *VolumeClient) Peer() *Peer { return c.peer }
 
+// Remote tells the gateway that Prepare never hangs: it returns, and no longer uses its buffers,
+// soon after its context is done (R6).
+func (c *VolumeClient) Remote() {}
+
 var (
 	prepareDesc = &grpc.StreamDesc{ClientStreams: true}
 	readDesc    = &grpc.StreamDesc{ServerStreams: true}
