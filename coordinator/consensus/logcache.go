@@ -8,7 +8,7 @@ import (
 
 // logCacheBytesMax is the default size of the cache of recent log entries, which serves replication
 // to followers and Apply.
-const logCacheBytesMax = 32 << 20
+const logCacheBytesMax = 8 << 20
 
 // logCache holds the newest consecutive log entries, up to a limit in bytes. Their data is shared
 // with Raft, which never changes an entry once it is stored.

@@ -261,6 +261,9 @@ func (n *Node) Restart() {
 // name.
 func (n *Node) Set(flags ...string) { n.args = append(n.args, flags...) }
 
+// SetWrap replaces Options.Wrap for the following starts of the node.
+func (n *Node) SetWrap(wrap func(*exec.Cmd)) { n.opts.Wrap = wrap }
+
 // Pid returns the process ID.
 func (n *Node) Pid() int {
 	n.mu.Lock()

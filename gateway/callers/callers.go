@@ -24,6 +24,7 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 	"minikv/sigv4"
@@ -170,7 +171,7 @@ func (c *Callers) loadAndCache(ctx context.Context, accessKey string) (*Found, e
 func (c *Callers) addToCache(k *cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.bytes += k.size; len(c.cache) >= cacheEntriesMax || c.bytes > cacheBytesMax {
+	if c.bytes += k.size; len(c.cache) >= cacheEntriesMax || int64(c.bytes) > memlimit.Cap(cacheBytesMax, 64) {
 		clear(c.cache)
 		c.bytes = k.size
 	}

@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/iam/policy"
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -160,7 +161,7 @@ func (t *policyCache) parse(text string) *policy.Policy {
 	if err != nil {
 		p = denyAll
 	}
-	if t.bytes += len(text); t.all == nil || t.bytes > policyCacheBytesMax {
+	if t.bytes += len(text); t.all == nil || int64(t.bytes) > memlimit.Cap(policyCacheBytesMax, 128) {
 		t.all, t.bytes = make(map[string]*policy.Policy), len(text)
 	}
 	t.all[text] = p

@@ -218,7 +218,7 @@ func (c *Call) WriteHeader(status int) {
 			n, _ := strconv.ParseInt(c.w.Header().Get("Content-Length"), 10, 64) // 0 if there is no Content-Length
 			c.audit(n)
 		}
-		if c.port.Draining() {
+		if c.port.Draining() || crowded(c.r.Context()) {
 			c.w.Header()["Connection"] = []string{"close"}
 		}
 		c.w.WriteHeader(status)

@@ -58,6 +58,9 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if isSpare(Underlying(c)) {
 		ctx = context.WithValue(ctx, spareKey{}, true)
 	}
+	if limited, ok := Underlying(c).(*limitedConn); ok {
+		ctx = context.WithValue(ctx, limitKey{}, limited.l)
+	}
 	var g *guard
 	switch c := c.(type) {
 	case *guard:

@@ -53,6 +53,16 @@ type spareKey struct{}
 // handler should then serve only health checks and metrics, and close the connection.
 func Spare(ctx context.Context) bool { return ctx.Value(spareKey{}) != nil }
 
+type limitKey struct{}
+
+// crowded reports whether a request's port has more than three quarters of its connections open.
+// The response should then close the connection. Otherwise, clients that keep their connections
+// would lock out those that wait in the accept queue.
+func crowded(ctx context.Context) bool {
+	l, ok := ctx.Value(limitKey{}).(*limitListener)
+	return ok && len(l.slots)-1 > l.limits.Total-l.limits.Total/4 // Accept holds one slot in advance
+}
+
 // limitListener is the listener that Limit returns.
 type limitListener struct {
 	net.Listener

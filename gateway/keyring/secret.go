@@ -1,6 +1,7 @@
 package keyring
 
 import (
+	"context"
 	"crypto/hkdf"
 	"crypto/sha256"
 	"runtime/debug"
@@ -8,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/argon2"
+
+	"minikv/internal/memlimit"
 )
 
 // Secret is a Slot whose wrapping key is derived from the cluster secret.
@@ -51,6 +54,8 @@ var secretMemory uint32 = 64 << 10
 // key derives the wrapping key with Argon2id. To make guessing expensive, this takes 64 MiB and
 // about 50 ms, or seconds on a busy machine.
 func (s Secret) key(salt []byte, _ bool) ([]byte, error) {
+	// The key is derived even if memory stays short, because an error would count as a wrong secret.
+	_ = memlimit.Reserve(context.Background(), int64(secretMemory)<<10)
 	return argon2.IDKey([]byte(s), salt, 3, secretMemory, 4, keyLen), nil
 }
 

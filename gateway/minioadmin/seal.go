@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/argon2"
 
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 )
 
 // An encrypted message consists of the key's salt, one byte that selects the cipher, a nonce, and
@@ -67,6 +68,9 @@ func newKey(ctx context.Context, secret string, salt [saltBytes]byte, cipher byt
 		return nil, errs.Wrap("minioadmin", ctx.Err())
 	}
 	defer func() { <-deriveSemaphore }()
+	if err := memlimit.Reserve(ctx, keyKiB<<10); err != nil {
+		return nil, err
+	}
 	s, err := ciphers[cipher].Stream(argon2.IDKey([]byte(secret), salt[:], keyTime, keyKiB, keyThreads, keyBytes))
 	return &Key{salt, cipher, s}, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"minikv/gateway/documents"
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -178,7 +179,7 @@ func (p *documentCache) get(row *metapb.BucketRow) (documents.Set, bool) {
 func (p *documentCache) put(row *metapb.BucketRow, set documents.Set, size int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes += size + documentCacheEntryBytes; p.sets == nil || p.bytes > documentCacheBytesMax {
+	if p.bytes += size + documentCacheEntryBytes; p.sets == nil || int64(p.bytes) > memlimit.Cap(documentCacheBytesMax, 64) {
 		p.sets, p.bytes = make(map[revision]documents.Set), size+documentCacheEntryBytes
 	}
 	p.sets[revisionOf(row)] = set

@@ -7,12 +7,14 @@ import (
 
 	"minikv/gateway/internal/frame"
 	"minikv/internal/digest/md5lanes"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 )
 
 // Defaults and limits for uploads and reads.
 const (
 	budgetBytesDefault   = 256 << 20
+	budgetBytesMin       = 16 << 20                             // the least that a memory limit reduces the default to
 	reserveBytes         = 8<<20 + chunkSmall                   // the largest blob, plus the rounding of its last chunk
 	codingBytesMin       = (object.PiecesMax + 1) * chunkMiddle // enough to decode the widest stripe
 	budgetWaitDefault    = 30 * time.Second
@@ -103,7 +105,7 @@ func (m *expiringSet) has(volume uint32) bool {
 // NewStore returns a Store that uses the volumes of p. The caller must close it.
 func NewStore(p Placement, opt Options) *Store {
 	if opt.BudgetBytes <= 0 {
-		opt.BudgetBytes = budgetBytesDefault
+		opt.BudgetBytes = max(memlimit.Cap(budgetBytesDefault, 4), budgetBytesMin)
 	}
 	if opt.BudgetWait <= 0 {
 		opt.BudgetWait = budgetWaitDefault

@@ -3,18 +3,16 @@ package rest
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/semaphore"
-
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
 	"minikv/gateway/trail"
 	"minikv/internal/digest"
-	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -51,12 +49,15 @@ func batch(c *call) error {
 	if err := checkJSONType(c.HTTP.Header.Get("Content-Type")); err != nil {
 		return err
 	}
-	if c.size > batchBodyMax {
-		return &http.MaxBytesError{Limit: batchBodyMax}
+	if c.size > c.s.memory.batchBodyMax {
+		return c.s.batchTooLarge()
 	}
 	text, held, err := c.readBatchBody()
 	if held != nil {
 		defer held.Release()
+	}
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return c.s.batchTooLarge()
 	}
 	if err != nil {
 		return err
@@ -90,9 +91,9 @@ func batch(c *call) error {
 	}
 	values := uint64(0)
 	for _, r := range res.GetResults() {
-		values += min(r.GetRow().GetSize(), batchGetBytesMax)
+		values += min(r.GetRow().GetSize(), c.s.memory.batchGetBytesMax)
 	}
-	releaseResponse, err := c.s.responseMemory(c.ctx(), values, batchGetBytesMax)
+	releaseResponse, err := c.s.responseMemory(c.ctx(), values, c.s.memory.batchGetBytesMax)
 	if err != nil {
 		return err
 	}
@@ -104,11 +105,21 @@ func batch(c *call) error {
 	return c.json(http.StatusOK, map[string]any{"results": out})
 }
 
+// batchTooLarge returns the error for a batch whose body exceeds its limit.
+func (s *Server) batchTooLarge() error {
+	limit := s.memory.batchBodyMax
+	if limit == batchBodyMax {
+		return &http.MaxBytesError{Limit: limit}
+	}
+	return newError(http.StatusRequestEntityTooLarge, "EntityTooLarge",
+		fmt.Sprintf("The body has more than %d bytes, which is all that the server's memory limit allows. Send smaller batches.", limit))
+}
+
 // batchMemory reserves memory for the decoded values and the response of a batch whose body has
 // size bytes, and waits if none is free. It is called after the body has been read, so that a slow
 // client cannot hold the reservation.
 func (s *Server) batchMemory(ctx context.Context, size int64) (release func(), err error) {
-	return acquireMemory(ctx, "rest.batch", s.batches, 3*max(size, batchFreeBytes))
+	return s.memory.batches.acquire(ctx, "rest.batch", 3*max(size, batchFreeBytes))
 }
 
 // rowMemory reserves memory for the object rows that a batch gets or moves, and waits if none is
@@ -121,24 +132,13 @@ func (s *Server) rowMemory(ctx context.Context, ops []objects.BatchOp) (release 
 			rows++
 		}
 	}
-	return acquireMemory(ctx, "rest.batch", s.rows, rows*rowBytesMax)
-}
-
-// acquireMemory takes n bytes from sem. It returns errs.SlowDown if they do not become available
-// within memoryWait.
-func acquireMemory(ctx context.Context, op string, sem *semaphore.Weighted, n int64) (release func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, memoryWait)
-	defer cancel()
-	if err := sem.Acquire(ctx, n); err != nil {
-		return nil, errs.WrapKind(op, errs.SlowDown, err)
-	}
-	return func() { sem.Release(n) }, nil
+	return s.memory.rows.acquire(ctx, "rest.batch", rows*rowBytesMax)
 }
 
 // responseMemory reserves memory for a response whose values total the given number of bytes, of
 // which at most limit are sent. It waits if none is free.
 func (s *Server) responseMemory(ctx context.Context, values, limit uint64) (release func(), err error) {
-	return acquireMemory(ctx, "rest.answer", s.responses, int64(responseCopies*min(values, limit)))
+	return s.memory.responses.acquire(ctx, "rest.answer", int64(responseCopies*min(values, limit)))
 }
 
 // batchOps validates the operations of a batch and converts them for package objects. An error
@@ -253,7 +253,7 @@ func (c *call) batchResults(in []batchOp, res *objects.BatchResult) ([]batchResu
 	}
 	out := make([]batchResult, len(in))
 	changes := slices.ContainsFunc(in, func(op batchOp) bool { return op.Op != "get" })
-	left := uint64(batchGetBytesMax)
+	left := c.s.memory.batchGetBytesMax
 	for i, r := range res.Results {
 		o := &out[i]
 		o.Op, o.Key = in[i].Op, in[i].Key

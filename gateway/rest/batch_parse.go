@@ -18,7 +18,7 @@ import (
 // only after the first batchFreeBytes have arrived, and a client that stalls loses the reservation
 // just like a stalled upload. The caller must release held if it is not nil, even after an error.
 func (c *call) readBatchBody() (text []byte, held Held, err error) {
-	body := http.MaxBytesReader(nil, io.NopCloser(c.body), batchBodyMax)
+	body := http.MaxBytesReader(nil, io.NopCloser(c.body), c.s.memory.batchBodyMax)
 	var b bytes.Buffer
 	if _, err = io.CopyN(&b, body, batchFreeBytes); err != nil {
 		if err == io.EOF {
@@ -28,7 +28,7 @@ func (c *call) readBatchBody() (text []byte, held Held, err error) {
 	}
 	size := c.size
 	if size < 0 {
-		size = batchBodyMax
+		size = c.s.memory.batchBodyMax
 	}
 	if held, err = c.s.cfg.Store.Hold(c.ctx(), c.Account.ID(), c.body.interrupt, size); err != nil {
 		return nil, nil, err

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -129,6 +130,20 @@ func TestBatchBodyIsBounded(t *testing.T) {
 	require.Zero(t, f.store.puts)
 }
 
+// Under a memory limit, a batch that could never fit is refused, and one that needs more than the
+// shared budget runs alone.
+func TestBatchesFollowTheMemoryLimit(t *testing.T) {
+	before := debug.SetMemoryLimit(96 << 20)
+	f := newFixture(t)
+	debug.SetMemoryLimit(before)
+	put := func(bytes int) string { return `[{"op":"put","key":"k","value":"` + strings.Repeat("x", bytes) + `"}]` }
+	a := f.do("POST", "/batch", put(8<<20))
+	require.Equal(t, 413, a.StatusCode, a.text)
+	require.Contains(t, a.text, "memory limit")
+	a = f.do("POST", "/batch", put(7<<20))
+	require.Equal(t, 200, a.StatusCode, a.text)
+}
+
 // Decoded operations take more memory than their JSON, so their number is limited while they are
 // parsed (R5).
 func TestBatchBombTakesLittleMemory(t *testing.T) {
@@ -153,7 +168,7 @@ func TestBatchBombTakesLittleMemory(t *testing.T) {
 func TestResponsesWaitForMemory(t *testing.T) {
 	f := newFixture(t)
 	f.store.set("k", []byte("value"), nil, "root-id")
-	require.NoError(t, f.server.responses.Acquire(t.Context(), responseMemoryMax))
+	require.NoError(t, f.server.memory.responses.free.Acquire(t.Context(), responseMemoryMax))
 	for _, try := range []func() testResponse{
 		func() testResponse { return f.do("POST", "/batch", `[{"op":"get","key":"k"}]`) },
 		func() testResponse { return f.do("GET", "/range?include_values=true", "") },
@@ -165,11 +180,11 @@ func TestResponsesWaitForMemory(t *testing.T) {
 			t.Fatalf("answered without memory: %d %s", a.StatusCode, a.text)
 		case <-time.After(50 * time.Millisecond):
 		}
-		f.server.responses.Release(responseMemoryMax)
+		f.server.memory.responses.free.Release(responseMemoryMax)
 		a := <-done
 		require.Equal(t, 200, a.StatusCode, a.text)
 		require.Contains(t, a.text, "value")
-		require.NoError(t, f.server.responses.Acquire(t.Context(), responseMemoryMax), "given back")
+		require.NoError(t, f.server.memory.responses.free.Acquire(t.Context(), responseMemoryMax), "given back")
 	}
 }
 
@@ -177,13 +192,13 @@ func TestResponsesWaitForMemory(t *testing.T) {
 func TestBatchesWaitForRowMemory(t *testing.T) {
 	f := newFixture(t)
 	f.store.set("k", []byte("value"), nil, "root-id")
-	require.NoError(t, f.server.rows.Acquire(t.Context(), rowMemoryMax-rowBytesMax))
+	require.NoError(t, f.server.memory.rows.free.Acquire(t.Context(), rowMemoryMax-rowBytesMax))
 	require.Equal(t, 200, f.do("POST", "/batch", `[{"op":"get","key":"k"},{"op":"delete","key":"x"}]`).StatusCode)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := f.server.rowMemory(ctx, []objects.BatchOp{{Key: "k", Get: true}, {Key: "a", From: "b"}})
 	require.Equal(t, errs.SlowDown, errs.KindOf(err))
-	require.True(t, f.server.rows.TryAcquire(rowBytesMax), "given back")
+	require.True(t, f.server.memory.rows.free.TryAcquire(rowBytesMax), "given back")
 }
 
 // A large batch reserves memory from the body budget, and a small batch does not. Clients that

@@ -29,9 +29,8 @@
 //     writes are refused, and a server without authentication accepts only loopback host names.
 package rest
 
-import "time"
-
-// Limits of the REST API, in bytes unless noted otherwise.
+// Limits of the REST API, in bytes unless noted otherwise. A memory limit lowers some of them; see
+// memoryLimits.
 const (
 	batchBodyMax   = 32 << 20  // the JSON body of a batch, including its values
 	batchFreeBytes = 64 << 10  // how much of a batch is read before memory is reserved
@@ -52,10 +51,6 @@ const (
 	rangeBytesMax     = 8 << 20  // the values of one page; a page ends early to stay within it
 	requestHeadMax    = 24 << 10 // request line and header section
 )
-
-// memoryWait is how long a batch or a response waits for memory before the request fails with 503
-// SlowDown.
-const memoryWait = 30 * time.Second
 
 // reserved holds the first path segments that /{key} does not treat as part of a key. Keys that
 // begin with them are reached through /kv/{key}. Some segments are reserved for future use.

@@ -89,7 +89,7 @@ func rangeKeys(c *call) error {
 				values += size
 			}
 		}
-		free, err := c.s.responseMemory(c.ctx(), values, rangeBytesMax)
+		free, err := c.s.responseMemory(c.ctx(), values, c.s.memory.rangeBytesMax)
 		if err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func (c *call) buildPage(list *objects.ListPage, req *rangeRequest) (*page, erro
 	for _, e := range list.Entries {
 		it := itemOf(e.Key, e.Row)
 		if req.values {
-			if it.Size <= rangeValueMax && bytes+it.Size > rangeBytesMax {
+			if it.Size <= rangeValueMax && bytes+it.Size > c.s.memory.rangeBytesMax {
 				out.Truncated = true
 				break
 			}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-	"golang.org/x/sync/semaphore"
 
 	"minikv/gateway/accesslog"
 	"minikv/gateway/admin"
@@ -129,15 +128,12 @@ type Server struct {
 	admin      atomic.Pointer[admin.Handler]
 	identities atomic.Pointer[identity.Directory]
 	objects    atomic.Pointer[objects.Objects]
-	archives   *semaphore.Weighted // bytes of memory for the directories of zip archives
 	port       *door.Port
 	handler    http.Handler
 	pipeline   *request.Pipeline
 	origin     *http.CrossOriginProtection
-	started    atomic.Bool         // the store is open, and cfg no longer changes
-	batches    *semaphore.Weighted // bytes of memory for decoded batches
-	rows       *semaphore.Weighted // bytes of memory for batch rows; acquired after batches
-	responses  *semaphore.Weighted // bytes of memory for response values; acquired after rows
+	started    atomic.Bool // the store is open, and cfg no longer changes
+	memory     memoryLimits
 }
 
 // New returns a Server. Call Serve to start it and Shutdown to stop it.
@@ -148,8 +144,7 @@ func New(cfg Config) *Server {
 	if cfg.IdleTimeout <= 0 {
 		cfg.IdleTimeout = time.Minute
 	}
-	s := &Server{cfg: cfg, actions: make(map[string]iam.Action), origin: http.NewCrossOriginProtection(), batches: semaphore.NewWeighted(batchMemoryMax),
-		rows: semaphore.NewWeighted(rowMemoryMax), responses: semaphore.NewWeighted(responseMemoryMax), archives: semaphore.NewWeighted(2 * zipMemoryMax)}
+	s := &Server{cfg: cfg, actions: make(map[string]iam.Action), origin: http.NewCrossOriginProtection(), memory: newMemoryLimits()}
 	s.started.Store(cfg.Store != nil)
 	if cfg.Callers == nil {
 		s.cfg.Callers = callers.New(cfg.Directory)

@@ -55,7 +55,7 @@ func zipObjects(c *call) error {
 		return badRequest(`keys and prefixes are both empty; the prefix "" selects the whole bucket.`)
 	}
 	a := &archive{call: c, store: store, named: map[string]bool{}}
-	defer func() { c.s.archives.Release(a.memory) }()
+	defer func() { c.s.memory.archives.Release(a.memory) }()
 	c.Trail.Names = true
 	if err := a.addKeys(q.Keys); err != nil {
 		return err
@@ -79,11 +79,11 @@ func zipObjects(c *call) error {
 
 func (a *archive) add(key string, size uint64) error {
 	n := int64(zipEntryBytes + 2*len(key))
-	if a.memory+n > zipMemoryMax {
+	if a.memory+n > a.s.memory.zipMemoryMax {
 		return newError(http.StatusRequestEntityTooLarge, "EntityTooLarge",
 			fmt.Sprintf("The selection has more than %d objects, which is too many for one archive. Download it in parts, or with an S3 client.", len(a.entries)))
 	}
-	if !a.s.archives.TryAcquire(n) {
+	if !a.s.memory.archives.TryAcquire(n) {
 		return newError(http.StatusServiceUnavailable, "SlowDown", "Other large archives are being downloaded; try again later.")
 	}
 	a.memory += n

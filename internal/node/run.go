@@ -53,6 +53,8 @@ func (n *Node) setUpProcess() (err error) {
 	}
 	n.onClose("tracing", func() error { n.spans.Close(); return nil })
 	process.LimitMemory(n.cfg.MemoryLimit, n.log)
+	process.WarnMemory(len(n.cfg.DataPaths()), n.cfg.Clustered(), n.log)
+	process.PaceCollector()
 	if writesLogs(n.cfg) {
 		process.SpareProcessor()
 	}

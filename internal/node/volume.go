@@ -53,8 +53,8 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolu
 	}
 	settings := volume.Config{
 		Store: store.Options{
-			OwnIDs: true,
-			FS:     fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: disabledIfZero(cfg.Ballast),
+			OwnIDs: true, Volumes: len(cfg.DataPaths()),
+			FS: fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: disabledIfZero(cfg.Ballast),
 			Logf: func(format string, args ...any) {
 				if g, ok := fs.(*disks.Guard); !ok || g.Err() == nil { // the errors of a failed disk would only repeat its failure
 					log.Sugar().Warnf(format, args...)

@@ -11,10 +11,12 @@ import (
 	"sync/atomic"
 
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 )
 
-// CopyBlobs holds up to workers batches and packBuffers packs in memory.
+// CopyBlobs holds up to workers batches and packBuffers packs in memory. Under a low memory limit,
+// they are fewer and smaller; see atOnce.
 const (
 	packBytesDefault = 16 << 20
 	packBuffers      = 3
@@ -69,6 +71,8 @@ type copier struct {
 	packs    map[string]File // the previous and the new packs
 	live     map[string]int64
 	queue    []*batch
+	// These are the size of a full pack, and the numbers of batches and of packs in memory.
+	packBytes, batchesMax, packsMax int
 
 	pack      *openPack
 	buffers   chan []byte // the buffers of packs that are uploaded
@@ -86,7 +90,8 @@ func (w *Writer) CopyBlobs(ctx context.Context, source Source) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	c := &copier{Writer: w, source: source, previous: w.r.Index(w.base), fail: fail,
-		packs: map[string]File{}, live: map[string]int64{}, buffers: make(chan []byte, packBuffers)}
+		packs: map[string]File{}, live: map[string]int64{}, buffers: make(chan []byte, packBuffers),
+		packBytes: cmp.Or(w.o.PackBytes, int(max(memlimit.Cap(packBytesDefault, 32), batchBytes))), batchesMax: atOnce(workers), packsMax: atOnce(packBuffers)}
 	c.previous.onRead = func(chunk File, intact bool) { w.reusable[string(chunk.Hash)], w.damaged[chunk.Name] = chunk, !intact }
 	for _, pack := range w.base.Catalog.Packs {
 		c.packs[pack.Name] = pack
@@ -118,10 +123,10 @@ func (c *copier) run(ctx context.Context) (paused error) {
 		if err == nil {
 			err = c.plan(ctx, b, blob)
 		}
-		if err == nil && (b.bytes >= min(batchBytes, c.packBytes()) || len(b.tasks) == batchBlobs) {
+		if err == nil && (b.bytes >= min(batchBytes, c.packBytes) || len(b.tasks) == batchBlobs) {
 			c.start(ctx, b)
 			b = new(batch)
-			if len(c.queue) == workers {
+			if len(c.queue) == c.batchesMax {
 				b, err = c.finishOldest(ctx)
 			}
 		}
@@ -144,7 +149,9 @@ func (c *copier) run(ctx context.Context) (paused error) {
 	return cmp.Or(c.writeChunk(ctx), paused)
 }
 
-func (c *copier) packBytes() int { return cmp.Or(c.o.PackBytes, packBytesDefault) }
+// atOnce returns how many buffers of at least a blob's size to use: n, but only one for each 64 MiB
+// of the memory limit.
+func atOnce(n int) int { return int(max(memlimit.Cap(int64(n), 64<<20), 1)) }
 
 // plan adds a blob to a batch, and decides whether it is copied.
 func (c *copier) plan(ctx context.Context, b *batch, blob Blob) error {
@@ -243,7 +250,7 @@ func (c *copier) finish(ctx context.Context, t *task) error {
 		c.source.Unreadable(t.Blob, t.err)
 		return nil
 	}
-	if c.pack != nil && (len(c.pack.data)+len(t.data) > c.packBytes()+c.packBytes()/64 || len(c.pack.entries) == entriesMax) {
+	if c.pack != nil && (len(c.pack.data)+len(t.data) > c.packBytes+c.packBytes/64 || len(c.pack.entries) == entriesMax) {
 		c.uploadPack(ctx)
 	}
 	if c.pack == nil {
@@ -251,8 +258,8 @@ func (c *copier) finish(ctx context.Context, t *task) error {
 		c.pack = &openPack{name: name, sealer: c.r.sealerOf(name), data: c.packBuffer()}
 	}
 	// A small backup needs only a small buffer. Any other gets the full size in one step.
-	if len(c.pack.data)+len(t.data) > c.packBytes()/16 {
-		c.pack.data = slices.Grow(c.pack.data, max(0, c.packBytes()+c.packBytes()/16-len(c.pack.data)))
+	if len(c.pack.data)+len(t.data) > c.packBytes/16 {
+		c.pack.data = slices.Grow(c.pack.data, max(0, c.packBytes+c.packBytes/16-len(c.pack.data)))
 	}
 	c.o.Counts.CopiedBlobs.Add(1)
 	c.o.Counts.CopiedBytes.Add(int64(t.Len))
@@ -262,7 +269,7 @@ func (c *copier) finish(ctx context.Context, t *task) error {
 // packBuffer returns an empty buffer. It adds one only if all others are in use, so that only a
 // slow target costs the memory of packBuffers.
 func (c *copier) packBuffer() []byte {
-	if len(c.buffers) == 0 && c.allocated < packBuffers {
+	if len(c.buffers) == 0 && c.allocated < c.packsMax {
 		c.allocated++
 		return nil
 	}

@@ -2,6 +2,7 @@ package repo
 
 import (
 	"bytes"
+	"context"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"golang.org/x/crypto/argon2"
@@ -16,6 +18,7 @@ import (
 
 	"minikv/internal/crc32c"
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 	"minikv/internal/saved"
 )
 
@@ -101,8 +104,27 @@ func errNewer(format int) error {
 
 func errDamaged(name string) error { return errs.E("", errs.Corrupt, "%s is damaged", name) }
 
+// derivedKey is the result of Argon2 for the header of a key file and a passphrase.
+type derivedKey struct {
+	header, passphrase string
+	wrapper            sealer
+}
+
+// lastDerived spares a server that opens its repository for every backup the memory of Argon2,
+// which it may not have while it is busy.
+var lastDerived atomic.Pointer[derivedKey]
+
 func (k keyFile) wrapper(passphrase string) sealer {
-	return newSealer(argon2.IDKey([]byte(passphrase), k[14:keyHeaderLen], k.passes(), k.memory(), 4, keyLen))
+	header := string(k[:keyHeaderLen])
+	if d := lastDerived.Load(); d != nil && d.header == header && d.passphrase == passphrase {
+		return d.wrapper
+	}
+	// The key is derived even if memory stays short, because an error would count as a wrong
+	// passphrase.
+	_ = memlimit.Reserve(context.Background(), int64(k.memory())<<10)
+	wrapper := newSealer(argon2.IDKey([]byte(passphrase), k[14:keyHeaderLen], k.passes(), k.memory(), 4, keyLen))
+	lastDerived.Store(&derivedKey{header, passphrase, wrapper})
+	return wrapper
 }
 
 // unwrap returns the repository's key, and reports whether the passphrase is right.

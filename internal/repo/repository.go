@@ -100,12 +100,12 @@ func (e noRepository) Error() string {
 
 func newRepository(t target.Target, key []byte, k keyFile) (_ *Repository, err error) {
 	r := &Repository{target: t, key: key, keyFile: k}
-	r.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(workers),
+	r.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(atOnce(workers)),
 		zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
 	if err != nil {
 		return nil, err
 	}
-	r.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(workers), zstd.WithDecoderMaxMemory(fileBytesMax))
+	r.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(atOnce(workers)), zstd.WithDecoderMaxMemory(fileBytesMax))
 	return r, err
 }
 

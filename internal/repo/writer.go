@@ -24,7 +24,7 @@ type WriteOptions struct {
 	DropDamaged bool
 	Now         func() time.Time
 	Limit       *pace.Pace // limits the bytes that are copied and checked
-	PackBytes   int        // if 0, packBytesDefault
+	PackBytes   int        // if 0, packBytesDefault, or less under a memory limit
 	Counts      *Counts
 }
 

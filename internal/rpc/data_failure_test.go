@@ -71,7 +71,7 @@ func countDials(p *Pool) func() int {
 // call.
 func TestRefusedDataConnFallsBackToGRPC(t *testing.T) {
 	v := newMemVolume()
-	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(receiveBudget)}
+	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(receiveBudget())}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.register(&volumeDesc, vs) })
 	p := newPool(t, node(t, nil, "g1", gateway))
 	dials := countDials(p)

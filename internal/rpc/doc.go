@@ -57,6 +57,6 @@
 //   - A peer that refuses data connections is called over gRPC. The client dials again after 1 s,
 //     and then at growing intervals of at most 10 minutes: TestDataDialsToOldPeerBackOff,
 //     TestRefusedDataConnFallsBackToGRPC.
-//   - All senders share a receive budget of 256 MiB, so a sender that stalls within a blob is
+//   - All senders share a receive budget of up to 256 MiB, so a sender that stalls within a blob is
 //     disconnected after 5 s: TestStalledSenderLosesReceiveBudget.
 package rpc

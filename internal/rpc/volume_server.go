@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 	"minikv/proto/volumepb"
 )
@@ -21,9 +22,9 @@ type LocalVolume struct {
 	Care        Care                        // if nil, repair calls fail with errs.Unsupported
 }
 
-// receiveBudget limits the total size in bytes of the blobs that this process is receiving at any
-// time.
-const receiveBudget = 256 << 20
+// receiveBudget returns the limit on the total size in bytes of the blobs that this process is
+// receiving at any time. Under any memory limit, two of the largest blobs fit.
+func receiveBudget() int64 { return max(memlimit.Cap(256<<20, 8), 2*BlobMax) }
 
 // RegisterVolumes adds the volume service to s, for a fixed set of volumes.
 func RegisterVolumes(s *Server, volumes ...LocalVolume) {
@@ -37,7 +38,7 @@ func fixedVolumes(volumes ...LocalVolume) func() []LocalVolume {
 // RegisterChangingVolumes is like RegisterVolumes, but calls volumes for the current set on each
 // RPC.
 func RegisterChangingVolumes(s *Server, volumes func() []LocalVolume) {
-	v := &volumeServer{volumes: volumes, budget: semaphore.NewWeighted(receiveBudget)}
+	v := &volumeServer{volumes: volumes, budget: semaphore.NewWeighted(receiveBudget())}
 	s.register(&volumeDesc, v)
 	s.data.setVolumes(v)
 }

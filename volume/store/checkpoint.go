@@ -259,12 +259,16 @@ func (st *Store) checkpoint() (err error) {
 // checkpointIsDue reports whether so many index entries are newer than the index file that recovery
 // from a crash would be slow.
 func (st *Store) checkpointIsDue() bool {
-	return st.index.New() >= max(int64(st.o.OverlayMax), st.index.BaseLen()/overlayShare)
+	return st.index.New() >= max(int64(st.o.OverlayMax), st.o.memoryCap(st.index.BaseLen()/overlayShare, overlayEntryShare))
 }
 
 // overlayShare sets the checkpoint threshold for large indexes: a checkpoint is due when the new
 // entries reach 1/overlayShare of those in the index file.
 const overlayShare = 24
+
+// overlayEntryShare is the part of the memory limit, in bytes, that allows one new entry. An entry
+// takes up to 128 bytes while its table grows and the previous table is still being merged.
+const overlayEntryShare = 512
 
 // closeIndex writes the index if it has changed, and then the marker of a clean shutdown. It is
 // called after both logs are closed.

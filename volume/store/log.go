@@ -26,7 +26,9 @@ type log struct {
 	st     *Store
 	kind   segment.Kind
 	layout record.Layout
-	size   int // size in bytes of a batch's buffer
+	// size is the size in bytes up to which a batch takes further records. A batch is larger only if
+	// its first record needs that.
+	size int
 
 	mu              sync.Mutex
 	owned           bool          // a goroutine owns the log and may write to it
@@ -64,7 +66,7 @@ type log struct {
 
 func newLog(st *Store, kind segment.Kind, size int) *log {
 	return &log{
-		st: st, kind: kind, layout: record.Layout{Align: kind.Align()}, size: size,
+		st: st, kind: kind, layout: record.Layout{Align: kind.Align()}, size: int(st.o.memoryCap(int64(size), 64)),
 		wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 }
@@ -181,8 +183,8 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 			l.mu.Unlock()
 			return nil, 0, errClosed
 		}
-		if l.filling == nil {
-			l.filling = newBatch(l.size, l.st.o.zeroCopyMin)
+		if l.filling == nil || l.filling.used == 0 && size > len(l.filling.buf) {
+			l.filling = newBatch(max(l.size, size), l.st.o.zeroCopyMin)
 		}
 		if l.filling.used == 0 || l.filling.used+size <= l.groupMax() {
 			break

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 	"minikv/internal/vfs"
 	"minikv/volume/record"
 	"minikv/volume/segment"
@@ -44,6 +45,10 @@ type Options struct {
 	// index of version 1 for arbitrary IDs, whose hash differs in later versions.
 	OwnIDs bool
 
+	// Volumes is the number of volumes in this process. They share the part of its memory limit that
+	// is meant for write buffers and new index entries. The default is 1.
+	Volumes int
+
 	// SmallSegment is the size in bytes of a segment for small blobs. The default is 64 MiB.
 	SmallSegment int64
 	// LargeSegment is the size in bytes of a segment for large blobs. The default is 256 MiB.
@@ -51,8 +56,8 @@ type Options struct {
 	// FirstSegment is the size in bytes of a small segment that is created on demand when the log has
 	// no active segment, as on a new volume. The default is 8 MiB, or SmallSegment if that is less.
 	FirstSegment int64
-	// LargeBlob is the size in bytes from which a blob is stored in large segments. The default is 256
-	// KiB.
+	// LargeBlob is the size in bytes from which a blob is stored in large segments. The default is 64
+	// KiB. Small segments are filled with zeros first, so the device writes their blobs twice.
 	LargeBlob int
 	// BlobMax is the maximum size of a blob in bytes. The default and upper limit is record.DataMax (8
 	// MiB).
@@ -76,7 +81,8 @@ type Options struct {
 	// written alone. The default is 50 ms.
 	LazyFlush time.Duration
 	// OverlayMax is the number of index entries newer than the index file that triggers a checkpoint.
-	// For a large index, the threshold is 1/24 of its entries instead. The default is 100,000.
+	// For a large index, the threshold is 1/24 of its entries instead. The default is 100,000. A
+	// low memory limit reduces both.
 	OverlayMax int
 	// CompactDead is the fraction of dead bytes at which a sealed segment is compacted in the
 	// background. The default is 0.5. A negative value disables background compaction, but not
@@ -123,7 +129,7 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.SmallSegment, 64*mib)
 	setDefault(&o.LargeSegment, 256*mib)
 	setDefault(&o.FirstSegment, min(8*mib, o.SmallSegment))
-	setDefault(&o.LargeBlob, 256<<10)
+	setDefault(&o.LargeBlob, 64<<10)
 	setDefault(&o.BlobMax, record.DataMax)
 	setDefault(&o.GroupBytes, 4<<20)
 	setDefault(&o.Ballast, 256*mib)
@@ -134,7 +140,8 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.CompactRate, 64*mib)
 	setDefault(&o.ScrubRate, 4*mib)
 	setDefault(&o.ScrubNowRate, 128*mib)
-	setDefault(&o.OverlayMax, 100_000)
+	setDefault(&o.Volumes, 1)
+	setDefault(&o.OverlayMax, int(max(o.memoryCap(100_000, 4096), 10_000)))
 	setDefault(&o.zeroCopyMin, 64<<10)
 	setDefault(&o.earlyIndexMin, 8)
 	if o.FS == nil {
@@ -153,6 +160,9 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
+// memoryCap is memlimit.Cap for this volume's share of the memory limit.
+func (o *Options) memoryCap(n, divisor int64) int64 { return memlimit.Cap(n, divisor*int64(o.Volumes)) }
+
 func setDefault[T comparable](p *T, v T) {
 	var zero T
 	if *p == zero {
@@ -167,6 +177,8 @@ func (o *Options) validate() error {
 	switch {
 	case o.BlobMax < 1 || o.BlobMax > record.DataMax:
 		return errs.E(op, errs.Invalid, "the largest blob has 1 to %d bytes, not %d", record.DataMax, o.BlobMax)
+	case o.Volumes < 1:
+		return errs.E(op, errs.Invalid, "a process has at least 1 volume, not %d", o.Volumes)
 	case o.LargeBlob < 1:
 		return errs.E(op, errs.Invalid, "large blobs begin with %d bytes", o.LargeBlob)
 	case o.smallGroup() < small.Size(min(o.LargeBlob-1, o.BlobMax)):

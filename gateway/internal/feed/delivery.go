@@ -15,6 +15,7 @@ import (
 
 	"minikv/gateway/internal/worker"
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -216,7 +217,7 @@ func (d *Delivery) pageLimit() uint32 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch n := len(d.window); {
-	case d.hub.buffered.Load() >= gatewayAheadBytes:
+	case d.hub.buffered.Load() >= memlimit.Cap(gatewayAheadBytes, 16):
 		if n <= aheadChangesLow/2 {
 			return uint32(aheadChangesLow - n)
 		}

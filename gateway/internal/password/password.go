@@ -14,6 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"minikv/internal/errs"
+	"minikv/internal/memlimit"
 )
 
 // These are the parameters of Argon2id. A hash begins with header, which names them, so that a
@@ -60,6 +61,9 @@ func (h *Hasher) hash(ctx context.Context, password string, salt []byte) (string
 		return "", errs.E("password.Hash", errs.SlowDown, "too many passwords are being checked; try again")
 	case <-ctx.Done():
 		return "", errs.Wrap("password.Hash", ctx.Err())
+	}
+	if err := memlimit.Reserve(ctx, memoryKiB<<10); err != nil {
+		return "", err
 	}
 	// Keyboards and operating systems encode the same accented letter in different ways.
 	key := argon2.IDKey([]byte(norm.NFC.String(password)), salt, passes, memoryKiB, 1, keyBytes)

@@ -11,6 +11,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 	"minikv/internal/repo"
 	"minikv/internal/vfs"
@@ -139,9 +140,6 @@ func unrestorable(b *repo.Backup, err error) error {
 	return errs.E("", errs.Corrupt, "the backup %s cannot be restored, because %s: choose another one from minikv repo list with --backup", b.ID(), errs.Plain(err))
 }
 
-// scratchOptions suit a database that is scanned once.
-var scratchOptions = kv.Options{CacheBytes: 8 << 20, MemTableBytes: 16 << 20}
-
 // extract replaces dir with the database of a backup, and opens it.
 func extract(ctx context.Context, r *repo.Repository, m *repo.Manifest, fs vfs.FS, dir string) (*kv.DB, error) {
 	if err := cmp.Or(checkVersion(m), fs.RemoveAll(dir)); err != nil {
@@ -150,7 +148,6 @@ func extract(ctx context.Context, r *repo.Repository, m *repo.Manifest, fs vfs.F
 	if err := r.ExtractDatabase(ctx, m, fs, dir); err != nil {
 		return nil, unrestorable(&m.Backup, err)
 	}
-	o := scratchOptions
-	o.Stop = ctx.Done()
-	return kv.Open(fs, dir, o)
+	cache := max(memlimit.Cap(8<<20, 64), 1<<20) // enough for a database that is scanned once
+	return kv.Open(fs, dir, kv.Options{CacheBytes: cache, MemTableBytes: uint64(2 * cache), Stop: ctx.Done()})
 }

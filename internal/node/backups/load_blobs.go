@@ -12,13 +12,15 @@ import (
 	"minikv/gateway/payload"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
+	"minikv/internal/memlimit"
 	"minikv/internal/object"
 	"minikv/internal/repo"
 	"minikv/internal/stripe"
 	"minikv/proto/metapb"
 )
 
-// A load holds loaders batches in memory, with their parity.
+// A load holds loaders batches in memory, with their parity, but only one for each 64 MiB of the
+// memory limit.
 const (
 	loaders        = 4
 	loadBatchBytes = 8 << 20
@@ -65,7 +67,7 @@ func loadBlobs(ctx context.Context, a *activity, r *repo.Repository, m *repo.Man
 		defer close(batches)
 		return planLoad(ctx, r.Index(m), db, object.Code(v.Layout().Cluster.DefaultPool), batches)
 	})
-	all := make([]loader, loaders)
+	all := make([]loader, max(memlimit.Cap(loaders, 64<<20), 1))
 	for i := range all {
 		all[i] = loader{activity: a, repository: r, volumes: v}
 		work.Go(func() error {

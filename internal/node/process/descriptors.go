@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"go.uber.org/zap"
+
+	"minikv/internal/memlimit"
 )
 
 // metadataFiles is the number of files that the metadata database may have open at the same time.
@@ -35,14 +37,19 @@ func WarnDescriptors(volume string, limit uint64, log *zap.Logger) {
 // that idle connections use.
 const connectionsMax = 16 << 10
 
+// connectionShare is the part of the memory limit, in bytes, that allows one S3 connection. One
+// whose request waits takes about 40 KiB, so all ports together stay below a third of the limit.
+const connectionShare = 192 << 10
+
 // SpareConnections is the number of connections that the REST port accepts beyond its limit. They
 // serve only health checks and metrics.
 const SpareConnections = 16
 
 // ConnectionShares returns the connection limits of the ports for a given open file limit: half of
 // it for S3, and an eighth for REST. The remainder is reserved for the store, whose writes fail if
-// it cannot open a file. Without the limits, clients could cheaply use up all descriptors.
+// it cannot open a file. Without the limits, clients could cheaply use up all descriptors. A low
+// memory limit reduces both in the same proportion.
 func ConnectionShares(descriptors uint64) (s3, rest int) {
-	n := int(min(descriptors, 2*connectionsMax))
+	n := int(min(descriptors, 2*uint64(memlimit.Cap(connectionsMax, connectionShare))))
 	return max(n/2, 1), max(n/8, 1)
 }

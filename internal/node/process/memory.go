@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.uber.org/zap"
+
+	"minikv/internal/memlimit"
 )
 
 // LimitMemory sets the runtime's soft memory limit to bytes or, if bytes is 0, to 90 % of the
@@ -27,6 +29,19 @@ func LimitMemory(bytes int64, log *zap.Logger) {
 	}
 	debug.SetMemoryLimit(bytes)
 	log.Info("memory limit", zap.Int64("bytes", bytes))
+}
+
+// WarnMemory logs a warning if the memory limit is too low for a busy node with the given number of
+// disks, because some buffers cannot be smaller than a blob or than the memory of Argon2.
+func WarnMemory(disks int, clustered bool, log *zap.Logger) {
+	need := int64(128+24*(disks-1)) << 20
+	if clustered {
+		need += 128 << 20
+	}
+	if limit := memlimit.Bytes(); limit < need/10*9 {
+		log.Warn("the memory limit is low for this node, which may exceed it under load: raise the container's limit or memory.limit",
+			zap.Int64("limit", limit), zap.Int64("needed", need))
+	}
 }
 
 // cgroupLimit returns the lowest memory limit of the process's cgroups and their ancestors, for
@@ -83,16 +98,16 @@ type Caches struct {
 }
 
 // CachesForLimit returns the cache sizes for the memory limit that LimitMemory has set.
-func CachesForLimit() Caches { return cachesFor(debug.SetMemoryLimit(-1)) }
+func CachesForLimit() Caches { return cachesFor(memlimit.Bytes()) }
 
-// cachesFor returns the cache sizes for a memory limit. Up to a limit of 1 GiB, at which they reach
-// their default sizes, the caches get about a quarter of it. The remainder is for requests, the
-// volume's index and garbage. The block cache also gets an eighth of any memory above 1 GiB.
+// cachesFor returns the cache sizes for a memory limit. The first 64 MiB are left to requests and
+// the volumes. The caches get about a quarter of the rest, until they reach their default sizes.
+// The block cache also gets an eighth of any memory above 1 GiB.
 func cachesFor(limit int64) Caches {
-	const full, least = 1 << 30, 64 << 20
-	if limit == math.MaxInt64 {
+	const mib = 1 << 20
+	if limit == memlimit.None {
 		return Caches{}
 	}
-	part := min(max(limit, least), full)
-	return Caches{MemTable: part / 16, Blocks: part/16 + max(0, limit-full)/8, Log: part / 32}
+	part := max(limit-64*mib, 64*mib) / 16
+	return Caches{MemTable: min(part, 32*mib), Blocks: min(max(part, limit/16), 64*mib) + max(0, limit-1024*mib)/8, Log: min(part/4, 8*mib)}
 }

@@ -1,0 +1,62 @@
+package rest
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"minikv/internal/errs"
+	"minikv/internal/memlimit"
+)
+
+// memoryWait is how long a batch or a response waits for memory before the request fails with 503
+// SlowDown.
+const memoryWait = 30 * time.Second
+
+// memoryLimits has the limits of the requests that the server holds in memory as a whole. They are
+// the constants of the same names, reduced for the memory limit of the process.
+type memoryLimits struct {
+	batchBodyMax, zipMemoryMax      int64
+	batchGetBytesMax, rangeBytesMax uint64
+
+	archives  *semaphore.Weighted // bytes of memory for the directories of zip archives
+	batches   memoryBudget        // for decoded batches
+	rows      memoryBudget        // for the rows of batches; acquired after batches
+	responses memoryBudget        // for the values in responses; acquired after rows
+}
+
+func newMemoryLimits() memoryLimits {
+	// A request takes up to responseCopies times the size of its values, which stays below half of the
+	// process's limit.
+	values := func(bytes int64) int64 { return max(memlimit.Cap(bytes, 12), 2*rangeValueMax) }
+	zip := memlimit.Cap(zipMemoryMax, 8)
+	return memoryLimits{
+		batchBodyMax: values(batchBodyMax), batchGetBytesMax: uint64(values(batchGetBytesMax)), rangeBytesMax: uint64(values(rangeBytesMax)),
+		zipMemoryMax: zip, archives: semaphore.NewWeighted(2 * zip),
+		batches: newMemoryBudget(batchMemoryMax), rows: newMemoryBudget(rowMemoryMax), responses: newMemoryBudget(responseMemoryMax),
+	}
+}
+
+// memoryBudget is a number of bytes that concurrent requests share.
+type memoryBudget struct {
+	size int64
+	free *semaphore.Weighted
+}
+
+func newMemoryBudget(bytes int64) memoryBudget {
+	size := memlimit.Cap(bytes, 8)
+	return memoryBudget{size, semaphore.NewWeighted(size)}
+}
+
+// acquire takes n bytes, or the whole budget if that is smaller. It returns errs.SlowDown if they
+// do not become available within memoryWait.
+func (b memoryBudget) acquire(ctx context.Context, op string, n int64) (release func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, memoryWait)
+	defer cancel()
+	n = min(n, b.size)
+	if err := b.free.Acquire(ctx, n); err != nil {
+		return nil, errs.WrapKind(op, errs.SlowDown, err)
+	}
+	return func() { b.free.Release(n) }, nil
+}
