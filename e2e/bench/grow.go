@@ -82,13 +82,16 @@ func (s *store) putBatches(ctx context.Context, objects int, size string) (turn,
 }
 
 // privateMiB returns the resident memory of a process in MiB, excluding mapped files.
-func privateMiB(pid int) (float64, error) {
+func privateMiB(pid int) (float64, error) { return statusMiB(pid, "RssAnon") }
+
+// statusMiB returns a size from the file /proc/PID/status, in MiB.
+func statusMiB(pid int, field string) (float64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err
 	}
 	var kib float64
-	_, rest, _ := strings.Cut(string(status), "RssAnon:")
+	_, rest, _ := strings.Cut(string(status), field+":")
 	_, err = fmt.Sscan(rest, &kib)
 	return kib / 1024, err
 }

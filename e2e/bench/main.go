@@ -28,6 +28,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"minikv/internal/pace"
 )
 
 type options struct {
@@ -42,6 +44,7 @@ type options struct {
 	counts         bool
 	limits, disks  bool
 	backup, folder bool
+	peak           bool
 	profiles       string
 }
 
@@ -55,12 +58,13 @@ func main() {
 	flag.Func("store", "`NAME|BINARY|FLAGS|VARIABLES` of a minikv store; repeat it to compare stores with the first, instead of -bin and -old", o.addStore)
 	flag.DurationVar(&o.turn, "turn", 600*time.Millisecond, "length of one turn")
 	flag.IntVar(&o.rounds, "rounds", 0, "rounds of two turns for each store (default 1 to 3, by row)")
-	flag.BoolVar(&o.counts, "counts", false, "also count allocations, RPCs, Raft entries, syncs, system calls and thread sleeps per operation")
+	flag.BoolVar(&o.counts, "counts", false, "also count allocations, RPCs, Raft entries, syncs, system calls, thread sleeps and bytes to the device per operation")
 	flag.BoolVar(&o.limits, "limits", false, "only measure the machine: hashing, writing, group commit and loopback")
 	flag.BoolVar(&o.disks, "disks", false, "only measure erasure coding on four disks of one process, and compression; it has rows of its own")
 	flag.StringVar(&o.profiles, "profile", "", "directory for a CPU profile of each minikv store and row")
 	flag.StringVar(&o.grow, "grow", "", "only fill one process with small objects, and report at these counts, such as 100000,3000000")
 	flag.StringVar(&o.memory, "memory", "", "only fill one process with `OBJECTS:SIZE`, read, list and restart it, and report its peak memory")
+	flag.BoolVar(&o.peak, "peak", false, "only measure the peak memory of single processes under small and then large PUTs")
 	flag.StringVar(&o.replication, "replication", "", "only measure the lag of bucket replication, for objects of these `SIZES`, such as 1KiB,1MiB")
 	flag.DurationVar(&o.replicationFor, "replication-for", 20*time.Second, "how long clients write with -replication")
 	flag.BoolVar(&o.backup, "backup", false, "only measure backups and restores, beside restic from PATH")
@@ -172,6 +176,10 @@ func (o *options) run(ctx context.Context) error {
 	switch {
 	case o.grow != "" && o.memory != "", o.grow+o.memory != "" && len(own) > 1:
 		return errors.New("-grow and -memory fill one store: pass one of them, and -store at most once")
+	case o.peak && o.grow+o.memory+o.rows != "":
+		return errors.New("-peak has a load of its own: it takes no -grow, -memory or -rows")
+	case o.peak:
+		return o.comparePeaks(ctx, own)
 	case o.grow != "":
 		return grow(ctx, own[0], o.dir, o.grow)
 	case o.memory != "":
@@ -252,6 +260,11 @@ func (o *options) startStores(ctx context.Context, specs []spec, nodes int) (sto
 	}, starting.Wait()
 }
 
+// keyDerivationOver is the time after which the nodes of a new cluster have derived a key from the
+// cluster secret. They begin ten seconds after their start, report nothing, and each take 0.3 s of
+// CPU time, which would be charged to the first row.
+const keyDerivationOver = 13 * time.Second
+
 // measureGroup starts the stores once for rows that have the same number of nodes.
 func (o *options) measureGroup(ctx context.Context, rows []row, specs []spec, details io.Writer) (results []result, err error) {
 	if !slices.ContainsFunc(rows, func(r row) bool { return r.peers }) {
@@ -261,6 +274,11 @@ func (o *options) measureGroup(ctx context.Context, rows []row, specs []spec, de
 	defer stop()
 	if err != nil {
 		return nil, err
+	}
+	if rows[0].nodes > 1 {
+		if err := pace.Sleep(ctx, keyDerivationOver); err != nil {
+			return nil, err
+		}
 	}
 	for _, r := range rows {
 		res, err := o.measure(ctx, r, slices.DeleteFunc(slices.Clone(stores), func(s *store) bool {

@@ -99,7 +99,7 @@ func (s *store) catchUp(ctx context.Context) error {
 	return fmt.Errorf("%s did not finish its background work: %w", s.name, ctx.Err())
 }
 
-var procCount = regexp.MustCompile(`(?m)^(voluntary_ctxt_switches|syscr|syscw):\s*(\d+)`)
+var procCount = regexp.MustCompile(`(?m)^(voluntary_ctxt_switches|syscr|syscw|write_bytes):\s*(\d+)`)
 
 // counts returns counters of events such as allocations and system calls. On a busy machine they
 // are more reproducible than CPU time.
@@ -109,7 +109,7 @@ func (s *store) counts(ctx context.Context) (map[string]float64, error) {
 		"allocations": m["go_memstats_mallocs_total"], "RPCs": m["minikv_rpc_seconds_count"],
 		"entries": m["minikv_raft_entries_total"], "syncs": m["minikv_volume_syncs_total"],
 	}
-	names := map[string]string{"voluntary_ctxt_switches": "sleeps", "syscr": "reads", "syscw": "writes"}
+	names := map[string]string{"voluntary_ctxt_switches": "sleeps", "syscr": "reads", "syscw": "writes", "write_bytes": "bytes to the device"}
 	for _, p := range s.processes {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.Process.Pid))
 		for _, file := range append(threads, fmt.Sprintf("/proc/%d/io", p.Process.Pid)) {

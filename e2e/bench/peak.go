@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"minikv/cmd/minikv/bench"
+)
+
+// peakLoad first fills the memtables and caches with small objects, and then the buffers for bodies
+// with large ones.
+var peakLoad = []struct {
+	size   string
+	length time.Duration
+}{{"1KiB", 13 * time.Second}, {"10MiB", 3 * time.Second}}
+
+// comparePeaks runs peakLoad on one new store after another, and prints their peak resident memory.
+func (o *options) comparePeaks(ctx context.Context, own []spec) error {
+	others, missing, err := o.findPeers()
+	if err != nil {
+		return err
+	}
+	if missing != nil {
+		return fmt.Errorf("cannot measure %s; install them, or name the other servers with -peers", strings.Join(missing, ", "))
+	}
+	specs := append(own, others...)
+	o.printSetup(ctx, specs)
+	printHeader(os.Stdout, "Peak memory", "Store", "Peak RSS, MiB", "Small PUTs", "Large PUTs")
+	for _, of := range specs {
+		if err := o.measurePeak(ctx, of); err != nil {
+			return fmt.Errorf("%s: %w", of.name, err)
+		}
+	}
+	return nil
+}
+
+func (o *options) measurePeak(ctx context.Context, of spec) error {
+	stores, stop, err := o.startStores(ctx, []spec{of}, 1)
+	defer stop()
+	if err != nil {
+		return err
+	}
+	var requests []string
+	for _, load := range peakLoad {
+		session, err := stores[0].session(ctx, row{op: bench.Put, size: load.size, clients: 16}, 0)
+		if err != nil {
+			return err
+		}
+		got, err := session.Turn(ctx, bench.Put, load.length, 0)
+		session.Close()
+		if err != nil {
+			return err
+		}
+		requests = append(requests, formatNumber(float64(got.Requests)))
+	}
+	peak, err := statusMiB(stores[0].processes[0].Process.Pid, "VmHWM")
+	if err == nil {
+		printRow(os.Stdout, of.name, formatNumber(peak), requests[0], requests[1])
+	}
+	return err
+}
