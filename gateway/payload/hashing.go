@@ -36,6 +36,10 @@ func (w *Write) hashDelay(size int64) time.Duration {
 // counts as in flight (P5).
 func (w *Write) placeAndHash(ctx context.Context, a *attempt) {
 	b, begin := a.b, time.Now()
+	if b.size >= asyncHashChunkMin {
+		w.s.inFlightBytes.Add(int64(b.size))
+		defer w.s.inFlightBytes.Add(-int64(b.size))
+	}
 	w.place(ctx, a)
 	if b.size >= asyncHashChunkMin {
 		w.s.placing.add(time.Since(begin))

@@ -3,6 +3,7 @@ package payload
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"minikv/gateway/internal/frame"
@@ -35,6 +36,8 @@ const (
 // use.
 type Store struct {
 	placing placingTime
+	// inFlightBytes is the size of the large blobs that are full, but not yet placed and hashed.
+	inFlightBytes atomic.Int64
 
 	placement   Placement
 	opt         Options

@@ -196,9 +196,30 @@ func (w *Write) stream(ctx context.Context, f *bodyReader) error {
 			b.index, b.prevBlob, b.settled = index, prev, make(chan struct{})
 			prev = b
 			err = w.send(ctx, b, f.ended && index == 0)
+			if err == nil && !f.ended {
+				err = w.yieldToBacklog(ctx)
+			}
 		}
 		if last || err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// yieldToBacklog waits for the write's blobs in flight if those of all writes already take a
+// quarter of the budget. The volumes or the hashing are then the bottleneck, so reading ahead would
+// take more memory without making any upload faster.
+func (w *Write) yieldToBacklog(ctx context.Context) error {
+	if w.s.inFlightBytes.Load() < w.s.opt.BudgetBytes/4 {
+		return nil
+	}
+	for range blobsInFlight {
+		select {
+		case w.slots <- struct{}{}:
+			defer func() { <-w.slots }()
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 	return nil
@@ -264,6 +285,9 @@ func (w *Write) start(ctx context.Context, b *blob, async bool) {
 		close(b.settled)
 		b.unref()
 		b.endHashing()
+		if async {
+			<-w.slots
+		}
 	case !async:
 		w.placeAndHash(ctx, a)
 	default:

@@ -546,3 +546,43 @@ func TestHintsAreBounded(t *testing.T) {
 	close(block)
 	h.close()
 }
+
+// While the volumes are the bottleneck, reading ahead would only fill the budget.
+func TestUploadsDoNotReadAheadOfABacklog(t *testing.T) {
+	for uploads, blobsEach := range map[int]int{1: blobsInFlight + 1, 16: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(1, 1, 4, 1<<20)
+			s := NewStore(c, Options{BudgetBytes: 64 << 20})
+			defer s.Close()
+			if uploads > 1 {
+				s.inFlightBytes.Add(16 << 20)
+			}
+			resume := make(chan struct{})
+			c.fakes[1].prepare = func(context.Context, object.BlobID, object.Epochs) error { <-resume; return nil }
+			done := make(chan error)
+			for range uploads {
+				go func() {
+					_, err := s.Write(t.Context(), bytes.NewReader(body(6<<20)), WriteOptions{Size: 6 << 20, Digests: md5Only})
+					done <- err
+				}()
+			}
+			synctest.Wait()
+			require.EqualValues(t, uploads*blobsEach<<20, s.Memory().Writes)
+			close(resume)
+			for range uploads {
+				require.NoError(t, <-done)
+			}
+		})
+	}
+}
+
+func TestWriteWithoutVolumesFailsAlsoBehindABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(1, 1, 4, 1<<20)
+		s := NewStore(c, Options{Claimed: func(uint32) bool { return true }})
+		defer s.Close()
+		s.inFlightBytes.Add(budgetBytesDefault)
+		_, err := s.Write(t.Context(), bytes.NewReader(body(3<<20)), WriteOptions{Size: 3 << 20, Digests: md5Only})
+		require.Equal(t, errs.StorageFull, errs.KindOf(err))
+	})
+}

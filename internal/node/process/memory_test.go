@@ -3,6 +3,7 @@ package process
 import (
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -20,11 +21,20 @@ func TestCachesFollowTheLimit(t *testing.T) {
 	}
 }
 
-func TestGarbageFollowsWhatACollectionScans(t *testing.T) {
-	const mib = 1 << 20
-	require.EqualValues(t, 100, gcPercent(0, 0))
-	require.EqualValues(t, 100, gcPercent(20*mib, 5*mib), "a small heap")
-	require.EqualValues(t, 25, gcPercent(400*mib, 4*mib), "a heap of buffers")
-	require.EqualValues(t, 100, gcPercent(900*mib, 850*mib), "a heap of pointers")
-	require.EqualValues(t, 5, gcPercent(64<<30, 0), "a huge block cache")
+func TestGarbageFollowsTheCostOfCollections(t *testing.T) {
+	var p pacer
+	now, allocated := time.Now(), uint64(0)
+	// percentAfter ends a cycle of one second. Its arguments are in MiB.
+	percentAfter := func(allocates, live, scanned uint64) uint64 {
+		now, allocated = now.Add(time.Second), allocated+allocates<<20
+		return p.percent(now, allocated, live<<20, scanned<<20)
+	}
+	require.EqualValues(t, 100, percentAfter(0, 0, 0))
+	require.EqualValues(t, 100, percentAfter(1, 20, 5), "a small heap")
+	require.EqualValues(t, 100, percentAfter(1, 900, 880), "a heap of pointers")
+	require.EqualValues(t, 5, percentAfter(1, 64<<10, 0), "a huge block cache")
+	require.EqualValues(t, 7, percentAfter(1, 400, 4), "a heap of buffers")
+	require.EqualValues(t, 7, percentAfter(500, 400, 4), "one burst")
+	require.EqualValues(t, 25, percentAfter(500, 400, 4), "steady garbage")
+	require.EqualValues(t, 16, percentAfter(120, 400, 4), "less of it")
 }
