@@ -86,3 +86,27 @@ func TestScanDoesNotLoseAnEntryThatIsPreparedAgain(t *testing.T) {
 		require.Len(t, preparedEntries(t, x, 10), 1)
 	}
 }
+
+// BenchmarkFindPrepared finds 100 prepared entries among a million, with and without the set.
+func BenchmarkFindPrepared(b *testing.B) {
+	x := New(nil)
+	for n := range uint64(1_000_000) {
+		state := Committed
+		if n < 100 {
+			state = Prepared
+		}
+		x.Put(MakeEntry(testID(n), 1, 0, 5, state, 1))
+	}
+	merge(b, vfs.NewMem(), "/base", x)
+	require.Len(b, preparedEntries(b, x, 1024), 100)
+	b.Run("set", func(b *testing.B) {
+		for b.Loop() {
+			preparedEntries(b, x, 1024)
+		}
+	})
+	b.Run("scan", func(b *testing.B) {
+		for b.Loop() {
+			require.NoError(b, x.Scan(object.BlobID{}, func(*Entry) bool { return true }))
+		}
+	})
+}
