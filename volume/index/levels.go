@@ -22,7 +22,7 @@ type Index struct {
 	levels atomic.Pointer[levels]
 	dead   atomic.Pointer[map[uint32]struct{}] // the set of dropped segments; copy-on-write
 
-	prepared preparedSet
+	prepared *preparedSet
 }
 
 type levels struct {
@@ -32,7 +32,7 @@ type levels struct {
 
 // New returns an index on top of base, which may be nil.
 func New(base *Base) *Index {
-	x := &Index{}
+	x := &Index{prepared: new(preparedSet)}
 	x.levels.Store(&levels{overlay: &Table{}, base: base})
 	x.dead.Store(&map[uint32]struct{}{})
 	return x

@@ -73,7 +73,7 @@ func (x *Index) checkPrepared(id object.BlobID) (e Entry, prepared bool, err err
 
 // seedPrepared adds the prepared entries of the base to the set, unless that has been done.
 func (x *Index) seedPrepared(stop *atomic.Bool) error {
-	s := &x.prepared
+	s := x.prepared
 	s.seedMu.Lock()
 	defer s.seedMu.Unlock()
 	if s.seeded.Swap(true) {

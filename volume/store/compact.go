@@ -431,7 +431,11 @@ func (st *Store) copyBlob(ctx context.Context, s *seg, off int64, h record.Heade
 	}
 	parts := [][]byte{data}
 	n := record.Header{Type: record.Blob, Flags: h.Flags, ID: h.ID, Epochs: h.Epochs, Length: h.Length}
-	g, err := st.logFor(len(data)).append(ctx, item{h: n, sums: record.Sums(nil, parts), data: parts, wait: waitSynced})
+	to := st.logFor(len(data))
+	if s.Kind == segment.Small { // it may be from a higher LargeBlob, and the copy must not need more space
+		to = st.small
+	}
+	g, err := to.append(ctx, item{h: n, sums: record.Sums(nil, parts), data: parts, wait: waitSynced})
 	if err != nil {
 		st.inFlight.finish(h.ID)
 		return nil, 0, err

@@ -275,3 +275,25 @@ func TestCompactNowDoesNotRewriteItsOwnCopies(t *testing.T) {
 	}
 	must(t, st.Close())
 }
+
+// Earlier releases wrote blobs of up to 256 KiB to small segments. In large ones, their copies
+// would take more space than compaction has checked for.
+func TestCompactionKeepsTheBlobsOfSmallSegmentsSmall(t *testing.T) {
+	st := mostlyDeadStore(t, vfs.NewMem())
+	o := st.o
+	must(t, st.Close())
+	o.LargeBlob = 1000
+	st, err := Open("/v", o)
+	must(t, err)
+	defer st.Close()
+	compactNow(t, st, 0.3)
+	if st.Stats().Compacted == 0 {
+		t.Fatal("nothing was compacted")
+	}
+	for _, s := range *st.segments.Load() {
+		if s.Kind == segment.Large {
+			t.Fatalf("the copies are in %s", s.Path())
+		}
+	}
+	check(t, st, 10, 3000)
+}
