@@ -251,9 +251,13 @@ func testEraseWithAbsentNode(t *testing.T, leave, comeBack func(*harness.Node)) 
 func TestCompactWithDeadZero(t *testing.T) {
 	n := startSingleProcess(t, harness.Options{Args: []string{"--queue.delay=0s", "--soft-delete.period=off"}})
 	c := n.AWS()
-	makeBucket(t, c, "crm", map[string]string{"people/1": string(harness.ForVolumes("ann")), "orders/1": string(harness.Noise(1, 200_000))})
+	objects := map[string]string{"people/1": string(harness.ForVolumes("ann"))}
+	for i := range uint64(4) { // these are small enough to share a segment with it
+		objects[fmt.Sprint("orders/", i)] = string(harness.Noise(i, 50_000))
+	}
+	makeBucket(t, c, "crm", objects)
 	deletePeople(t, n)
-	harness.StatusShows(t, n, "the deletion", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 1 })
+	harness.StatusShows(t, n, "the deletion", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 4 })
 	// The restart seals the active segment, so that it can be compacted.
 	n.Restart()
 	require.Zero(t, runCLIJSON[ops.CompactAnswer](t, n, "compact").Volumes[0].CopiedBytes)
