@@ -113,6 +113,8 @@
 //   - Raft's main loop never stalls: heartbeats pass through it, a request that stops midway closes
 //     its connection, and NotifyCh is drained. TestHeartbeatsGoThroughTheMainLoop,
 //     TestStalledSnapshotDoesNotBlockFollower, TestFrequentLeadershipChangesDoNotBlockRaft
+//   - A new leader fails if a stuck leadership transfer keeps it from appending entries. Otherwise
+//     the group has a leader that serves nothing. TestLeaderWithStuckTransferFails
 //   - Open checks that pre-vote and these guards are in force.
 //     TestATransportWithoutPreVoteIsRefused
 //   - A wiped coordinator joins as a new, non-voting member, and a group is formed only once.

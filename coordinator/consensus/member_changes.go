@@ -50,7 +50,7 @@ func (n *Node) Remove(id string, isUp func(Member) bool) error {
 	if servers[i].ID == n.id {
 		return errs.E(op, errs.NotLeader, "the leader cannot remove itself")
 	}
-	return classifyChangeError(op, n.raft.RemoveServer(servers[i].ID, 0, memberChangeTimeout).Error())
+	return classifyChangeError(op, n.await(n.raft.RemoveServer(servers[i].ID, 0, memberChangeTimeout)))
 }
 
 // mayLose returns errs.Conflict if the group would have no reachable majority without the voter id.
@@ -127,7 +127,7 @@ var errTimedOut = errors.New("the operation timed out")
 // waitFuture waits up to d for the future that f returns. After a timeout, the operation continues
 // in the background.
 func (n *Node) waitFuture(d time.Duration, f func() raft.Future) error {
-	done := n.futures.wait(f)
+	done := n.awaitInBackground(f)
 	late := time.NewTimer(d)
 	defer late.Stop()
 	select {

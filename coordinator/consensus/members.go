@@ -102,12 +102,12 @@ func (n *Node) Admit(id, addr string) error {
 		case m.ID == id:
 			return nil
 		case m.Address == addr:
-			if err := n.raft.RemoveServer(raft.ServerID(m.ID), 0, memberChangeTimeout).Error(); err != nil {
+			if err := n.await(n.raft.RemoveServer(raft.ServerID(m.ID), 0, memberChangeTimeout)); err != nil {
 				return classifyChangeError(op, err)
 			}
 		}
 	}
-	return classifyChangeError(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout).Error())
+	return classifyChangeError(op, n.await(n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout)))
 }
 
 // Promote makes a non-voting member a voter. The member should have caught up. Promote returns
@@ -124,7 +124,7 @@ func (n *Node) Promote(m Member) error {
 	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return memberOf(s) == m }) {
 		return errs.E(op, errs.Conflict, "%s is not a member, or is already a voter", m.ID)
 	}
-	return classifyChangeError(op, n.raft.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, memberChangeTimeout).Error())
+	return classifyChangeError(op, n.await(n.raft.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, memberChangeTimeout)))
 }
 
 // Readdress changes a member's address. A voter remains a voter. It returns errs.Conflict if id is
@@ -145,5 +145,5 @@ func (n *Node) Readdress(id, addr string) error {
 			return errs.E(op, errs.Conflict, "%s is at %s", s.ID, addr)
 		}
 	}
-	return classifyChangeError(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout).Error()) // AddNonvoter does not demote a voter
+	return classifyChangeError(op, n.await(n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout))) // AddNonvoter does not demote a voter
 }

@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -179,44 +178,3 @@ func TestClosingEndsTheRound(t *testing.T) {
 		}
 	})
 }
-
-// TestFuturesAreWaitedFor checks that close waits for pending futures, but no longer than the grace
-// period.
-func TestFuturesAreWaitedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var f futures
-		gate := make(chan struct{})
-		done := f.wait(func() raft.Future { return gatedFuture{gate: gate} })
-		go func() {
-			time.Sleep(time.Second) // simulated time
-			close(gate)
-		}()
-		began := time.Now()
-		f.close(time.Minute)
-		if took := time.Since(began); took != time.Second {
-			t.Errorf("closed after %v", took)
-		}
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-		if err := <-f.wait(func() raft.Future { panic("asked") }); !errors.Is(err, raft.ErrRaftShutdown) {
-			t.Error(err)
-		}
-		var stuck futures
-		never := make(chan struct{})
-		stuck.wait(func() raft.Future { return gatedFuture{gate: never} })
-		began = time.Now()
-		stuck.close(time.Second)
-		if took := time.Since(began); took != time.Second {
-			t.Errorf("closed after %v", took)
-		}
-		close(never)
-	})
-}
-
-type gatedFuture struct {
-	raft.Future
-	gate chan struct{}
-}
-
-func (f gatedFuture) Error() error { <-f.gate; return nil }

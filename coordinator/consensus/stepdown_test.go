@@ -3,9 +3,12 @@ package consensus
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"minikv/internal/errs"
 	"minikv/internal/vfs"
 )
 
@@ -30,7 +33,7 @@ func TestStepDownIgnoresVotersKnownToBeDown(t *testing.T) {
 	for _, gone := range []int{1, 2} {
 		const attempts = 20 // retries, because a leader that stalls too long loses leadership
 		for i := 0; ; i++ {
-			leader, others := leaderWithBlockedTransfer(t)
+			_, leader, others := groupWithBlockedTransfer(t, func(err error) { t.Errorf("fatal: %v", err) })
 			for _, n := range others[:gone] {
 				leader.logFilter.setDown(n.ID(), true)
 			}
@@ -46,14 +49,14 @@ func TestStepDownIgnoresVotersKnownToBeDown(t *testing.T) {
 	}
 }
 
-// leaderWithBlockedTransfer starts a group of three voters, whose leader's TimeoutNow requests
-// block.
-func leaderWithBlockedTransfer(t *testing.T) (leader *Node, others []*Node) {
+// groupWithBlockedTransfer starts a group of three voters, whose leader's TimeoutNow requests
+// block. fatal is the leader's Options.Fatal.
+func groupWithBlockedTransfer(t *testing.T, fatal func(error)) (g *group, leader *Node, others []*Node) {
 	t.Helper()
-	g := newGroup()
+	g = newGroup()
 	released := make(chan struct{})
 	o := testOptions(t, vfs.NewMem(), testDir)
-	o.Confirmer, o.ElectionTimeout = g, groupTimeout
+	o.Confirmer, o.ElectionTimeout, o.Fatal = g, groupTimeout, fatal
 	o.Transport = func(id raft.ServerID) (raft.Transport, error) {
 		_, tr := raft.NewInmemTransport(raft.ServerAddress(id))
 		g.trans[id] = tr
@@ -71,5 +74,40 @@ func leaderWithBlockedTransfer(t *testing.T) (leader *Node, others []*Node) {
 		must(t, leader.Promote(Member{ID: string(n.ID()), Address: string(n.ID())}))
 	}
 	t.Cleanup(func() { close(released) }) // runs before the nodes are closed
-	return leader, others
+	return g, leader, others
+}
+
+// TestLeaderWithStuckTransferFails checks that a coordinator fails if it is elected while Raft
+// still considers one of its earlier transfers to be in progress, and that transfer never ends.
+// Such a leader refuses every entry, and its heartbeats keep the other voters from taking over.
+func TestLeaderWithStuckTransferFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failed := make(chan error, 1)
+		g, stuck, _ := groupWithBlockedTransfer(t, func(err error) { failed <- err })
+		wantKind(t, errs.Unavailable, stuck.TransferTo(""))
+
+		g.trans[stuck.ID()].DisconnectAll()
+		for changed := stuck.Changed(); stuck.Leads(); changed = stuck.Changed() {
+			<-changed
+		}
+		next := g.leader(t)
+		for _, tr := range g.trans {
+			g.trans[stuck.ID()].Connect(tr.LocalAddr(), tr)
+		}
+		createBucket(t, next, "written-by-the-next-leader")
+		awaitApplied(t, stuck, next.Status().AppliedIndex)
+		must(t, next.TransferTo(string(stuck.ID())))
+
+		elected := time.Now()
+		select {
+		case err := <-failed:
+			if took := time.Since(elected); took < 25*time.Second || !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+				t.Fatalf("failed after %v: %v", took, err)
+			}
+		case <-time.After(time.Minute):
+			t.Fatal("the leader refuses every entry, but has not failed")
+		}
+		g.stop(t, stuck) // a server ends its process
+		createBucket(t, g.leader(t), "written-after-the-failure")
+	})
 }

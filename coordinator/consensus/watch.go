@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
+
+	"minikv/internal/errs"
 )
 
 // broadcast wakes all goroutines that wait for a change.
@@ -57,13 +60,24 @@ func (n *Node) watchLeadership() {
 	}
 }
 
+// stuckTransferRefusals is the number of times that Raft may refuse a new leader's barrier because
+// of a leadership transfer, before the transfer counts as stuck. That takes at least 30 s. Refusals
+// are counted, and not timed, so that a machine that was suspended does not reach the limit.
+//
+// hashicorp/raft never ends a transfer if the leader loses its term while the transfer waits for a
+// target whose replication is stalled. When that node is elected again, it refuses every entry but
+// keeps sending heartbeats, so no other voter takes over. Only a restart clears that state.
+const stuckTransferRefusals = int(30 * time.Second / watchEvery)
+
 // barrier waits until this node has applied all entries from before the current term, and then
 // marks it ready for reads. It retries as long as the node is the leader of that term.
 func (n *Node) barrier() {
 	term := n.raft.CurrentTerm()
 	ours := func() bool { return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term }
+	const barrierFailed = "the barrier of a new leader failed"
+	refusals := 0
 	for ours() {
-		done := n.futures.wait(func() raft.Future { return n.raft.Barrier(enqueueTimeout) })
+		done := n.awaitInBackground(func() raft.Future { return n.raft.Barrier(enqueueTimeout) })
 		var err error
 		select {
 		case err = <-done:
@@ -80,7 +94,17 @@ func (n *Node) barrier() {
 			n.opts.Log.Debug("the term ended before its barrier", zap.Uint64("term", term), zap.Error(err))
 			return
 		}
-		n.opts.Log.Warn("the barrier of a new leader failed", zap.Uint64("term", term), zap.Error(err))
+		if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+			refusals++
+		}
+		if refusals > stuckTransferRefusals {
+			n.fatal(errs.WrapKind("consensus.barrier", errs.Unavailable,
+				fmt.Errorf("this leader cannot serve requests until it is restarted, because a transfer is stuck: %w", err)))
+			return
+		}
+		if ok, _ := n.logFilter.allow(barrierFailed, nil); ok {
+			n.opts.Log.Warn(barrierFailed, zap.Uint64("term", term), zap.Error(err))
+		}
 		select {
 		case <-time.After(watchEvery):
 		case <-n.stop:
@@ -142,7 +166,7 @@ func (n *Node) Snapshot(ctx context.Context) error {
 }
 
 func (n *Node) takeSnapshot(ctx context.Context) error {
-	done := n.futures.wait(func() raft.Future { return n.raft.Snapshot() })
+	done := n.awaitInBackground(func() raft.Future { return n.raft.Snapshot() })
 	select {
 	case err := <-done:
 		return err

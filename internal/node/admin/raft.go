@@ -227,6 +227,11 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 		if !before.StorageFull && g.memberStatus(ctx, m).GetStorageFull() {
 			return nil, errs.E(op, errs.Conflict, "the disk of %s is full, so it would hand leadership back: free space there first", name)
 		}
+		if m.Voter && m.ID != before.ID {
+			if err := g.awaitCaughtUp(ctx, name, m, before.CommitIndex); err != nil {
+				return nil, err
+			}
+		}
 		id = m.ID
 	}
 	if err := g.coord.TransferTo(id); err != nil {
@@ -247,6 +252,32 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 			return nil, errs.E(op, errs.IndeterminateResult, "leadership was transferred, but no leader is elected yet")
 		}
 	}
+}
+
+// catchUpTimeout limits the wait for the target of a transfer. It exceeds the 10 s for which Raft
+// may pause replication to a member that has been down.
+const catchUpTimeout = 15 * time.Second
+
+// awaitCaughtUp waits until the member m, which the user has called name, knows that the log is
+// committed up to index. A transfer must not start earlier, because the leader refuses writes while
+// it waits for the target. If such a transfer is repeated, Raft refuses writes until replication to
+// the target resumes, which can take as long as sending a snapshot.
+func (g raftGroup) awaitCaughtUp(ctx context.Context, name string, m consensus.Member, index uint64) error {
+	const op = "raft.transfer"
+	late := time.NewTimer(catchUpTimeout)
+	defer late.Stop()
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for g.memberStatus(ctx, m).GetCommitIndex() < index {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return errs.Wrap(op, ctx.Err())
+		case <-late.C:
+			return errs.E(op, errs.Conflict, "%s has not caught up with the Raft log and cannot become the leader yet; minikv raft list shows how far it is behind", name)
+		}
+	}
+	return nil
 }
 
 // nodeOf returns the node name of the member with the given ID, or the ID if the name is unknown.
