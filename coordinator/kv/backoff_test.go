@@ -50,3 +50,47 @@ func TestFlushesBackOffOnAFullDisk(t *testing.T) {
 		require.NoError(t, d.Close())
 	})
 }
+
+// TestSettleFlushesSmallQueuedMemtables checks a store that has outgrown its first, small memtable.
+// Pebble queues that memtable, but does not flush it until much more has been written.
+func TestSettleFlushesSmallQueuedMemtables(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		d, err := Open(fs, "/db", Options{})
+		require.NoError(t, err)
+		var last uint64
+		for d.p.Metrics().MemTable.Count < 2 {
+			last++
+			commitBatch(t, d, last)
+		}
+		began := time.Now()
+		settled := d.Settle(time.Minute)
+		require.NoError(t, d.Close())
+		require.NoError(t, settled)
+		require.Zero(t, time.Since(began))
+
+		d, err = Open(fs, "/db", Options{})
+		require.NoError(t, err)
+		require.Equal(t, last, requireConsistent(t, d))
+		require.NoError(t, d.Close())
+	})
+}
+
+// TestSettleDoesNotWaitInAWriteStall checks that Settle returns on a full disk, however many
+// memtables wait for their flush.
+func TestSettleDoesNotWaitInAWriteStall(t *testing.T) {
+	for queued := range int64(memTablesMax) {
+		synctest.Test(t, func(t *testing.T) {
+			fs := &fullFS{FS: vfs.NewMem()}
+			d, err := Open(fs, "/db", Options{MemTableBytes: 256 << 10})
+			require.NoError(t, err)
+			fs.full.Store(true)
+			for i := uint64(1); i == 1 || d.p.Metrics().MemTable.Count <= queued; i++ {
+				commitBatch(t, d, i)
+			}
+			require.Error(t, d.Settle(time.Minute))
+			fs.full.Store(false)
+			require.NoError(t, d.Close())
+		})
+	}
+}

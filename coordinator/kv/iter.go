@@ -111,7 +111,7 @@ func (d *DB) tidy(s pebble.IteratorStats) {
 		}
 	}
 	m := d.p.Metrics()
-	if m.Levels[0].Sublevels >= tidySublevelsMax || m.MemTable.Size >= (memTablesMax-1)*d.memTableBytes {
+	if m.Levels[0].Sublevels >= tidySublevelsMax || d.flushMayStall(m) {
 		return // the disk is behind, and a flush that has to wait would block all writes
 	}
 	d.rowsSinceTidy.Store(0)
