@@ -37,6 +37,9 @@ func (c *Coordinator) Admit(id, addr string) error { return c.node.Admit(id, add
 // TransferTo transfers leadership to a voter; see consensus.Node.TransferTo.
 func (c *Coordinator) TransferTo(id string) error { return c.node.TransferTo(id) }
 
+// AppendEmpty starts to append an empty entry to the Raft log; see consensus.Node.AppendEmpty.
+func (c *Coordinator) AppendEmpty() (index uint64, err error) { return c.node.AppendEmpty() }
+
 // ClusterID returns the cluster's ID, which never changes. It returns nil if this coordinator has
 // not applied the founding of the cluster yet.
 func (c *Coordinator) ClusterID() []byte {

@@ -113,6 +113,20 @@ func (n *Node) TransferTo(id string) error {
 	return classifyChangeError(op, n.waitFuture(transferTimeout, transfer))
 }
 
+// AppendEmpty starts to append an entry without commands, and does not wait for it. It returns an
+// index that was beyond the end of the log. A member that knows that index to be committed has
+// therefore received entries since the call. AppendEmpty returns errs.NotLeader if this node is not
+// the leader.
+func (n *Node) AppendEmpty() (index uint64, err error) {
+	if !n.Leads() {
+		return 0, errs.E("consensus.AppendEmpty", errs.NotLeader, "this coordinator is not the leader")
+	}
+	index = n.raft.LastIndex() + 1
+	// The future is resolved only when the entry is applied, which a full disk can delay.
+	n.raft.Barrier(enqueueTimeout)
+	return index, nil
+}
+
 func voters(servers []raft.Server) (n int) {
 	for _, s := range servers {
 		if s.Suffrage == raft.Voter {

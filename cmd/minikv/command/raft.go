@@ -161,8 +161,10 @@ func newRaftTransfer(e *env) *cobra.Command {
 	var conn connection
 	c := &cobra.Command{
 		Use: "transfer [MEMBER]", Short: "Transfer leadership to another coordinator",
-		Long: "Transfer Raft leadership to MEMBER, or by default to the most up-to-date voter. Clients " +
-			"see a short pause.",
+		Long: "Transfer Raft leadership to MEMBER, or by default to the most up-to-date voter. The " +
+			"command first waits up to 15 seconds for MEMBER to catch up with the Raft log, and fails " +
+			"unless MEMBER becomes the leader. Writes pause during the transfer: " +
+			"usually for a moment, and for about 10 seconds if the target stops responding just then.",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return usagef("%s takes at most one member", cmd.CommandPath())

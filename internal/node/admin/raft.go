@@ -23,6 +23,9 @@ type raftGroup struct {
 	// statusOf requests the status of the coordinator at an RPC address. It is nil for a single
 	// process.
 	statusOf func(ctx context.Context, addr string) (*coordpb.StatusReply, error)
+	// transferring has capacity 1 and is full during a transfer, so that each transfer checks its
+	// target after the previous one has ended.
+	transferring chan struct{}
 }
 
 func (g raftGroup) handlers() []ops.Handler {
@@ -214,6 +217,15 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 	if g.statusOf == nil {
 		return nil, errAlone
 	}
+	select {
+	case g.transferring <- struct{}{}:
+		defer func() { <-g.transferring }()
+	case <-ctx.Done():
+		return nil, errs.WrapKind(op, errs.NotProposed, ctx.Err())
+	}
+	if err := g.coord.Leads(); err != nil { // the previous transfer may have succeeded
+		return nil, errs.Wrap(op, err)
+	}
 	before := g.coord.Status()
 	id := ""
 	if name != "" {
@@ -228,7 +240,12 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 			return nil, errs.E(op, errs.Conflict, "the disk of %s is full, so it would hand leadership back: free space there first", name)
 		}
 		if m.Voter && m.ID != before.ID {
-			if err := g.awaitCaughtUp(ctx, name, m, before.CommitIndex); err != nil {
+			// In an idle cluster, a member that receives nothing would otherwise count as caught up.
+			index, err := g.coord.AppendEmpty()
+			if err != nil {
+				return nil, errs.Wrap(op, err)
+			}
+			if err := g.awaitCaughtUp(ctx, name, m, index); err != nil {
 				return nil, err
 			}
 		}
@@ -244,7 +261,11 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 	for {
 		st := g.coord.Status()
 		if st.Leader != "" && (st.Term > before.Term || id == before.ID) {
-			return &ops.RaftTransferAnswer{Leader: g.nodeOf(ctx, st.Leader), Term: st.Term}, nil
+			elected := g.nodeOf(ctx, st.Leader)
+			if id != "" && st.Leader != id { // errs.NotProposed makes that leader repeat the operation
+				return nil, errs.E(op, errs.NotProposed, "%s was elected instead of %s; try again", elected, name)
+			}
+			return &ops.RaftTransferAnswer{Leader: elected, Term: st.Term}, nil
 		}
 		select {
 		case <-tick.C:
@@ -272,9 +293,9 @@ func (g raftGroup) awaitCaughtUp(ctx context.Context, name string, m consensus.M
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return errs.Wrap(op, ctx.Err())
+			return errs.WrapKind(op, errs.NotProposed, ctx.Err())
 		case <-late.C:
-			return errs.E(op, errs.Conflict, "%s has not caught up with the Raft log and cannot become the leader yet; minikv raft list shows how far it is behind", name)
+			return errs.E(op, errs.Unavailable, "%s has not caught up with the Raft log and cannot become the leader yet; minikv raft list shows how far it is behind", name)
 		}
 	}
 	return nil

@@ -44,7 +44,7 @@ func TestTransferWaitsUntilTheTargetHasCaughtUp(t *testing.T) {
 				}}
 				err := g.awaitCaughtUp(t.Context(), "n2", target, committed)
 				if c.refused {
-					require.True(t, errs.Is(err, errs.Conflict), "%v", err)
+					require.True(t, errs.Is(err, errs.Unavailable), "%v", err)
 					require.ErrorContains(t, err, "n2 has not caught up")
 					require.Equal(t, catchUpTimeout, time.Since(began))
 					return
