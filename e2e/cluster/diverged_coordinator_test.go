@@ -3,9 +3,11 @@
 package cluster
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,9 +54,18 @@ func TestStatusReportsDivergedCoordinator(t *testing.T) {
 	st := harness.StatusShows(t, n1, "n3 differs", compared("same", "same", "differs"))
 	require.Equal(t, ops.Degraded, st.Health)
 	require.Contains(t, st.Reasons, "the metadata of coordinator n3 differs from that of n1, n2: "+st.Coordinators[2].Remedy)
-	leader := f.Leader()
-	awaitLog(t, leader, "the metadata of a coordinator differs from that of the others")
-	awaitMetrics(t, leader, `minikv_coordinator_metadata_differs{coordinator="n1"} 0`, `minikv_coordinator_metadata_differs{coordinator="n3"} 1`)
+	// Only the leader reports the difference, and an election can replace it during the wait.
+	harness.Eventually(t, 2*time.Minute, "the leader's log and metrics", func() error {
+		leader, err := f.FindLeader()
+		if err != nil {
+			return err
+		}
+		return errors.Join(
+			containsAll(leader.Log(), "the metadata of a coordinator differs from that of the others"),
+			containsAll(metricsOf(t, leader),
+				`minikv_coordinator_metadata_differs{coordinator="n1"} 0`,
+				`minikv_coordinator_metadata_differs{coordinator="n3"} 1`))
+	})
 
 	if st.Coordinators[2].State == "leader" {
 		require.Zero(t, n1.Ask(t, "raft", "transfer", "n1").Code)
