@@ -189,17 +189,20 @@ func (d *Disk) close() {
 	d.FS.Fail(errClosed)
 }
 
-// initialize formats the locked directory as the disk with the given ID, and writes the record r to
-// it. The format marker is written last, so that a single-disk store keeps its old format until its
-// record is durable.
-func (d *Disk) initialize(o *Options, id string, r *Record) error {
+// initialize formats the locked directory d as the disk with the given ID, and writes the record r
+// to it. The format marker is written last, so that a single-disk store keeps its old format until
+// its record is durable.
+func (s *Set) initialize(d *Disk, id string, r *Record) error {
 	if d.ID != "" {
 		d.FS.marker.Store(nil)
 		if err := d.FS.Remove(d.name(idPrefix + d.ID)); err != nil {
 			return err
 		}
 	}
-	d.ID, d.label = id, label{}
+	s.mu.Lock() // Status reads the IDs of the disks in s.visited, and d is one of them.
+	d.ID = id
+	s.mu.Unlock()
+	d.label = label{}
 	f, err := vfs.OpenFile(d.FS, d.name(idPrefix+id), os.O_RDWR|os.O_CREATE, 0o600)
 	if err == nil {
 		err = errors.Join(f.Close(), d.probe(), vfs.SyncDir(d.FS, d.Path))
@@ -211,7 +214,7 @@ func (d *Disk) initialize(o *Options, id string, r *Record) error {
 	if err := d.write(r, 0); err != nil {
 		return err
 	}
-	return d.writeMarker(o)
+	return d.writeMarker(&s.opt)
 }
 
 // writeMarker sets the directory's format to Format, which releases without support for several

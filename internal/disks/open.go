@@ -221,7 +221,7 @@ func (s *Set) formatNew(found []*Disk) error {
 		r.Disks = append(r.Disks, e)
 	}
 	for i, d := range found {
-		if err := d.initialize(&s.opt, r.Disks[i].ID, r); err != nil {
+		if err := s.initialize(d, r.Disks[i].ID, r); err != nil {
 			return err
 		}
 		s.open[d.ID] = d

@@ -249,6 +249,25 @@ func TestAddRefusesMountPointOfMissingDisk(t *testing.T) {
 	require.NoError(t, err)
 }
 
+// Heartbeats and metrics read the status at any time. The race detector checks this test.
+func TestStatusWhileADiskIsReplaced(t *testing.T) {
+	for range 20 {
+		fs, paths, _ := stoppedStore(t, 3)
+		unmount(t, fs, "/d1")
+		s, _ := mustStart(t, paths, testOptions(fs))
+		added := make(chan error, 1)
+		go func() {
+			_, err := s.Add("/d1", 1)
+			added <- err
+		}()
+		for len(added) == 0 {
+			require.True(t, s.Status()[1].Missing, "the old disk stays missing")
+		}
+		require.NoError(t, <-added)
+		require.True(t, s.Status()[3].InUse)
+	}
+}
+
 func FuzzLabel(f *testing.F) {
 	f.Add(label{Writes: 2, Reserved: 1, Record: &Record{Store: "s", Disks: []Entry{{ID: "a", Path: "/d", Sound: true}}}}.encode())
 	f.Add([]byte("mkvdisks 2 0 00000000\n"))

@@ -292,7 +292,7 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 		s.mu.Lock()
 		own := s.open[r.Disks[0].ID]
 		s.mu.Unlock()
-		if err := own.initialize(&s.opt, r.Disks[0].ID, r); err != nil {
+		if err := s.initialize(own, r.Disks[0].ID, r); err != nil {
 			return err
 		}
 		s.adopting = false
@@ -302,7 +302,7 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 	}
 	e := d.newEntry()
 	e.Added, e.Replaces = true, replaces
-	if err := d.initialize(&s.opt, e.ID, r); err != nil {
+	if err := s.initialize(d, e.ID, r); err != nil {
 		return err
 	}
 	if err := s.commit(func(r *Record) { r.Disks = append(r.Disks, e) }); err != nil {
