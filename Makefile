@@ -114,12 +114,14 @@ bin/testreport: $(wildcard internal/tools/testreport/*.go)
 # -short, property tests try a fifth of their random cases, because races depend on timing and not
 # on the data. The short run also skips slow packages whose code is sequential or is covered by
 # e2e/s3api, and the clusters of e2e/nodes and e2e/simulator, which take minutes. `make race RACE=`
-# runs everything.
+# runs everything. It runs the tests of e2e/nodes last and one at a time, because their clusters
+# use real time: a leader steps down if the other nodes get no processor time for half a second.
 RACE ?= -short
-RACE_SKIP = $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/nodes ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference,none)
+RACE_SKIP = ./e2e/nodes $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference)
+RACE_TEST = $(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m
 race: binary ## run the tests under the race detector; needs a C compiler
-	@$(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m \
-		$$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
+	@$(RACE_TEST) $$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
+	@[ -n "$(RACE)" ] || $(RACE_TEST) -parallel 1 ./e2e/nodes
 
 check: fmt vet staticcheck arch generated ## run the static checks: gofmt, vet, staticcheck, import rules and generated files
 
