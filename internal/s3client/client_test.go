@@ -1,11 +1,16 @@
 package s3client
 
 import (
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,6 +56,26 @@ func TestErrorResponseHasCodeAndStatus(t *testing.T) {
 		_, err := New(Config{URL: server.URL, Credentials: Static("", "", ""), HTTP: server.Client().Do}).Send(t.Context(), Request{Method: http.MethodGet})
 		server.Close()
 		require.Equal(t, []any{code, 503, true, false}, []any{Code(err), Status(err), Temporary(err), Temporary(Final{err})}, body)
+	}
+}
+
+// Go's HTTP client repeats only requests such as GET when a server closes a connection.
+func TestAClosedConnectionIsATemporaryError(t *testing.T) {
+	closes := bucketAt(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete} {
+		_, err := closes.Client.Send(t.Context(), Request{Method: method})
+		require.True(t, Temporary(err), "%s: %v", method, err)
+	}
+
+	// With other timing, the same event gives these errors.
+	brokenPipe := &net.OpError{Op: "write", Err: os.NewSyscallError("write", syscall.EPIPE)}
+	for _, cause := range []error{brokenPipe, errors.New("http: server closed idle connection")} {
+		require.True(t, Temporary(&url.Error{Op: "Put", Err: cause}), cause)
+	}
+
+	// The same errors from a local file or pipe are permanent, and so is an untrusted certificate.
+	for _, err := range []error{io.EOF, syscall.EPIPE, &url.Error{Op: "Put", Err: x509.UnknownAuthorityError{}}} {
+		require.False(t, Temporary(err), err)
 	}
 }
 

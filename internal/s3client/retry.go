@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/url"
+	"syscall"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -42,7 +44,18 @@ func Temporary(err error) bool {
 	if f := (Final{}); errors.Is(err, context.Canceled) || errors.As(err, &f) {
 		return false
 	}
-	return errors.Is(err, io.ErrUnexpectedEOF) || retryables.IsErrorRetryable(err) == aws.TrueTernary
+	return errors.Is(err, io.ErrUnexpectedEOF) || closedByServer(err) || retryables.IsErrorRetryable(err) == aws.TrueTernary
+}
+
+// closedByServer reports whether the server closed the connection of a request instead of
+// responding. The SDK's rules recognize this only in the errors of the SDK's own operations.
+func closedByServer(err error) bool {
+	var request *url.Error
+	if !errors.As(err, &request) {
+		return false
+	}
+	const closedIdle = "http: server closed idle connection" // net/http does not export this error
+	return errors.Is(request.Err, io.EOF) || errors.Is(request.Err, syscall.EPIPE) || request.Err.Error() == closedIdle
 }
 
 // Retry calls do until it succeeds, returns an error that is not temporary, or has been called
