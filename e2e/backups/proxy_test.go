@@ -12,6 +12,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,12 +22,27 @@ import (
 	"minikv/e2e/harness"
 )
 
-// proxy forwards requests to an S3 server, counts them, and can hold some back.
+// proxy forwards requests to an S3 server and counts them. It can hold some back, or close their
+// connections.
 type proxy struct {
 	url      string
 	requests atomic.Int64
 	gate     atomic.Pointer[gate]
-} // gate holds requests back until it is opened. They then reach the server even if their sender has
+	hangUp   atomic.Pointer[hangUp]
+}
+
+// hangUp closes the connection of each write and delete once, without a response.
+type hangUp struct {
+	afterForwarding bool     // the server executes the request, so only the response is lost
+	seen            sync.Map // the methods and URLs of the requests so far
+}
+
+func (h *hangUp) appliesTo(r *http.Request) bool {
+	_, repeated := h.seen.LoadOrStore(r.Method+" "+r.URL.String(), true)
+	return !repeated && r.Method != http.MethodGet && r.Method != http.MethodHead
+}
+
+// gate holds requests back until it is opened. They then reach the server even if their sender has
 // died, as requests in a network do.
 type gate struct {
 	matches func(*http.Request) bool
@@ -50,6 +66,12 @@ func startProxy(t *testing.T, server *harness.Node) *proxy {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		if g := p.gate.Load(); g != nil && g.matches(r) {
 			g.wait()
+		}
+		if h := p.hangUp.Load(); h != nil && h.appliesTo(r) {
+			if h.afterForwarding {
+				forward.ServeHTTP(httptest.NewRecorder(), r)
+			}
+			panic(http.ErrAbortHandler)
 		}
 		forward.ServeHTTP(w, r.WithContext(t.Context()))
 	}))

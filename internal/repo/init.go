@@ -75,7 +75,12 @@ func createKey(ctx context.Context, t target.Target, o InitOptions) (*Repository
 	if err != nil {
 		return nil, err
 	}
-	return r, r.createOnce(ctx, keyNames[0], r.keyFile)
+	if err = r.createOnce(ctx, keyNames[0], r.keyFile); errors.Is(err, target.ErrExists) {
+		// The request was repeated after a lost response, or another Init has come first.
+		r.decoder.Close()
+		return Open(ctx, t, o.Passphrase)
+	}
+	return r, err
 }
 
 // Probe creates a small file with a random name, calls f, and deletes the file.
@@ -115,6 +120,9 @@ func checkFeatures(ctx context.Context, t target.Target, name string, o InitOpti
 		if err = t.Delete(ctx, name); errors.Is(err, target.ErrLocked) {
 			return nil
 		}
+	}
+	if errs.Is(err, errs.Unavailable) || errors.Is(err, context.Canceled) {
+		return err // says nothing about the bucket
 	}
 	err = cmp.Or(err, errors.New("the server has deleted a locked file"))
 	return errs.E("", errs.InvalidRequest, "backup.lock needs a bucket with object lock: %s", errs.Plain(err))

@@ -373,6 +373,25 @@ func TestAnInterruptedInitCanBeRepeated(t *testing.T) {
 	}
 }
 
+// failingLock is a Target whose Lock returns an error.
+type failingLock struct {
+	target.Target
+	err error
+}
+
+func (f failingLock) Lock(context.Context, string, time.Time) error { return f.err }
+
+func TestInitDoesNotMistakeAnOutageForABucketWithoutObjectLock(t *testing.T) {
+	initWith := func(err error) error {
+		o := InitOptions{Passphrase: testPassphrase, KeyMemory: 32, Lock: true}
+		return Init(t.Context(), failingLock{targetIn(t, vfs.NewMem()), err}, o)
+	}
+	for _, cause := range []error{errs.E("", errs.Unavailable, "connection refused"), context.Canceled} {
+		require.Equal(t, cause, initWith(cause))
+	}
+	require.ErrorContains(t, initWith(errs.E("", errs.InvalidRequest, "no lock configuration")), "needs a bucket with object lock")
+}
+
 func FuzzDecodeEntries(f *testing.F) {
 	f.Add(encodeEntries([]Entry{{Key{1}, "packs/aa/1-aa", 0, 40, 12}, {Key{2}, "b", 40, 300, 4000}, {Key{3}, "b", 340, 29, 1}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
