@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"net/http"
 	"os/exec"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
 
+	"minikv/gateway/minioadmin"
 	"minikv/internal/testenv"
 )
 
@@ -30,9 +32,21 @@ func StartMinIO(t *testing.T, env ...string) *Node {
 		_ = cmd.Wait()
 	})
 	n := &Node{S3: "http://" + addr}
-	Eventually(t, 3*time.Minute, "MinIO", func() error {
-		_, err := n.AWS().ListBuckets(t.Context(), &s3.ListBucketsInput{})
-		return err
-	})
+	AwaitMinIO(t, n.S3)
 	return n
+}
+
+// AwaitMinIO waits until the MinIO at an address serves S3 and has loaded its identities. It serves
+// requests earlier than that, but the load then hides the users that were added in the meantime.
+func AwaitMinIO(t *testing.T, address string) {
+	t.Helper()
+	client := (&Node{S3: address}).AWS()
+	admin := minioadmin.Client{URL: address, AccessKey: RootUser, SecretKey: RootPassword, HTTP: http.DefaultClient}
+	Eventually(t, 3*time.Minute, "MinIO", func() error {
+		if _, err := client.ListBuckets(t.Context(), &s3.ListBucketsInput{}); err != nil {
+			return err
+		}
+		// This call blocks until the load has finished.
+		return admin.Do(t.Context(), minioadmin.Call{Method: http.MethodGet, Path: "list-users"}, nil)
+	})
 }

@@ -37,10 +37,12 @@ func minioServer(t *testing.T) server { return minioServerWith(t) }
 
 func minioServerWith(t *testing.T, env ...string) server {
 	addr := harness.FreePort(t)
-	return startServer(t, addr, append(env,
+	s := startServer(t, addr, append(env,
 		"HOME="+t.TempDir(), "MINIO_ROOT_USER="+harness.RootUser, "MINIO_ROOT_PASSWORD="+harness.RootPassword,
 		"MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_BROWSER=off", "MINIO_KMS_SECRET_KEY=test:"+strings.Repeat("A", 43)+"=",
 	), testenv.Need(t, "minio"), "server", t.TempDir(), "--quiet", "--address", addr, "--console-address", harness.FreePort(t))
+	harness.AwaitMinIO(t, s.S3)
+	return s
 }
 
 func versityServer(t *testing.T) server {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -140,16 +139,7 @@ func (f folder) startMinIO(t *testing.T, flags ...string) (c client, stop func()
 	})
 	t.Cleanup(stop)
 	c = rootClient(t, &harness.Node{S3: "http://" + address})
-	// MinIO refuses an unknown user with 403 only once it has loaded its identities.
-	for user, want := range map[client]int{c: http.StatusOK, c.as("nobody"): http.StatusForbidden} {
-		harness.Eventually(t, patience, "MinIO", func() error {
-			r, err := user.try("GET", "", nil)
-			if err == nil && r.status != want {
-				err = fmt.Errorf("%s", r.body)
-			}
-			return err
-		})
-	}
+	harness.AwaitMinIO(t, c.url)
 	return c, stop
 }
 
