@@ -74,3 +74,9 @@ func TestImportOfForeignVersions(t *testing.T) {
 	require.EqualValues(t, 20, m.Buckets[0].Copied)
 	require.Equal(t, versionsOf(t, s.from, bucket), versionsOf(t, s.to, bucket))
 }
+
+//ci:part foreign
+func TestExportOfEveryChecksumToVersityGW(t *testing.T) {
+	t.Parallel()
+	testExportTo(t, fullProduct(startVersityGW(t).S3))
+}

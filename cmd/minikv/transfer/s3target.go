@@ -154,12 +154,19 @@ func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, old *Entr
 	return done.ETag, err
 }
 
+// acceptsMultipartChecksum reports whether a multipart upload may have a full-object checksum
+// although its parts have none. Other servers cannot be asked by trying it: MinIO refuses such a
+// part, but Garage 2.2 crashes.
+func (s *S3) acceptsMultipartChecksum() bool {
+	return !s.noChecksums.Load() && (s.product() == productMinikv || s.client.IsAWS())
+}
+
 // writeParts uploads an object in the parts o.Parts. If they do not reproduce the object's ETag, it
 // aborts the upload before the object becomes visible, and returns errLayout.
 func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
 	begun, have := s.resume(ctx, bucket, o) // This may give o the mark of an earlier run's upload.
 	u := s.upload(o, old, read)
-	if sums := o.Checksums; !s.noChecksums.Load() && sums.isFullObject() && sums.algorithm() != "" {
+	if sums := o.Checksums; s.acceptsMultipartChecksum() && sums.isFullObject() && sums.algorithm() != "" {
 		u.ChecksumAlgorithm, u.ChecksumType, u.Digests = string(sums.algorithm()), string(sums.Type), sums.header()
 	}
 	var offset int64
