@@ -167,6 +167,20 @@ func (b *Bucket) SendPart(ctx context.Context, u *Upload, id string, i int) (Upl
 	return b.sendData(ctx, u, query, mergeHeaders(u.Common, u.Parts[i].Digests), u.Parts[i])
 }
 
+// Encrypts sends a test byte to the multipart upload with the given id, and reports whether the
+// server has encrypted it. Some servers accept a request to encrypt, but ignore it. The caller must
+// abort the upload.
+func (b *Bucket) Encrypts(ctx context.Context, u Upload, id string) (bool, error) {
+	// AWS requires a digest if the object has a retention period.
+	const testByte, md5OfTestByte = "0", "z80ghJXVZe9m59/5+Ydk2g=="
+	u.Parts = []Part{{Size: 1, Digests: http.Header{"Content-Md5": {md5OfTestByte}}}}
+	u.Data = func(_ context.Context, _, _ int64, send func(io.Reader) error) error {
+		return send(strings.NewReader(testByte))
+	}
+	part, err := b.SendPart(ctx, &u, id, 0)
+	return part.Encrypted, err
+}
+
 func (b *Bucket) uploadParts(ctx context.Context, u *Upload) (done Uploaded, err error) {
 	id := u.ID
 	if id == "" {

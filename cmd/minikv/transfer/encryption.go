@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"minikv/gateway/minioadmin"
+	"minikv/internal/s3client"
 )
 
 // Encryption describes the server-side encryption of an object. The zero value means that the
@@ -98,7 +99,7 @@ func (r *run) encryptionFor(ctx context.Context, p *pair, want Encryption) (encr
 			found.Encryption = choice
 			break
 		}
-		if !isRefusal(err) {
+		if !isRefusal(err) && !errors.Is(err, errEncryptionIgnored) {
 			return encryptionChoice{}, err
 		}
 		if found.refusal == nil {
@@ -116,11 +117,23 @@ func (s *S3) tryEncryption(ctx context.Context, bucket, key string, e Encryption
 	out, err := s.client.SDK.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
 		Bucket: &bucket, Key: &key, ServerSideEncryption: types.ServerSideEncryption(e.Algorithm), SSEKMSKeyId: s.keyID(e),
 	}, s.client.At(ctx, bucket))
-	if err == nil {
-		s.abandon(ctx, bucket, key, &pendingUpload{Upload: aws.ToString(out.UploadId)})
+	if err != nil {
+		return err
+	}
+	id := aws.ToString(out.UploadId)
+	defer s.abandon(ctx, bucket, key, &pendingUpload{Upload: id})
+	if out.ServerSideEncryption != "" {
+		return nil
+	}
+	// Some servers confirm the encryption only for a part.
+	encrypts, err := s.bucket(bucket).Encrypts(ctx, s3client.Upload{Key: key, Tries: s3client.AttemptsMax}, id)
+	if err == nil && !encrypts {
+		return errEncryptionIgnored
 	}
 	return err
 }
+
+var errEncryptionIgnored = errors.New("it ignores the request, and would store the data unencrypted")
 
 // keyID returns the KMS key of e in the form that the server expects, or nil for the default key.
 // AWS accepts only UUIDs and aliases.

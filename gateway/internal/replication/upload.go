@@ -98,32 +98,22 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 // receives any of the object's bytes. It sends a test byte in a multipart upload that it then
 // aborts.
 func (u *upload) checkEncryption(ctx context.Context) error {
-	test := &s3client.Upload{
-		// The test names no storage class, because the remote may not support the object's class.
-		Key: u.key, Header: u.objectHeaders(""), Common: u.sourceHeader(),
-		Parts: []s3client.Part{{Size: 1, Digests: http.Header{"Content-Md5": {md5OfTestByte}}}},
-		Data: func(_ context.Context, _, _ int64, send func(io.Reader) error) error {
-			return send(strings.NewReader("0"))
-		},
-	}
+	// The test names no storage class, because the remote may not support the object's class.
+	test := &s3client.Upload{Key: u.key, Header: u.objectHeaders(""), Common: u.sourceHeader()}
 	id, err := u.remoteBucket.Begin(ctx, test)
 	if err != nil {
 		return err
 	}
-	part, err := u.remoteBucket.SendPart(ctx, test, id, 0)
+	encrypts, err := u.remoteBucket.Encrypts(ctx, *test, id)
 	if err = cmp.Or(err, u.remoteBucket.Abort(ctx, test, id)); err != nil {
 		return err
 	}
-	if !part.Encrypted {
+	if !encrypts {
 		return invalid("the remote would store it without encryption; accept that with minikv remote set --allow-unencrypted")
 	}
 	u.encrypts.Store(true)
 	return nil
 }
-
-// md5OfTestByte is the Content-MD5 of "0". AWS requires a digest if the object has a retention
-// period.
-const md5OfTestByte = "z80ghJXVZe9m59/5+Ydk2g=="
 
 // checkTransport returns an error if an encrypted object would be sent over an unprotected
 // connection, unless the remote allows that.
