@@ -88,13 +88,19 @@ func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
 	if r.lockObstacle(ctx, p, o) != "" {
 		o.Lock = Lock{}
 	}
+	return r.fitEncryption(ctx, p, o)
+}
+
+// fitEncryption gives a source object the encryption that its copy will have. It returns
+// errCannotEncrypt if the copy would lose its encryption, unless that loss is accepted.
+func (r *run) fitEncryption(ctx context.Context, p *pair, o *Object) error {
 	want := o.Encryption
 	// The unencrypted object predates the bucket's SSE-KMS default, which would change its ETag.
 	// SSE-S3 does not.
 	if want.Algorithm == "" && p.defaultsToKMS {
 		want.Algorithm = algorithmS3
 	}
-	got, err := r.encryptionFor(ctx, p, want)
+	got, err := r.encryptionFor(ctx, p, o.Key, want)
 	if err != nil {
 		return err
 	}

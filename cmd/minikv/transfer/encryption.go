@@ -74,8 +74,9 @@ type encryptionChoice struct {
 
 // encryptionFor finds out how the target can encrypt an object. It prefers the KMS key of the same
 // name, and falls back to the target's default key. It tests each candidate by starting and
-// aborting a multipart upload. A read-only run assumes that the target supports want.
-func (r *run) encryptionFor(ctx context.Context, p *pair, want Encryption) (encryptionChoice, error) {
+// aborting a multipart upload to key, and caches the result for the whole bucket. A read-only run
+// assumes that the target supports want.
+func (r *run) encryptionFor(ctx context.Context, p *pair, key string, want Encryption) (encryptionChoice, error) {
 	to, ok := r.to.(*S3)
 	p.encryptionsMu.Lock()
 	defer p.encryptionsMu.Unlock()
@@ -94,7 +95,7 @@ func (r *run) encryptionFor(ctx context.Context, p *pair, want Encryption) (encr
 	}
 	var found encryptionChoice
 	for _, choice := range choices {
-		err := to.tryEncryption(ctx, p.to, p.prefix+"minikv-import-probe", choice)
+		err := to.tryEncryption(ctx, p.to, key, choice)
 		if err == nil {
 			found.Encryption = choice
 			break
@@ -105,6 +106,11 @@ func (r *run) encryptionFor(ctx context.Context, p *pair, want Encryption) (encr
 		if found.refusal == nil {
 			found.refusal = err
 		}
+	}
+	// If the target also denies an unencrypted upload, the refusal says nothing about other keys.
+	denied := found.Algorithm == "" && Status(found.refusal) == http.StatusForbidden
+	if denied && Status(to.tryEncryption(ctx, p.to, key, Encryption{})) == http.StatusForbidden {
+		return found, nil
 	}
 	if p.encryptions == nil {
 		p.encryptions = map[Encryption]encryptionChoice{}
@@ -133,7 +139,7 @@ func (s *S3) tryEncryption(ctx context.Context, bucket, key string, e Encryption
 	return err
 }
 
-var errEncryptionIgnored = errors.New("it ignores the request, and would store the data unencrypted")
+var errEncryptionIgnored = errors.New("it accepts the request to encrypt, but ignores it")
 
 // keyID returns the KMS key of e in the form that the server expects, or nil for the default key.
 // AWS accepts only UUIDs and aliases.
@@ -147,14 +153,14 @@ func (s *S3) keyID(e Encryption) *string {
 var errCannotEncrypt = errors.New("it is encrypted at the source, and the target cannot encrypt it; --accept-loss encryption copies it unencrypted")
 
 func (r *run) encryptionObstacle(ctx context.Context, p *pair, o *Object) string {
-	if got, err := r.encryptionFor(ctx, p, o.Encryption); err == nil && got.Algorithm == "" {
+	if got, err := r.encryptionFor(ctx, p, o.Key, o.Encryption); err == nil && got.Algorithm == "" {
 		return "the target cannot encrypt: " + Plain(got.refusal)
 	}
 	return ""
 }
 
 func (r *run) keyObstacle(ctx context.Context, p *pair, o *Object) string {
-	got, err := r.encryptionFor(ctx, p, o.Encryption)
+	got, err := r.encryptionFor(ctx, p, o.Key, o.Encryption)
 	if err != nil || got.Key == o.Encryption.Key {
 		return ""
 	}
@@ -184,7 +190,7 @@ func (r *run) adaptEncryption(ctx context.Context, p *pair, text string) (adapte
 	if !want.kms() {
 		return text, ""
 	}
-	got, err := r.encryptionFor(ctx, p, want)
+	got, err := r.encryptionFor(ctx, p, p.prefix+"minikv-import-probe", want)
 	if err != nil || got.Algorithm == "" {
 		// Keep the source's encryption. Writing the setting then fails too, and reports the reason.
 		got.Encryption = want

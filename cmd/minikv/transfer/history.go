@@ -122,25 +122,62 @@ func (r *run) syncVersions(ctx context.Context, p *pair, src, listed []Entry, pr
 	if len(dst) > 0 {
 		old = &dst[len(dst)-1].Entry
 	}
-	for _, e := range src[n:] {
-		if e.Marker {
-			if old == nil || old.Marker {
-				old = &Entry{Key: e.Key, Marker: true}
-			}
-			if err := r.remove(ctx, p, *old); err != nil {
-				return err
-			}
-			p.updateSums(func(s *Sums) { s.Updated++ })
-			old = &e
-			continue
+	return r.copyVersions(ctx, p, src[n:], old, progress)
+}
+
+// copyVersions writes versions and delete markers of one key, oldest first, on top of old. Each
+// becomes current when it is written, so a failure in between leaves the target serving an outdated
+// or deleted object. copyVersions therefore first looks for the failures that it can foresee.
+func (r *run) copyVersions(ctx context.Context, p *pair, versions []Entry, old *Entry, progress *keyProgress) error {
+	for _, e := range versions[1:] {
+		if err := r.checkVersion(ctx, p, e); err != nil {
+			return fmt.Errorf("no version was copied, because of version %s: %w", e.Version, err)
 		}
-		etag, err := r.copyObject(ctx, p, e, old, progress)
+	}
+	for i, e := range versions {
+		written, err := r.copyVersion(ctx, p, e, old, progress)
+		if err != nil && i > 0 {
+			return fmt.Errorf("an older version is current in the target, because version %s was not copied: %w", e.Version, err)
+		}
 		if err != nil {
 			return err
 		}
-		old = &Entry{Key: e.Key, Size: e.Size, ETag: etag}
+		old = &written
 	}
 	return nil
+}
+
+// checkVersion returns an error if the source refuses to read a version, as it does for SSE-C, or
+// if the version needs an encryption that the target does not offer.
+func (r *run) checkVersion(ctx context.Context, p *pair, e Entry) error {
+	from, ok := r.from.(propertyStore)
+	if !ok || e.Marker {
+		return nil
+	}
+	o, err := from.inspect(ctx, p.from, e)
+	if errors.Is(err, errNotFound) {
+		return errChanged
+	}
+	if err != nil {
+		return err
+	}
+	return r.fitEncryption(ctx, p, o)
+}
+
+// copyVersion writes one version or delete marker on top of old, and returns the target's entry.
+func (r *run) copyVersion(ctx context.Context, p *pair, e Entry, old *Entry, progress *keyProgress) (Entry, error) {
+	if !e.Marker {
+		etag, err := r.copyObject(ctx, p, e, old, progress)
+		return Entry{Key: e.Key, Size: e.Size, ETag: etag}, err
+	}
+	if old == nil || old.Marker {
+		old = &Entry{Key: e.Key, Marker: true}
+	}
+	err := r.remove(ctx, p, *old)
+	if err == nil {
+		p.updateSums(func(s *Sums) { s.Updated++ })
+	}
+	return e, err
 }
 
 // passWithVersioning repeats a pass that could not copy versions because versioning is suspended in
