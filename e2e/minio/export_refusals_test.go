@@ -23,9 +23,11 @@ func TestExportCopiesNoVersionOfAKeyThatItCannotFinish(t *testing.T) {
 	customerKey := []byte(strings.Repeat("k", 32))
 	sum := md5.Sum(customerKey)
 	const customer = "X-Amz-Server-Side-Encryption-Customer-"
+	require.Zero(t, s.to.CLI(t, "kms", "add", "retired").Code)
 	for bucket, header := range map[string][]string{
 		"target-cannot-encrypt": {encryptHeader, "AES256"},
-		"source-cannot-decrypt": {
+		"disabled-key":          {encryptHeader, "aws:kms", kmsKeyHeader, "retired"},
+		"customer-key": {
 			customer + "Algorithm", "AES256", customer + "Key", base64.StdEncoding.EncodeToString(customerKey),
 			customer + "Key-Md5", base64.StdEncoding.EncodeToString(sum[:]),
 		},
@@ -34,12 +36,17 @@ func TestExportCopiesNoVersionOfAKeyThatItCannotFinish(t *testing.T) {
 		here.put(bucket+"?versioning", versioningOn)
 		for _, path := range []string{bucket + "/replaced", bucket + "/deleted"} {
 			here.put(path, "old")
+			here.put(path, "")
 			here.put(path, "secret", header...)
 		}
 		here.put(bucket+"/replaced", "new")
 		here.do("DELETE", bucket+"/deleted", "")
 		export := "export --bucket " + bucket + " --to " + s.from.S3
 		s.imports(t, export, "versions")
+		if bucket == "disabled-key" {
+			require.Zero(t, s.to.CLI(t, "kms", "disable", "retired").Code)
+			export += " --accept-loss encryption,kms-key"
+		}
 
 		r := s.run(t, strings.Fields(export+" --versions")...)
 		require.Equal(t, 8, r.Code, "%s%s", r.Out, r.Err)

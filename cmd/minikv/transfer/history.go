@@ -150,14 +150,11 @@ func (r *run) copyVersions(ctx context.Context, p *pair, versions []Entry, old *
 // checkVersion returns an error if the source refuses to read a version, as it does for SSE-C, or
 // if the version needs an encryption that the target does not offer.
 func (r *run) checkVersion(ctx context.Context, p *pair, e Entry) error {
-	from, ok := r.from.(propertyStore)
+	from, ok := r.from.(*S3)
 	if !ok || e.Marker {
 		return nil
 	}
-	o, err := from.inspect(ctx, p.from, e)
-	if errors.Is(err, errNotFound) {
-		return errChanged
-	}
+	o, err := from.peek(ctx, p.from, e)
 	if err != nil {
 		return err
 	}

@@ -62,6 +62,22 @@ func (s *S3) Open(ctx context.Context, bucket string, e Entry) (*Object, io.Read
 	return o, out.Body, nil
 }
 
+// peek returns the properties in an object's headers, and fails if its data cannot be read. It gets
+// the first byte, because HEAD also succeeds for an archived object or with a disabled KMS key.
+func (s *S3) peek(ctx context.Context, bucket string, e Entry) (*Object, error) {
+	in := s.getInput(bucket, e)
+	if e.Size > 0 {
+		in.Range = aws.String("bytes=0-0")
+	}
+	out, err := s.client.SDK.GetObject(ctx, in, s.client.At(ctx, bucket))
+	if err != nil {
+		return nil, wrapReadConflict(err)
+	}
+	defer out.Body.Close()
+	_, _ = io.CopyN(io.Discard, out.Body, 1) // so that the connection can be reused
+	return s.objectFromHeaders(ctx, e, awsmiddleware.GetRawResponse(out.ResultMetadata).(*smithyhttp.Response).Header), nil
+}
+
 // getInput returns a GetObject request that matches only the listed object, by its version ID or
 // else by its ETag.
 func (*S3) getInput(bucket string, e Entry) *s3.GetObjectInput {
