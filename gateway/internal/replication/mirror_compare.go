@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/net/http2"
+
 	"minikv/gateway/documents"
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
@@ -119,7 +121,8 @@ func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, v
 		return false, err
 	}
 	resp, err := l.remoteBucket.Client.Send(ctx, s3client.Request{Method: http.MethodGet, Bucket: l.remoteBucket.Name, Key: key, Query: s3client.VersionQuery("", version)})
-	if status := s3client.Status(err); status == http.StatusInternalServerError || status == http.StatusServiceUnavailable && s3client.Code(err) != "SlowDown" {
+	status := s3client.Status(err)
+	if isAborted(err) || status == http.StatusInternalServerError || status == http.StatusServiceUnavailable && s3client.Code(err) != "SlowDown" {
 		return false, damagedReplicaError{err}
 	}
 	if err != nil {
@@ -128,11 +131,19 @@ func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, v
 	defer resp.Body.Close()
 	theirs := sha256.New()
 	_, err = io.Copy(theirs, &pacedBody{ctx: ctx, limits: l.limits, source: io.LimitReader(resp.Body, int64(obj.Size)+1)})
-	// A server ends a response prematurely when it finds that the data is damaged.
-	if errors.Is(err, io.ErrUnexpectedEOF) {
+	if isAborted(err) {
 		err = damagedReplicaError{err}
 	}
 	return bytes.Equal(ours, theirs.Sum(nil)), err
+}
+
+// isAborted reports whether a server has aborted its response, as it does when it finds that the
+// data is damaged. If the damage is near the start, not even the header may have been sent.
+func isAborted(err error) bool {
+	if reset, ok := errors.AsType[http2.StreamError](err); ok {
+		return reset.Code == http2.ErrCodeInternal
+	}
+	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }
 
 // damagedReplicaError wraps the error of a remote that has an object but fails to return its data.

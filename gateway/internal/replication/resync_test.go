@@ -1,0 +1,73 @@
+package replication_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+func TestADeepResyncReplacesDataThatCannotBeRead(t *testing.T) {
+	sendHalf := func(w http.ResponseWriter) {
+		w.Header().Set("Content-Length", "4")
+		_, _ = w.Write([]byte("da"))
+	}
+	symptoms := map[string]func(http.ResponseWriter){
+		"an error status": func(w http.ResponseWriter) { w.WriteHeader(http.StatusInternalServerError) },
+		"a short body": func(w http.ResponseWriter) {
+			sendHalf(w)
+			_ = http.NewResponseController(w).Flush()
+			panic(http.ErrAbortHandler)
+		},
+		// The server aborts while the header and the first bytes are still in its buffer.
+		"no response": func(w http.ResponseWriter) {
+			sendHalf(w)
+			panic(http.ErrAbortHandler)
+		},
+	}
+	destinations := map[string]func(t *testing.T, a, b *site){
+		"remote":  func(_ *testing.T, a, b *site) { a.replicate(b, standbyRules) },
+		"standby": pair,
+	}
+	for destination, connect := range destinations {
+		for symptom, respond := range symptoms {
+			t.Run(destination+" with "+symptom, func(t *testing.T) {
+				withSites(t, func(t *testing.T, a, b *site) {
+					connect(t, a, b)
+					a.put("key", "data")
+					a.sync()
+					// The key is damaged until the site has stored it again.
+					before := b.storedAt("key")
+					b.fail(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+						if r.Method == http.MethodGet && r.URL.Path == "/"+bucket+"/key" && b.storedAt("key") == before {
+							respond(w)
+						} else {
+							next.ServeHTTP(w, r)
+						}
+					})
+					_, differences := a.verify(true)
+					require.Equal(t, []string{"unreadable key"}, differences)
+
+					_, err := a.Resync(t.Context(), &ops.ReplicateResyncRequest{ReplicationScope: scope, Deep: true})
+					require.NoError(t, err)
+					a.sync()
+					_, differences = a.verify(true)
+					assert.Empty(t, differences)
+					assert.Equal(t, []string{"key=data"}, b.contents())
+				})
+			})
+		}
+	}
+}
+
+// storedAt returns the stamp of the write that stored the current version of a key.
+func (s *site) storedAt(key string) string {
+	a, err := s.meta.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: bucket, Key: key}}})
+	assert.NoError(s.t, err)
+	return string(object.StoredAt(a.GetGetObject().GetRow()))
+}
