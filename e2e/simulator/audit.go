@@ -63,6 +63,10 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	for _, st := range s.sites() {
 		st.auditSavedWrites()
 	}
+	hasLostData := slices.ContainsFunc(s.buckets, func(b *bucket) bool { return len(b.lost) > 0 })
+	if s.plan.has(repoBackups) && hasLostData && !s.excused.onlyCopy {
+		s.auditBackupAfterLoss()
+	}
 	if s.excused.data {
 		s.deleteLostObjects()
 	}
@@ -213,16 +217,21 @@ func (b *bucket) abortUploads() {
 	}
 }
 
+// checkVerifyNames checks that minikv verify has failed, and has named an unreadable object.
+func (b *bucket) checkVerifyNames(report commandResult, lost keyVersion) {
+	if report.code == 0 || !strings.Contains(report.out, fmt.Sprintf("%q of bucket %s", lost.key, b.name)) {
+		b.failf("%s %v cannot be read, but verify does not name it", lost.key, lost.version)
+	}
+	b.count("outcome: verify names a lost object")
+}
+
 // deleteLostObjects checks that minikv verify names each unreadable object. It then deletes these
 // objects and purges the snapshots and the soft delete history, as minikv status advises.
 func (s *sim) deleteLostObjects() {
 	report := s.home.minikv("verify", "--deep")
 	for _, b := range s.buckets {
 		for _, lost := range b.lost {
-			if report.code == 0 || !strings.Contains(report.out, fmt.Sprintf("%q of bucket %s", lost.key, b.name)) {
-				b.failf("%s %v cannot be read, but verify does not name it", lost.key, lost.version)
-			}
-			s.count("outcome: verify names a lost object")
+			b.checkVerifyNames(report, lost)
 			b.remove(lost.key, lost.version)
 			b.set(lost.key, b.keys[lost.key].without(lost.id))
 		}

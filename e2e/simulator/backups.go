@@ -111,6 +111,11 @@ func (s *sim) listBackups(files *vfs.Mem) []ops.RepoBackupInfo {
 
 func isComplete(b ops.RepoBackupInfo) bool { return len(b.Lacks) == 0 }
 
+// lacksData reports whether the store could not read some data when it made a backup.
+func lacksData(b ops.RepoBackupInfo) bool {
+	return slices.ContainsFunc(b.Lacks, func(what string) bool { return strings.HasPrefix(what, "data of ") })
+}
+
 func backupNumber(id string) int {
 	digits, _, _ := strings.Cut(id, "-")
 	n, _ := strconv.Atoi(digits) // every ID begins with a number
@@ -216,13 +221,16 @@ func (r *repository) followAdvice(p ops.Problem) {
 	}
 }
 
-// ignoreProblems removes the problems of the given kinds from a status.
+// ignoreProblems removes the problems of the given kinds from a status, and adjusts its health.
 func ignoreProblems(a *ops.StatusAnswer, kinds ...ops.ProblemKind) {
 	rest := filter(a.Problems, func(p ops.Problem) bool {
 		return !slices.ContainsFunc(kinds, func(k ops.ProblemKind) bool { return k.Code == p.Code })
 	})
-	if len(rest) == 0 && len(a.Problems) > 0 {
-		a.Health = ops.Healthy
+	if len(rest) == len(a.Problems) {
+		return
 	}
-	a.Problems = rest
+	a.Health, a.Problems, a.Reasons = ops.Healthy, nil, nil
+	for _, p := range rest {
+		a.AddProblem(p)
+	}
 }

@@ -89,16 +89,37 @@ func (b *bucket) checkStages(shown state, period interval) {
 	b.failf("the restored store has a state that the bucket did not have during the backup (I35):\n%v", errors.Join(differences...))
 }
 
+// checkpointOf returns the period from which a backup has a state of the store.
+func (s *sim) checkpointOf(b ops.RepoBackupInfo) interval {
+	r := s.home.repository
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.known[b.ID].checkpoint
+}
+
 // auditRestore restores one of the backups in an image of the repository.
 func (s *sim) auditRestore(image *vfs.Mem) {
-	checkpointOf := func(b ops.RepoBackupInfo) interval {
-		r := s.home.repository
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return r.known[b.ID].checkpoint
-	}
 	// The first scheduled backup is older than the buckets.
-	candidates := filter(s.listBackups(image), func(b ops.RepoBackupInfo) bool { return !checkpointOf(b).from.Before(s.buckets[0].stages[0].began) })
+	s.restoreOneOf(image, filter(s.listBackups(image), func(b ops.RepoBackupInfo) bool {
+		return !s.checkpointOf(b).from.Before(s.buckets[0].stages[0].began)
+	}))
+}
+
+// auditBackupAfterLoss makes a backup of a store that has lost data, and restores it. The backup is
+// complete only if the repository already had that data.
+func (s *sim) auditBackupAfterLoss() {
+	began := time.Now()
+	if !s.home.repository.request() {
+		return // a store whose metadata was restored needs repo adopt first
+	}
+	image := s.home.repository.image()
+	s.restoreOneOf(image, filter(s.listBackups(image), func(b ops.RepoBackupInfo) bool {
+		return !s.checkpointOf(b).from.Before(began)
+	}))
+}
+
+// restoreOneOf restores one of the candidates, if there are any, and checks the restored store.
+func (s *sim) restoreOneOf(image *vfs.Mem, candidates []ops.RepoBackupInfo) {
 	rng := s.newRand()
 	if len(candidates) == 0 {
 		return
@@ -118,19 +139,29 @@ func (s *sim) auditRestore(image *vfs.Mem) {
 	} else {
 		st.restoreProcess(chosen.ID, powerCuts)
 	}
-	st.awaitVolumes()
+	st.awaitVolumes(lacksData(chosen))
+	lost := map[*bucket][]keyVersion{}
 	for _, b := range s.buckets {
-		if !checkpointOf(chosen).from.After(b.copiedAt) {
+		if !s.checkpointOf(chosen).from.After(b.copiedAt) {
 			continue // the backup lacks what was still in MinIO's folder
 		}
 		shown, unreadable := b.observe(st)
 		if len(unreadable) > 0 && isComplete(chosen) {
 			b.failf("the backup %s is complete, but the restored store cannot read %s %v (I35)", chosen.ID, unreadable[0].key, unreadable[0].version)
 		}
-		b.checkStages(shown, checkpointOf(chosen))
+		lost[b] = unreadable
+		b.checkStages(shown, s.checkpointOf(chosen))
 	}
 	if isComplete(chosen) {
 		st.must(st.minikv("verify", "--deep").failure(), "verify of the restored store")
+	} else if lacksData(chosen) {
+		report := st.minikv("verify", "--deep")
+		for b, versions := range lost {
+			for _, v := range versions {
+				b.checkVerifyNames(report, v)
+			}
+		}
+		s.count("outcome: a backup that lacks data is restored")
 	}
 	st.stop()
 	for _, d := range st.allDisks() {
@@ -138,10 +169,14 @@ func (s *sim) auditRestore(image *vfs.Mem) {
 	}
 }
 
-// awaitVolumes waits until all nodes serve, and the store can use all its volumes.
-func (st *site) awaitVolumes() {
+// awaitVolumes waits until all nodes serve, and the store can use all its volumes. Lost data keeps
+// the status unavailable, so the caller says whether it expects any.
+func (st *site) awaitVolumes(mayHaveLostData bool) {
 	st.eventually(3*time.Minute, func() error {
 		a, err := call(st.gateway(), requestMax, ops.Status, nil)
+		if err == nil && mayHaveLostData {
+			ignoreProblems(a, ops.ProblemDataLost)
+		}
 		ready := err == nil && a.Health != ops.Unavailable && !isSearchingForData(a) && len(a.Volumes) == len(st.allDisks())
 		for i := 0; ready && i < len(a.Volumes); i++ {
 			ready = a.Volumes[i].Up
@@ -195,7 +230,7 @@ func (st *site) restoreProcess(id string, powerCuts []int64) {
 // powerCuts is as for restoreProcess, and hits one node each time.
 func (st *site) restoreCluster(id string, powerCuts []int64) {
 	st.launchAll()
-	st.awaitVolumes()
+	st.awaitVolumes(false)
 	for _, changes := range powerCuts {
 		m := st.gateway()
 		m.changesUntilPowerCut.Store(1 + changes/8) // the store exists already, so a load changes less
