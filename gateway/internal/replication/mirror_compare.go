@@ -12,8 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/net/http2"
-
 	"minikv/gateway/documents"
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
@@ -140,9 +138,6 @@ func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, v
 // isAborted reports whether a server has aborted its response, as it does when it finds that the
 // data is damaged. If the damage is near the start, not even the header may have been sent.
 func isAborted(err error) bool {
-	if reset, ok := errors.AsType[http2.StreamError](err); ok {
-		return reset.Code == http2.ErrCodeInternal
-	}
 	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }
 
