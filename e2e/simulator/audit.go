@@ -47,10 +47,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	}
 	time.Sleep(time.Until(faultsEnded.Add(settleTime)))
 	s.logf("audit", "begins, with the excuses %+v", s.excused)
-	if s.excused.restored {
-		s.home.mustRun("resume")
-		s.historyWasCut.Store(true)
-	}
+	s.resumeIfRestored()
 	// Repairing the damage may lose metadata, so it must happen before the objects are compared.
 	if s.excused.onlyCopy {
 		// Repair explicitly, because the background scrub would take a day to find the damage.
@@ -77,6 +74,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	for _, st := range s.sites() {
 		st.recover(false)
 	}
+	s.resumeIfRestored() // giving up lost volumes restores the metadata
 	for _, b := range s.buckets {
 		b.auditDerivedState()
 	}
@@ -94,6 +92,14 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	s.diskWasFull.Store(false)
 	for _, m := range s.home.all() {
 		m.wiped = false
+	}
+}
+
+// resumeIfRestored ends the pause of a home site whose metadata was restored.
+func (s *sim) resumeIfRestored() {
+	if s.excused.restored {
+		s.home.mustRun("resume")
+		s.historyWasCut.Store(true)
 	}
 }
 
