@@ -137,9 +137,14 @@ func (t *txn) startRules(w *metapb.WorkerRow, rules []*metapb.RuleSelector) {
 // startWalk starts a replication walk over all keys, and resets the count of omitted objects. It
 // replaces a running walk, without inheriting its permission to overwrite or delete. The caller
 // stores w.
+//
+// A deep walk of a standby omits the damaged versions that it cannot replace. Only another deep
+// walk can count them again, so the new walk is deep unless the last one has ended without any.
 func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s := w.Replication
-	s.Walk = &metapb.ReplicationWalk{Id: t.index, Overwrite: overwrite, Delete: delete, StartedMs: t.now()}
+	ofPair := len(s.Rules) == 0
+	deep := ofPair && s.Walk.GetDeep() && (s.Omitted > 0 || object.Walking(w))
+	s.Walk = &metapb.ReplicationWalk{Id: t.index, Overwrite: overwrite, Delete: delete, Deep: deep, StartedMs: t.now()}
 	s.Missed, s.Omitted, s.OmittedKey, s.OmittedReason = w.LostTotal+w.Skipped, 0, "", ""
 	s.OtherKey, s.OtherKeyName = 0, ""
 }
@@ -269,7 +274,7 @@ func (t *txn) updateReplication(op *metapb.UpdateReplication, res *metapb.Result
 	}
 	if op.Walk {
 		t.startWalk(w, op.Resync, op.Resync && op.Delete)
-		s.Walk.Deep = op.Resync && op.Deep
+		s.Walk.Deep = s.Walk.Deep || op.Resync && op.Deep
 	}
 	if op.Walk && op.Resync {
 		for _, r := range s.Rules {

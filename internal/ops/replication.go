@@ -282,7 +282,7 @@ type ReplicaReport struct {
 type ReplicateResyncRequest struct {
 	ReplicationScope
 	Delete bool `json:"delete,omitempty"` // also delete the objects that only the remote has
-	Deep   bool `json:"deep,omitempty"`   // also read all data at the remote, and replace objects that differ or cannot be read
+	Deep   bool `json:"deep,omitempty"`   // also read the data of the objects at the remote, and replace those that differ or cannot be read
 }
 
 // ReplicateSkipRequest discards parked changes, so that they are no longer retried.

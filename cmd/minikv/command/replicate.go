@@ -141,7 +141,7 @@ func newReplicateResync(e *env) *cobra.Command {
 	}
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.Delete, "delete", false, "also delete the objects that only the remote has, under rules that replicate deletions")
-	c.Flags().BoolVar(&q.Deep, "deep", false, "also read all data at the remote, and replace what differs or cannot be read")
+	c.Flags().BoolVar(&q.Deep, "deep", false, "also read the data of these objects at the remote, and replace what differs or cannot be read")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationAnswer, error) {
 		q.Bucket = args[0]
 		return ops.Call(ctx, cl, ops.ReplicateResync, &q, nil)

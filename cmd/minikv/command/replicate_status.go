@@ -149,12 +149,16 @@ func newReplicateVerify(e *env) *cobra.Command {
 		run: func(ctx context.Context, b *bucketRun) error {
 			q := q
 			q.Bucket = b.bucket
+			remedy := "minikv replicate resync"
 			a, err := ops.Call(ctx, b.client, ops.ReplicateVerify, &q, func(line json.RawMessage) error {
 				var event ops.ReplicaEvent
 				if err := json.Unmarshal(line, &event); err != nil {
 					return err
 				}
 				if d := event.Difference; d != nil {
+					if q.Deep && (d.Kind == "content" || d.Kind == "unreadable") {
+						remedy = "minikv replicate resync --deep" // the listings may not show this difference
+					}
 					return b.printItem(d, "%s\t%s\t%s\t%s", d.Kind, printable(d.Key), d.Remote, d.Detail)
 				}
 				if p := event.Progress; p != nil {
@@ -173,7 +177,7 @@ func newReplicateVerify(e *env) *cobra.Command {
 			if err := b.printResult(a, append(noteLines(a.Notes), summary)...); err != nil || a.Differences == 0 {
 				return err
 			}
-			return replicationError(fmt.Sprintf("the bucket %s differs from its replicas; minikv replicate resync sends it again", q.Bucket))
+			return replicationError(fmt.Sprintf("the bucket %s differs from its replicas; %s sends it again", q.Bucket, remedy))
 		},
 	}.add(e, c)
 	return c

@@ -2,6 +2,7 @@ package replication_test
 
 import (
 	"net/http"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -63,6 +64,47 @@ func TestADeepResyncReplacesDataThatCannotBeRead(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Only a deep scan can find out whether a locked version is still damaged, so no other scan may
+// clear the report of it.
+func TestAResyncDoesNotForgetALockedVersionThatIsDamaged(t *testing.T) {
+	withSites(t, func(t *testing.T, a, b *site) {
+		enableVersioning(a, b)
+		for _, s := range []*site{a, b} {
+			s.put("?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
+		}
+		pair(t, a, b)
+		a.put("key", "data", "X-Amz-Object-Lock-Legal-Hold", "ON")
+		a.sync()
+		var reads atomic.Int64
+		damaged := refuse(http.StatusInternalServerError, "InternalError", func(r *http.Request) bool {
+			return r.Method == http.MethodGet && r.URL.Path == "/"+bucket+"/key" && reads.Add(1) > 0
+		})
+		b.fail(damaged)
+		startResync := func(deep bool) {
+			_, err := a.Resync(t.Context(), &ops.ReplicateResyncRequest{ReplicationScope: scope, Deep: deep})
+			require.NoError(t, err)
+		}
+		startResync(true)
+		require.EqualValues(t, 1, a.wait().Omitted)
+
+		// The second resync replaces the first before that has reached the key.
+		startResync(false)
+		startResync(false)
+		require.EqualValues(t, 1, a.wait().Omitted)
+		_, err := a.Switch(t.Context(), &ops.SwitchRequest{Bucket: bucket})
+		require.ErrorContains(t, err, "damaged data")
+
+		b.fail(nil)
+		a.resync(false)
+
+		// With nothing left out, a resync compares only the listings again.
+		b.fail(damaged)
+		reads.Store(0)
+		a.resync(false)
+		assert.Zero(t, reads.Load())
+	})
 }
 
 // storedAt returns the stamp of the write that stored the current version of a key.
