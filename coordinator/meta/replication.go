@@ -138,12 +138,13 @@ func (t *txn) startRules(w *metapb.WorkerRow, rules []*metapb.RuleSelector) {
 // replaces a running walk, without inheriting its permission to overwrite or delete. The caller
 // stores w.
 //
-// A deep walk of a standby omits the damaged versions that it cannot replace. Only another deep
-// walk can count them again, so the new walk is deep unless the last one has ended without any.
+// A deep walk of a standby omits the damaged versions that it cannot replace, and so may the retry
+// of a key that it has parked. Only another deep walk can count them again, so a deep walk is
+// followed by a deep one until it ends with nothing omitted or parked.
 func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s := w.Replication
 	ofPair := len(s.Rules) == 0
-	deep := ofPair && s.Walk.GetDeep() && (s.Omitted > 0 || object.Walking(w))
+	deep := ofPair && s.Walk.GetDeep() && (s.Omitted+s.Parked > 0 || object.Walking(w))
 	s.Walk = &metapb.ReplicationWalk{Id: t.index, Overwrite: overwrite, Delete: delete, Deep: deep, StartedMs: t.now()}
 	s.Missed, s.Omitted, s.OmittedKey, s.OmittedReason = w.LostTotal+w.Skipped, 0, "", ""
 	s.OtherKey, s.OtherKeyName = 0, ""

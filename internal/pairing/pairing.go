@@ -147,7 +147,7 @@ func Obstacle(w *metapb.WorkerRow) string {
 	case object.Walking(w), object.NeedsWalk(w):
 		return "existing objects are still being sent: run minikv replicate wait"
 	case r.GetOmitted() > 0:
-		return fmt.Sprintf("%d objects were left out (%s): accept that with minikv replicate skip", r.Omitted, r.OmittedReason)
+		return fmt.Sprintf("%d objects were left out (%s): remove the cause and run minikv replicate resync, or accept that with minikv replicate skip --all", r.Omitted, r.OmittedReason)
 	}
 	return ""
 }

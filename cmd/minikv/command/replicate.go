@@ -160,7 +160,7 @@ func newReplicateSkip(e *env) *cobra.Command {
 		Use: "skip BUCKET [KEY]", Short: "Give up changes that keep failing", Args: argsOf(1, 2),
 		Long: "Give up the parked change of a key, or those of all keys. Later changes of these keys are tried next. " +
 			"--all also accepts the objects that were left out and the changes that were lost. The remote then lacks " +
-			"them until minikv replicate resync, and minikv replicate verify names them.",
+			"them until minikv replicate resync, and minikv replicate verify names them. For damaged data, both need --deep.",
 	}
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.All, "all", false, "all keys")

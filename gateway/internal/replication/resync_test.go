@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -78,16 +79,23 @@ func TestAResyncDoesNotForgetALockedVersionThatIsDamaged(t *testing.T) {
 		a.put("key", "data", "X-Amz-Object-Lock-Legal-Hold", "ON")
 		a.sync()
 		var reads atomic.Int64
-		damaged := refuse(http.StatusInternalServerError, "InternalError", func(r *http.Request) bool {
+		isRead := func(r *http.Request) bool {
 			return r.Method == http.MethodGet && r.URL.Path == "/"+bucket+"/key" && reads.Add(1) > 0
-		})
-		b.fail(damaged)
+		}
+		damaged := refuse(http.StatusInternalServerError, "InternalError", isRead)
 		startResync := func(deep bool) {
 			_, err := a.Resync(t.Context(), &ops.ReplicateResyncRequest{ReplicationScope: scope, Deep: deep})
 			require.NoError(t, err)
 		}
+
+		// The deep scan parks the key, and only a retry after the next scan finds the damage.
+		b.fail(refuse(http.StatusForbidden, "AccessDenied", isRead))
 		startResync(true)
-		require.EqualValues(t, 1, a.wait().Omitted)
+		require.EqualValues(t, 1, a.wait().Parked)
+		startResync(false)
+		require.EqualValues(t, 1, a.wait().Parked)
+		b.fail(damaged)
+		require.Eventually(t, func() bool { return a.status().Omitted == 1 }, 20*time.Minute, time.Second)
 
 		// The second resync replaces the first before that has reached the key.
 		startResync(false)
