@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -235,7 +236,14 @@ func TestConversionReportsWhatItDidNotConvert(t *testing.T) {
 	run(t, n, 0, "convert", "start", "busy", "--no-backup", "--limit", "1KiB")
 	run(t, n, 0, "rb", "busy", "--force")
 	n.CLI(t, "convert", "resume", "--limit", "0") // the conversion may be done already
-	require.Contains(t, run(t, n, 0, "convert", "status", "--wait").Out, "skipped    1.0 MiB")
+	status := n.CLI(t, "convert", "status", "--wait")
+	require.Contains(t, status.Out, "skipped    1.0 MiB")
+	// If the worker scans the bucket after rb has emptied it, it finds data that soft delete holds.
+	wantCode := 0
+	if strings.Contains(status.Out, "that soft delete or snapshots hold") {
+		wantCode = 8
+	}
+	require.Equal(t, wantCode, status.Code, "%s%s", status.Out, status.Err)
 	again := answer[ops.ConvertStatusAnswer](t, n, 8, "convert", "start", "--no-backup", "--wait")
 	require.EqualValues(t, 2*busySize, again.HeldBytes)
 }
