@@ -234,7 +234,7 @@ func (c *copier) file(ctx context.Context, name string, info vfs.FileInfo) error
 			return err
 		}
 		if name == ballastName {
-			err = vfs.Preallocate(dst, info.Size())
+			err = vfs.Occupy(dst, info.Size())
 		} else {
 			err = c.content(ctx, src, dst)
 		}

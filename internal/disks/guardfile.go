@@ -125,6 +125,14 @@ func (f *guardFile) Fallocate(length int64) error {
 	return f.change(func() error { return vfs.Preallocate(f.raw, length) })
 }
 
+func (f *guardFile) Punch(off, length int64) error {
+	return f.change(func() error { return vfs.Punch(f.raw, off, length) })
+}
+
+func (f *guardFile) Truncate(size int64) error {
+	return f.change(func() error { return vfs.Truncate(f.raw, size) })
+}
+
 func (f *guardFile) Stat() (vfs.FileInfo, error) { return guarded(f.g, f.raw.Stat) }
 
 // Prefetch does nothing, because it is only a hint, and could block on a hung disk.

@@ -109,13 +109,14 @@ func (c *cloner) cloneFile(n, out *memNode) {
 		blocks = blocks[:min(len(blocks), int((size+memBlock-1)/memBlock))]
 	}
 	out.blocks, out.size = blocks, size
+	out.reserved = min(n.reserved, size)
 	out.syncedBlocks, out.syncedSize = append([][]byte(nil), blocks...), size
 }
 
 // survivingBlock returns the content of a block after the crash, as a mix of its synced content old
 // and its current content. end is the offset just past the last byte that was taken from current.
 func (c *cloner) survivingBlock(old, current []byte) (kept []byte, end int) {
-	if !c.Torn {
+	if !c.Torn || current == nil { // a block becomes a hole as a whole
 		if c.survives() {
 			return current, memBlock
 		}

@@ -21,6 +21,8 @@ const (
 	OpMkdir
 	OpWrite
 	OpPreallocate
+	OpPunch
+	OpTruncate
 	OpSync // Sync, SyncData and SyncTo of a file
 	OpSyncDir
 	OpStartSync
@@ -30,7 +32,10 @@ const (
 	opKinds
 )
 
-var opNames = [opKinds]string{"create", "open", "link", "remove", "rename", "mkdir", "write", "preallocate", "sync", "syncdir", "startsync", "read", "stat", "close"}
+var opNames = [opKinds]string{
+	"create", "open", "link", "remove", "rename", "mkdir", "write", "preallocate", "punch", "truncate",
+	"sync", "syncdir", "startsync", "read", "stat", "close",
+}
 
 func (k OpKind) String() string { return opNames[k] }
 
@@ -297,4 +302,14 @@ func (f *injectFile) Preallocate(off, length int64) error {
 // Fallocate calls the package's Preallocate function on the wrapped file.
 func (f *injectFile) Fallocate(length int64) error {
 	return f.in.do(Op{Kind: OpPreallocate, Path: f.path, Len: int(length)}, func(Fault) error { return Preallocate(f.File, length) })
+}
+
+// Punch calls the package's Punch function on the wrapped file.
+func (f *injectFile) Punch(off, length int64) error {
+	return f.in.do(Op{Kind: OpPunch, Path: f.path, Off: off, Len: int(length)}, func(Fault) error { return Punch(f.File, off, length) })
+}
+
+// Truncate calls the package's Truncate function on the wrapped file.
+func (f *injectFile) Truncate(size int64) error {
+	return f.in.do(Op{Kind: OpTruncate, Path: f.path, Off: size}, func(Fault) error { return Truncate(f.File, size) })
 }

@@ -31,6 +31,10 @@ type memNode struct {
 	dirty  map[int]struct{} // blocks written since the last sync
 	owned  map[int]struct{} // blocks that only this node refers to
 
+	// reserved is the end of the space that was preallocated in an unlimited file system, which creates
+	// no blocks for it.
+	reserved int64
+
 	syncedBlocks [][]byte
 	syncedSize   int64
 
@@ -95,6 +99,7 @@ func (n *memNode) truncate() int64 {
 		n.markDirty(i)
 	}
 	n.blocks, n.size, n.owned = nil, 0, nil
+	n.reserved = 0
 	return -freed
 }
 
@@ -147,7 +152,11 @@ func (n *memNode) sync() {
 }
 
 func (n *memNode) info(name string) FileInfo {
-	return memInfo{name: name, size: n.size, mode: n.mode, modTime: n.modTime, dir: n.isDir, node: n}
+	onlyReserved := max(0, n.reserved-int64(len(n.blocks))*memBlock)
+	return memInfo{
+		name: name, size: n.size, mode: n.mode, modTime: n.modTime, dir: n.isDir, node: n,
+		allocated: n.allocated() + onlyReserved, hardLinked: n.links > 0,
+	}
 }
 
 type memInfo struct {
@@ -157,6 +166,9 @@ type memInfo struct {
 	modTime time.Time
 	dir     bool
 	node    *memNode // identifies the file for DifferentFiles
+
+	allocated  int64
+	hardLinked bool
 }
 
 func (i memInfo) Name() string            { return i.name }
@@ -326,7 +338,8 @@ func (f *memFile) Preallocate(off, length int64) error {
 		return err
 	}
 	if f.fs.capacity == 0 {
-		return nil // an unlimited file system needs no reservation
+		f.n.reserved = max(f.n.reserved, off+length)
+		return nil
 	}
 	for i := int(off / memBlock); int64(i)*memBlock < off+length; i++ {
 		for len(f.n.blocks) <= i {
@@ -340,6 +353,56 @@ func (f *memFile) Preallocate(off, length int64) error {
 			f.n.markDirty(i)
 		}
 	}
+	return nil
+}
+
+// Punch implements the package's Punch function.
+func (f *memFile) Punch(off, length int64) error {
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	if err := f.check("fallocate", true); err != nil {
+		return err
+	}
+	f.erase(off, off+length)
+	return nil
+}
+
+// erase frees the whole blocks between two offsets, and zeroes the rest of that range.
+func (f *memFile) erase(from, to int64) {
+	n := f.n
+	for i := int(from / memBlock); i < len(n.blocks) && int64(i)*memBlock < to; i++ {
+		if n.blocks[i] == nil {
+			continue
+		}
+		start := int64(i) * memBlock
+		if from > start || to < start+memBlock {
+			clear(n.writableBlock(i)[max(from-start, 0):min(to-start, memBlock)])
+			continue
+		}
+		n.blocks[i] = nil
+		delete(n.owned, i)
+		n.markDirty(i)
+		if !n.freed {
+			f.fs.used -= memBlock
+		}
+	}
+	n.modTime = time.Now()
+}
+
+// Truncate implements the package's Truncate function.
+func (f *memFile) Truncate(size int64) error {
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	if err := f.check("truncate", true); err != nil {
+		return err
+	}
+	n := f.n
+	if size <= n.size {
+		f.erase(size, int64(len(n.blocks))*memBlock)
+		n.blocks = n.blocks[:min(len(n.blocks), int((size+memBlock-1)/memBlock))]
+		n.reserved = min(n.reserved, size)
+	}
+	n.size = size
 	return nil
 }
 

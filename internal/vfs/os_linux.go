@@ -47,6 +47,22 @@ func (f linuxFile) Fallocate(length int64) error {
 	return retry(func() error { return unix.Fallocate(int(f.Fd()), 0, 0, length) })
 }
 
+// Punch calls fallocate(2) with FALLOC_FL_PUNCH_HOLE. It refuses on btrfs, which shows the hole but
+// keeps the whole extent allocated while any other part of it is in use.
+func (f linuxFile) Punch(off, length int64) error {
+	var fs unix.Statfs_t
+	if err := unix.Fstatfs(int(f.Fd()), &fs); err == nil && uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC {
+		return unix.EOPNOTSUPP
+	}
+	err := retry(func() error {
+		return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)
+	})
+	if err == unix.EINVAL || err == unix.EPERM { // from some FUSE servers and system call filters
+		return unix.EOPNOTSUPP
+	}
+	return err
+}
+
 // vectorMax is the maximum number of buffers in one system call (IOV_MAX).
 const vectorMax = 1024
 
