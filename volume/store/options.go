@@ -91,8 +91,11 @@ type Options struct {
 	// CompactRate limits the bytes per second that compaction copies. The default is 64 MiB, and a
 	// negative value means no limit.
 	CompactRate int64
-	// ScrubRate is the number of bytes per second that the background scrub reads. The default is 4
-	// MiB, and a negative value disables that scrub.
+	// ScrubInterval is the time from the start of one background scrub to the start of the next. The
+	// default is 30 days.
+	ScrubInterval time.Duration
+	// ScrubRate is the number of bytes per second that the background scrub reads. By default, the
+	// rate depends on the disk's size and load. A negative value disables that scrub.
 	ScrubRate int64
 	// ScrubNowRate limits the bytes per second that ScrubNow reads. The default is 128 MiB, and a
 	// negative value means no limit.
@@ -138,7 +141,8 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.Tidy, time.Second)
 	setDefault(&o.CompactDead, 0.5)
 	setDefault(&o.CompactRate, 64*mib)
-	setDefault(&o.ScrubRate, 4*mib)
+	setDefault(&o.ScrubRate, scrubRateAdaptive)
+	setDefault(&o.ScrubInterval, 30*24*time.Hour)
 	setDefault(&o.ScrubNowRate, 128*mib)
 	setDefault(&o.Volumes, 1)
 	setDefault(&o.OverlayMax, int(max(o.memoryCap(100_000, 4096), 10_000)))

@@ -2,7 +2,7 @@ package store
 
 import (
 	"context"
-	"encoding/binary"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -12,18 +12,10 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/pace"
-	"minikv/internal/vfs"
 	"minikv/volume/index"
 	"minikv/volume/record"
 	"minikv/volume/segment"
 )
-
-// scrubName is the name of the file that stores the position of the background scrub:
-//
-//	0 16B preamble | 16 u64 next segment to scrub | 24 u64 rounds | 32 u64 end of the last round, Unix seconds | 40 u32 CRC32C
-//
-// Early releases wrote no time, and had the CRC32C at offset 32.
-const scrubName = "SCRUB"
 
 // ScrubStats describes what the background scrub has found since the volume was opened, and the
 // progress of its current round.
@@ -35,16 +27,18 @@ type ScrubStats struct {
 	LastRound      time.Time     // end of the last full round, even before a restart; zero if none
 	Segment        uint64        // the current round has finished all segments below this number
 	Done, Total    int64         // segment bytes that the current round has read, and its total
-	ETA            time.Duration // remaining time of the round at the configured rate
+	ETA            time.Duration // remaining time of the round at the current rate
+	Interval       time.Duration // see Options.ScrubInterval
 }
 
 type scrubber struct {
 	records, bytes, bad atomic.Int64
 	next, rounds        atomic.Uint64
-	at                  atomic.Int64 // offset in the segment that is being read
-	last                atomic.Int64 // end of the last round in Unix seconds, or 0 if there was none
-	resting             atomic.Bool
-	saving              sync.Mutex // held while the file SCRUB is written
+	at                  atomic.Int64  // offset in the segment that is being read
+	last                atomic.Int64  // end of the last round in Unix seconds, or 0 if there was none
+	rate                atomic.Int64  // current limit in bytes per second, or 0 between two rounds
+	saved               atomic.Uint64 // the position in the file SCRUB
+	saving              sync.Mutex    // held while the file SCRUB is written
 }
 
 // ScrubProgress is the progress or result of a ScrubNow call.
@@ -98,6 +92,7 @@ func (r *scrubRun) run(ctx context.Context) error {
 	for _, n := range numbers {
 		r.total += r.st.scrubSize(n)
 	}
+	rate := func() int64 { return r.st.o.ScrubNowRate }
 	for _, n := range numbers {
 		s := (*r.st.segments.Load())[n]
 		if s == nil {
@@ -105,7 +100,7 @@ func (r *scrubRun) run(ctx context.Context) error {
 		}
 		r.segment = segment.Name(s.Number, s.Kind)
 		size := r.st.scrubSize(n)
-		if err := r.st.scrubSegment(ctx, n, r.st.o.ScrubNowRate, &r.found, r.reportProgress); err != nil {
+		if err := r.st.scrubSegment(ctx, n, rate, &r.found, r.reportProgress); err != nil {
 			return err
 		}
 		r.passed += size
@@ -162,39 +157,17 @@ func (st *Store) scrubSize(number uint32) int64 {
 	return s.Synced()
 }
 
-// ScrubStats returns the findings and progress of the background scrub.
-func (st *Store) ScrubStats() ScrubStats {
-	c := &st.scrub
-	s := ScrubStats{
-		Running: st.o.ScrubRate > 0 && !c.resting.Load(), Records: c.records.Load(), Bytes: c.bytes.Load(), Bad: c.bad.Load(),
-		Rounds: c.rounds.Load(), Segment: c.next.Load(),
-	}
-	if t := c.last.Load(); t > 0 {
-		s.LastRound = time.Unix(t, 0)
-	}
-	for _, n := range st.segmentNumbers(0) {
-		size := st.scrubSize(n)
-		s.Total += size
-		if uint64(n) < s.Segment {
-			s.Done += size
-		}
-	}
-	s.Done = min(s.Done+c.at.Load(), s.Total)
-	if st.o.ScrubRate > 0 {
-		s.ETA = time.Duration(float64(s.Total-s.Done) / float64(st.o.ScrubRate) * float64(time.Second))
-	}
-	return s
-}
-
 func (st *Store) segmentNumbers(from uint32) []uint32 {
 	all := slices.Sorted(maps.Keys(*st.segments.Load()))
 	at, _ := slices.BinarySearch(all, from)
 	return all[at:]
 }
 
-// scrubSegment verifies the synced part of one segment. It does nothing if the segment no longer
-// exists.
-func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, found *scrubber, progress func()) error {
+var errSegmentRemoved = errors.New("the segment was removed")
+
+// scrubSegment verifies the synced part of one segment, and calls rate before each step. It stops
+// early if the segment is removed, because an open file keeps its disk space.
+func (st *Store) scrubSegment(ctx context.Context, number uint32, rate func() int64, found *scrubber, progress func()) error {
 	s := st.segment(number)
 	if s == nil {
 		return nil
@@ -209,7 +182,13 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 	if repaired, err := st.repairHeader(s.File); repaired || err != nil { // the records can be verified even if the header is damaged
 		found.bad.Add(1)
 	}
-	p := pace.New(nil, rate)
+	stopIfRemoved := func() error {
+		if (*st.segments.Load())[number] == nil {
+			return errSegmentRemoved
+		}
+		return nil
+	}
+	p := pace.New(nil, rate())
 	step := int64(0)
 	gaps, err := s.Scan(segment.HeaderLen, end, func(off int64, h record.Header, _ []byte) error {
 		n := int64(s.Layout().Size(int(h.Length)))
@@ -227,8 +206,12 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 		if progress != nil {
 			progress()
 		}
-		return p.Wait(ctx, did, nil)
+		p.Set(rate())
+		return p.Wait(ctx, did, stopIfRemoved)
 	})
+	if errors.Is(err, errSegmentRemoved) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -319,77 +302,4 @@ func (st *Store) scrubRecord(s *seg, off int64, h *record.Header, found *scrubbe
 		st.o.Logf("a record that no live blob needs is damaged: %v", err)
 	}
 	return ierr
-}
-
-// scrubForever scrubs all segments in repeated rounds until ctx is canceled. It saves its position
-// after each segment.
-func (st *Store) scrubForever(ctx context.Context) {
-	for ctx.Err() == nil {
-		left := st.segmentNumbers(uint32(st.scrub.next.Load()))
-		if len(left) == 0 {
-			if !st.endRound(ctx) {
-				return
-			}
-			continue
-		}
-		if err := st.scrubSegment(ctx, left[0], st.o.ScrubRate, &st.scrub, nil); err != nil {
-			if ctx.Err() == nil {
-				st.o.Logf("scrub of segment %d: %v", left[0], err)
-			} else {
-				return
-			}
-		}
-		st.scrub.next.Store(uint64(left[0]) + 1)
-		st.scrub.at.Store(0)
-		st.saveScrub()
-	}
-}
-
-// scrubPause is the pause between two rounds of the background scrub.
-const scrubPause = time.Hour
-
-// endRound records the end of a scrub round and pauses before the next. It returns false if ctx is
-// canceled.
-func (st *Store) endRound(ctx context.Context) bool {
-	st.scrub.rounds.Add(1)
-	st.scrub.next.Store(0)
-	st.scrub.last.Store(time.Now().Unix())
-	st.saveScrub()
-	st.scrub.resting.Store(true)
-	defer st.scrub.resting.Store(false)
-	return pace.Sleep(ctx, scrubPause) == nil
-}
-
-const (
-	scrubLen    = 44
-	scrubLenOld = 36
-)
-
-func (st *Store) saveScrub() {
-	b := make([]byte, segment.PreambleLen, scrubLen)
-	segment.PutPreamble(b, segment.MagicScrub)
-	for _, v := range []uint64{st.scrub.next.Load(), st.scrub.rounds.Load(), uint64(st.scrub.last.Load())} {
-		b = binary.LittleEndian.AppendUint64(b, v)
-	}
-	b = binary.LittleEndian.AppendUint32(b, record.CRC(b))
-	st.scrub.saving.Lock()
-	defer st.scrub.saving.Unlock()
-	if err := vfs.AtomicWriteFile(st.o.FS, st.o.FS.PathJoin(st.dir, scrubName), b, 0o600); err != nil {
-		st.o.Logf("cannot save the scrub position: %v", err)
-	}
-}
-
-// loadScrub loads the saved position of the background scrub. If the file is missing or invalid,
-// the round starts from the beginning.
-func (st *Store) loadScrub() {
-	b, err := vfs.ReadFile(st.o.FS, st.o.FS.PathJoin(st.dir, scrubName), 4096)
-	if err != nil || (len(b) != scrubLen && len(b) != scrubLenOld) || segment.CheckPreamble(b, segment.MagicScrub, scrubName) != nil ||
-		binary.LittleEndian.Uint32(b[len(b)-4:]) != record.CRC(b[:len(b)-4]) {
-		return
-	}
-	st.scrub.next.Store(binary.LittleEndian.Uint64(b[16:]))
-	st.scrub.rounds.Store(binary.LittleEndian.Uint64(b[24:]))
-	if len(b) == scrubLen {
-		st.scrub.last.Store(int64(binary.LittleEndian.Uint64(b[32:])))
-	}
 }

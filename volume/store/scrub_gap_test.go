@@ -49,7 +49,7 @@ func TestScrubListsDamagedBlobsAgainAfterRestart(t *testing.T) {
 	must(t, err)
 	overwrite(t, mem, st.small.active.Path(), e.Off(), make([]byte, 64))
 	for range 2 {
-		must(t, st.scrubSegment(ctx, e.Segment, -1, &st.scrub, nil))
+		must(t, st.scrubSegment(ctx, e.Segment, func() int64 { return -1 }, &st.scrub, nil))
 		if bad := st.Repairs(); len(bad) != 1 {
 			t.Fatalf("for repair %+v", bad)
 		}
