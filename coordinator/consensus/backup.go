@@ -228,7 +228,7 @@ func restoredTerm(fs vfs.FS, dir string, term uint64) error {
 	var failed error
 	log, err := openLog(logOptions{
 		fs: fs, dir: dir, logger: newRaftLogger(zap.NewNop(), true), fatal: func(err error) { failed = err },
-		segmentBytes: walSegmentBytes, cacheBytes: logCacheBytesMax, hangMax: appendHangMax,
+		cacheBytes: logCacheBytesMax, hangMax: appendHangMax,
 	})
 	if err != nil {
 		return err

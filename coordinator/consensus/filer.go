@@ -8,12 +8,12 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"minikv/internal/vfs"
-	"minikv/internal/vfs/walfs"
 )
 
-// filer is raft-wal's segment filer on a vfs.FS, with three workarounds:
+// filer is raft-wal's segment filer on a vfs.FS, with four workarounds:
 //
 //   - It writes the correct codec ID into segment headers.
+//   - It gives each segment its own size. raft-wal knows only one size, and records it in META.
 //   - It tracks when a sealed tail is waiting for its rotation, because raft-wal seals the wrong
 //     segment if the log is truncated at that moment.
 //   - It reads segments without an index, which raft-wal leaves when it truncates the end of the
@@ -31,6 +31,7 @@ type filer struct {
 	rotating bool // the tail is sealed, and its successor is not yet created
 	closed   bool
 
+	tailFull atomic.Bool   // the tail was sealed because it has reached its size
 	sealUpTo atomic.Uint64 // the next append seals a tail whose ID is below this
 	tail     atomic.Uint64 // the ID of the tail segment
 	// sealed is the newest sealed segment with its last index, or nil if no segment was sealed since
@@ -40,17 +41,16 @@ type filer struct {
 
 var _ types.SegmentFiler = (*filer)(nil)
 
-func newFiler(fs vfs.FS, dir string, fatal func(error)) *filer {
-	spare := newSpares(walfs.RaftWAL(fs), fs, fatal)
-	f := &filer{Filer: segment.NewFiler(dir, spare), fs: fs, dir: dir, fatal: fatal, spare: spare, synced: openSynced(fs, dir)}
+func newFiler(fs vfs.FS, dir string, sizes *logSizes, fatal func(error)) *filer {
+	spare := newSpares(fs, sizes, fatal)
+	f := &filer{Filer: segment.NewFiler(dir, spare.files), fs: fs, dir: dir, fatal: fatal, spare: spare, synced: openSynced(fs, dir)}
 	f.rotated = sync.NewCond(&f.mu)
 	return f
 }
 
 // Create creates the next tail segment.
 func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
-	info.Codec = codecID
-	w, err := f.Filer.Create(info)
+	w, err := f.create(info)
 	if err != nil {
 		f.fatal(err)
 		return nil, err
@@ -60,8 +60,31 @@ func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	return &tailWriter{w, f, info.ID}, nil
 }
 
+func (f *filer) create(info types.SegmentInfo) (types.SegmentWriter, error) {
+	file, size, err := f.spare.create(f.dir, segment.FileName(info), f.tailFull.Swap(false))
+	if err != nil {
+		return nil, err
+	}
+	info.Codec, info.SizeLimit = codecID, uint32(size)
+	return segment.NewFiler(f.dir, createdFile{f.spare.files, file}).Create(info)
+}
+
+// createdFile hands raft-wal a segment file that has already been created.
+type createdFile struct {
+	types.VFS
+	file types.WritableFile
+}
+
+func (c createdFile) Create(string, string, uint64) (types.WritableFile, error) { return c.file, nil }
+
 // RecoverTail opens the tail segment, which repairTail has already repaired.
 func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
+	// The segment must end within its file, so that appends need no new space.
+	if st, err := f.fs.Stat(f.fs.PathJoin(f.dir, segment.FileName(info))); err == nil {
+		smallest, _ := f.spare.sizes.segmentRange()
+		size := max(withoutHeadroom(uint64(st.Size())), smallest)
+		info.SizeLimit = min(info.SizeLimit, uint32(size))
+	}
 	w, err := f.Filer.RecoverTail(info)
 	if err != nil {
 		return nil, err
@@ -132,6 +155,7 @@ func (f *filer) sealSoon() uint64 {
 // end was truncated.
 func (w *tailWriter) Sealed() (bool, uint64, error) {
 	sealed, indexStart, err := w.SegmentWriter.Sealed()
+	w.f.tailFull.Store(sealed)
 	if sealed = sealed || w.id < w.f.sealUpTo.Load(); sealed && err == nil {
 		w.f.setRotating(true)
 		w.f.sealed.Store(&syncedMark{w.id, w.LastIndex()})

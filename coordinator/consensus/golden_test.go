@@ -35,7 +35,7 @@ func TestGoldenLog(t *testing.T) {
 	must(t, err)
 	must(t, vfs.AtomicWriteFile(fs, fs.PathJoin(testDir, logDir, "00000000000000000001-0000000000000000.wal"), segment, 0o600))
 	o := testOptions(t, fs, testDir)
-	o.SegmentBytes = walSegmentBytes
+	o.SegmentBytes = segmentBytesMax
 	n := openNode(t, o)
 	awaitReady(t, n)
 	const want = "1285117ab1780f3d54f965ee19de09283515179d1b7033727c5991f963b7dca4"

@@ -17,7 +17,7 @@ func BenchmarkLogAppend(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			o := logOptions{
 				fs: vfs.OS(), dir: b.TempDir(), logger: hclog.NewNullLogger(), fatal: func(err error) { b.Error(err) },
-				segmentBytes: walSegmentBytes, cacheBytes: logCacheBytesMax, hangMax: appendHangMax, reserveOnly: !filled,
+				segmentBytes: segmentBytesMax, cacheBytes: logCacheBytesMax, hangMax: appendHangMax, reserveOnly: !filled,
 			}
 			s, err := openLog(o)
 			must(b, err)

@@ -18,13 +18,11 @@ const (
 	electionTimeoutSingle = 50 * time.Millisecond
 	leaseTimeout          = 500 * time.Millisecond // a leader steps down after this long without contact to a majority
 	appendEntriesMax      = 16
-	snapshotEveryBytes    = 64 << 20
 	// snapshotEveryEntries is Raft's own snapshot threshold, which it checks every few minutes. Under
-	// load, snapshotEveryBytes is reached first.
+	// load, the limit of logSizes is reached first.
 	snapshotEveryEntries = 65536
-	trailingBytes        = 64 << 20
 	trailingEntriesMax   = 10240
-	trailingEntriesMin   = 64
+	trailingEntriesMin   = 4
 	watchEvery           = 100 * time.Millisecond
 	// saveEvery is the interval at which SYNCED is synced and, if the node is idle, the newest applied
 	// index is saved.
@@ -55,13 +53,13 @@ type Options struct {
 	Bootstrap bool
 
 	Now                func() time.Time // the clock for the timestamps of commands; default time.Now
-	SnapshotEveryBytes uint64           // log bytes between snapshots; default 64 MiB
-	SegmentBytes       int              // size of a log segment; default 16 MiB
+	SnapshotEveryBytes uint64           // log bytes between snapshots; by default 1.5 to 64 MiB
+	SegmentBytes       int              // size of a log segment; by default 1 to 16 MiB
 	LogCacheBytes      int              // default 8 MiB
 	AppendHangMax      time.Duration    // default 5 s, or 1 min for a single voter
 	ElectionTimeout    time.Duration    // default 1 s, or 50 ms for a single voter
 	// TrailingEntries is the number of entries that stay in the log after a snapshot. By default,
-	// about 64 MiB of entries stay.
+	// 1.5 to 64 MiB of entries stay. These defaults grow with the store and its disk.
 	TrailingEntries uint64
 	Witness         Witness // may be nil
 }
@@ -84,8 +82,6 @@ func (o *Options) setDefaults() error {
 		setDefault(&o.AppendHangMax, appendHangMaxSingle)
 	}
 	setDefault(&o.ElectionTimeout, electionTimeout)
-	setDefault(&o.SnapshotEveryBytes, snapshotEveryBytes)
-	setDefault(&o.SegmentBytes, walSegmentBytes)
 	setDefault(&o.LogCacheBytes, logCacheBytesMax)
 	setDefault(&o.AppendHangMax, appendHangMax)
 	return nil

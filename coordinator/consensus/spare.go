@@ -10,13 +10,14 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"minikv/internal/vfs"
+	"minikv/internal/vfs/walfs"
 )
 
 // spareName is the file that is prepared to become the next segment. raft-wal ignores it, because
 // it lacks the suffix of a segment.
 const spareName = "SPARE"
 
-// spares is a raft-wal VFS whose segments are filled with zeros before they are needed. On ext4, an
+// spares creates the segment files, and fills them with zeros before they are needed. On ext4, an
 // fdatasync of blocks that were written before takes less than half as long as one of blocks that
 // are only reserved. The spare is filled in the background. If it is not ready in time, the segment
 // is created in the ordinary way.
@@ -28,12 +29,13 @@ const spareName = "SPARE"
 // before that leaves the log without the file, as it can for a newly created file, and raft-wal
 // creates the file again.
 type spares struct {
-	types.VFS
+	files types.VFS
 	fs    vfs.FS
+	sizes *logSizes
 	fatal func(error)
 
 	mu         sync.Mutex // guards the fields below
-	size       uint64     // the size of the finished spare, or 0 if there is none
+	size       uint64     // the size of the finished spare without its headroom, or 0 if there is none
 	busy       bool       // a spare or the first segment is being filled
 	closed     bool
 	createdAny bool // a segment was created, or a spare begun, since the log was opened
@@ -50,12 +52,11 @@ const (
 	spareWait = 3 * time.Second
 )
 
-// withHeadroom adds space to a segment's size for its last append, which exceeds that size, and for
-// its index.
-func withHeadroom(size uint64) uint64 { return size + size/16 }
-
-func newSpares(v types.VFS, fs vfs.FS, fatal func(error)) *spares {
-	return &spares{VFS: v, fs: fs, fatal: fatal, filled: make(chan struct{}, 1), stop: make(chan struct{})}
+func newSpares(fs vfs.FS, sizes *logSizes, fatal func(error)) *spares {
+	return &spares{
+		files: walfs.RaftWAL(fs), fs: fs, sizes: sizes, fatal: fatal,
+		filled: make(chan struct{}, 1), stop: make(chan struct{}),
+	}
 }
 
 // isZeros reports whether the file has the given size and contains only zeros. An existing spare
@@ -81,69 +82,88 @@ func isZeros(fs vfs.FS, name string, size uint64) bool {
 	return true
 }
 
-// Create creates a segment, from the spare if one is ready, and begins to fill the next spare.
-func (s *spares) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	size = withHeadroom(size)
-	ready := s.take(size)
+// create creates the file of a segment, from the spare if one is ready, and begins to fill the next
+// spare. It returns the size of the segment. afterFull says whether the previous one was filled.
+func (s *spares) create(dir, name string, afterFull bool) (f types.WritableFile, size uint64, err error) {
 	s.mu.Lock()
 	first := !s.createdAny && !s.closed
 	s.createdAny = true
 	s.mu.Unlock()
-	f, err := s.createSegment(ready, dir, name, size)
-	if !ready && first && size > 0 && err == nil {
-		return s.fillFirst(f, dir, size), nil
+
+	size = s.take()
+	if size > 0 {
+		f, err = s.useSpare(dir, name, size)
+	} else {
+		f, size, err = s.createWithoutSpare(dir, name)
 	}
-	if !ready && vfs.IsNoSpace(err) && s.await(size) {
-		f, err = s.createSegment(true, dir, name, size)
+	if err != nil {
+		return nil, 0, err
 	}
-	if err == nil && size > 0 {
-		s.fillLater(dir, size, 0)
+	s.sizes.beginSegment(size, afterFull)
+	if first {
+		return s.fillFirst(f, dir, size), size, nil
 	}
-	return f, err
+	s.fillLater(dir, 0)
+	return f, size, nil
 }
 
-// take claims the finished spare, and reports whether there was one of the given size.
-func (s *spares) take(size uint64) bool {
+// createWithoutSpare creates a segment whose space is only reserved. On a full disk, it tries the
+// smallest size, and then waits for a spare.
+func (s *spares) createWithoutSpare(dir, name string) (f types.WritableFile, size uint64, err error) {
+	smallest, _ := s.sizes.segmentRange()
+	for _, size := range []uint64{s.sizes.segmentBytes(), smallest} {
+		f, err = s.files.Create(dir, name, withHeadroom(size))
+		if !vfs.IsNoSpace(err) {
+			return f, size, err
+		}
+	}
+	if size = s.await(); size > 0 {
+		f, err = s.useSpare(dir, name, size)
+	}
+	return f, size, err
+}
+
+// take claims the finished spare and returns its size, or 0 if there is none.
+func (s *spares) take() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if size == 0 || s.size != size {
-		return false
-	}
+	size := s.size
 	s.size = 0
-	return true
+	return size
 }
 
-// await waits up to spareWait for a spare and claims it. It is called on a full disk, where a
-// snapshot may soon free some space.
-func (s *spares) await(size uint64) bool {
+// await is like take, but waits up to spareWait. It is called on a full disk, where a snapshot may
+// soon free some space.
+func (s *spares) await() uint64 {
 	late := time.NewTimer(spareWait)
 	defer late.Stop()
-	for !s.take(size) {
+	for {
+		if size := s.take(); size > 0 {
+			return size
+		}
 		select {
 		case <-s.filled:
 		case <-late.C:
-			return false
+			return 0
 		case <-s.stop:
-			return false
+			return 0
 		}
 	}
-	return true
 }
 
-func (s *spares) createSegment(ready bool, dir, name string, size uint64) (types.WritableFile, error) {
+func (s *spares) useSpare(dir, name string, size uint64) (types.WritableFile, error) {
 	full := s.fs.PathJoin(dir, name)
-	if !ready {
-		return s.VFS.Create(dir, name, size)
-	}
 	if _, err := s.fs.Stat(full); err == nil {
 		return nil, &os.PathError{Op: "create", Path: full, Err: os.ErrExist}
 	}
-	if err := s.fs.Rename(s.fs.PathJoin(dir, spareName), full); vfs.IsNotExist(err) {
-		return s.VFS.Create(dir, name, size) // the spare was deleted, which is harmless since it holds no data
-	} else if err != nil {
+	err := s.fs.Rename(s.fs.PathJoin(dir, spareName), full)
+	if vfs.IsNotExist(err) { // the spare was deleted, which is harmless since it holds no data
+		return s.files.Create(dir, name, withHeadroom(size))
+	}
+	if err != nil {
 		return nil, err
 	}
-	return s.VFS.OpenWriter(dir, name)
+	return s.files.OpenWriter(dir, name)
 }
 
 // fillFirst fills the first segment of a new log with zeros in the background, and then begins the
@@ -157,24 +177,23 @@ func (s *spares) fillFirst(f types.WritableFile, dir string, size uint64) types.
 	}
 	s.busy = true
 	s.wg.Go(func() {
-		if err := first.fill(int64(size), s.sleep); err != nil {
+		if err := first.fill(int64(withHeadroom(size)), s.sleep); err != nil {
 			s.fatal(err)
 		}
 		s.mu.Lock()
 		s.busy = false
 		s.mu.Unlock()
-		s.fillLater(dir, size, 0)
+		s.fillLater(dir, 0)
 	})
 	return first
 }
 
 // fillLater creates a spare in the background after the given delay, unless one is ready or being
-// filled. It reuses a valid spare from an earlier process, and retries after errors until the log
-// is closed.
-func (s *spares) fillLater(dir string, size uint64, after time.Duration) {
+// filled. It retries after errors until the log is closed.
+func (s *spares) fillLater(dir string, after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy || s.closed || s.size == size {
+	if s.busy || s.closed || s.size > 0 {
 		return
 	}
 	s.busy, s.createdAny = true, true
@@ -183,12 +202,9 @@ func (s *spares) fillLater(dir string, size uint64, after time.Duration) {
 		if !s.sleep(after) {
 			return
 		}
-		var err error
-		if !isZeros(s.fs, name, size) {
-			err = s.fill(name, size)
-		}
+		size, err := s.prepare(name)
 		for err != nil && s.sleep(spareRetryDelay) {
-			err = s.fill(name, size)
+			size, err = s.prepare(name)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -201,6 +217,24 @@ func (s *spares) fillLater(dir string, size uint64, after time.Duration) {
 			}
 		}
 	})
+}
+
+// prepare makes the spare ready, and returns its size. It reuses a valid spare from an earlier
+// process, whose space a full disk might not give back.
+func (s *spares) prepare(name string) (size uint64, err error) {
+	smallest, largest := s.sizes.segmentRange()
+	if st, err := s.fs.Stat(name); err == nil {
+		size = withoutHeadroom(uint64(st.Size()))
+		if size >= smallest && size <= largest && isZeros(s.fs, name, withHeadroom(size)) {
+			return size, nil
+		}
+	}
+	size = s.sizes.segmentBytes()
+	err = s.fill(name, withHeadroom(size))
+	if vfs.IsNoSpace(err) && size > smallest {
+		return smallest, s.fill(name, withHeadroom(smallest))
+	}
+	return size, err
 }
 
 // sleep waits for d, and returns false if the log is closed first.

@@ -113,9 +113,9 @@ func (n *Node) barrier() {
 	}
 }
 
-// watchLogSize takes a snapshot whenever SnapshotEveryBytes of log have accumulated, including
-// entries from before a restart. It also limits the size of the trailing entries that stay in the
-// log.
+// watchLogSize takes a snapshot whenever a span of the log (see logSizes) has accumulated,
+// including entries from before a restart. It also limits the size of the trailing entries that
+// stay in the log.
 func (n *Node) watchLogSize() {
 	t := time.NewTicker(watchEvery)
 	defer t.Stop()
@@ -127,7 +127,7 @@ func (n *Node) watchLogSize() {
 			return
 		}
 		bytes := inherited + n.log.appended.Load() - lastBytes
-		if bytes < n.opts.SnapshotEveryBytes {
+		if bytes < n.log.sizes.snapshotBytes() {
 			continue
 		}
 		index := n.raft.LastIndex()
@@ -135,17 +135,18 @@ func (n *Node) watchLogSize() {
 		if err := n.Snapshot(context.Background()); err != nil {
 			n.opts.Log.Warn("a snapshot failed", zap.Error(err))
 		}
+		n.measureStore()
 		// The count is reset after a failure too, so that the next attempt is not immediate.
 		inherited, lastBytes, lastIndex = 0, lastBytes+bytes-inherited, index
 	}
 }
 
-// setTrailing sets how many entries stay in the log after a snapshot. It aims at trailingBytes,
+// setTrailing sets how many entries stay in the log after a snapshot. It aims at one span,
 // using the mean size of the latest entries.
 func (n *Node) setTrailing(bytes, entries uint64) {
 	keep := uint64(trailingEntriesMax)
 	if entries > 0 {
-		keep = trailingBytes / max(1, bytes/entries)
+		keep = n.log.sizes.span() / max(1, bytes/entries)
 	}
 	n.reloadMu.Lock()
 	defer n.reloadMu.Unlock()
