@@ -69,6 +69,8 @@ type Gateway struct {
 
 	storeID              atomic.Value // a string, once the store is open
 	restBucketLacksSpace atomic.Bool  // a full disk has prevented creating the REST bucket
+	bucketsLackSpace     atomic.Bool  // the same for any other configured bucket
+	setupLacksSpace      atomic.Bool  // the same for Options.Provision
 }
 
 // Open starts a gateway and returns once it serves requests. The REST port serves health checks
@@ -130,11 +132,12 @@ func (g *Gateway) open(ctx context.Context) error {
 		return err
 	}
 	g.provision(ctx)
+	ready := g.readiness(meta, backend.Ready)
 	g.rest.Open(rest.Backend{
-		Store: g.restStore(), Bucket: object.Bucket(restBucket), Ready: backend.Ready, Status: backend.Status,
+		Store: g.restStore(), Bucket: object.Bucket(restBucket), Ready: ready, Status: backend.Status,
 		Identities: g.Identities, Objects: g.Objects, AccessLog: g.AccessLogs, Watches: g.restWatches,
 	})
-	return g.serveS3(restBucket, backend.Ready)
+	return g.serveS3(restBucket, ready)
 }
 
 // startWorker runs work in the background. Close cancels its context and waits for it.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
 	"minikv/gateway/iam"
+	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -109,7 +111,7 @@ func (g *Gateway) createBucketsLater(names []string) {
 	for _, name := range names {
 		g.log.Warn("no disk space to create a bucket", zap.String("bucket", name))
 	}
-	g.restBucketLacksSpace.Store(names[0] == g.opt.RESTBucket)
+	g.setLackingBuckets(names)
 	g.startWorker(func(ctx context.Context) {
 		t := time.NewTicker(createRetryInterval)
 		defer t.Stop()
@@ -125,9 +127,40 @@ func (g *Gateway) createBucketsLater(names []string) {
 				continue
 			}
 			names = left
-			g.restBucketLacksSpace.Store(len(names) > 0 && names[0] == g.opt.RESTBucket)
+			g.setLackingBuckets(names)
 		}
 	})
+}
+
+// setLackingBuckets records the configured buckets that wait for disk space.
+func (g *Gateway) setLackingBuckets(names []string) {
+	g.restBucketLacksSpace.Store(slices.Contains(names, g.opt.RESTBucket))
+	g.bucketsLackSpace.Store(slices.ContainsFunc(names, func(name string) bool { return name != g.opt.RESTBucket }))
+}
+
+// readiness extends the backend's readiness check, which may be nil. A store without data is not
+// ready while its declared buckets wait for disk space. Any other store is, because its clients
+// must be able to read and delete on a full disk (I11).
+func (g *Gateway) readiness(meta metadata.Store, backend func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if backend != nil {
+			if err := backend(ctx); err != nil {
+				return err
+			}
+		}
+		if !g.bucketsLackSpace.Load() && !g.setupLacksSpace.Load() {
+			return nil
+		}
+		a, err := meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+		if err != nil {
+			return err
+		}
+		stats := a.GetStats()
+		if stats.GetObjects() > 0 || stats.GetUploads() > 0 || stats.GetKeptRows() > 0 || stats.GetSnapshotBytes() > 0 {
+			return nil
+		}
+		return errs.E("gateway.Ready", errs.StorageFull, "no disk space to create the declared buckets and users")
+	}
 }
 
 const (
@@ -149,6 +182,7 @@ func (g *Gateway) provision(ctx context.Context) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
+	g.setupLacksSpace.Store(errs.Is(err, errs.StorageFull))
 	g.log.Warn("setup: the remaining resources will be created in the background", zap.Error(errors.New(errs.Plain(err))))
 	g.startWorker(func(ctx context.Context) {
 		backoff := pace.Backoff{First: time.Second, Max: provisionRetryMax}
@@ -157,6 +191,7 @@ func (g *Gateway) provision(ctx context.Context) {
 				return
 			}
 			err = apply(ctx)
+			g.setupLacksSpace.Store(errs.Is(err, errs.StorageFull))
 		}
 		g.log.Info("setup: complete")
 	})

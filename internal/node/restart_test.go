@@ -122,3 +122,27 @@ func TestVolumeReportsItsStartImmediately(t *testing.T) {
 	}, 30*time.Second, 10*time.Millisecond)
 	require.NoError(t, r.shutdown())
 }
+
+func TestNewStoreIsNotReadyWithoutItsDeclaredBuckets(t *testing.T) {
+	for _, setting := range []string{"default-buckets", "setup"} {
+		t.Run(setting, func(t *testing.T) {
+			cfg := testConfig(t)
+			startWith := func(bucket string, reserve int64, readiness int) {
+				cfg.VolumeReserve = reserve
+				if setting == "setup" {
+					cfg.Setup = "buckets: [" + bucket + "]"
+				} else {
+					cfg.DefaultBuckets = []string{bucket}
+				}
+				r := start(t, cfg)
+				status, text := r.do("GET", "/health/ready", "")
+				require.Equal(t, readiness, status, text)
+				r.do("PUT", "/key", "value") // succeeds only with free space
+				require.NoError(t, r.shutdown())
+			}
+			startWith("first", 1<<60, 503)
+			startWith("first", 1<<20, 200)
+			startWith("second", 1<<60, 200) // the store has an object to serve (I11)
+		})
+	}
+}
