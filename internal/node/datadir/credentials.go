@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
+	"os"
 	"path/filepath"
 
 	"minikv/internal/errs"
@@ -38,6 +39,9 @@ func (d *Dir) Credentials() (c Credentials, made bool, err error) {
 	if err == nil || !vfs.IsNotExist(err) {
 		return c, false, errs.Wrap("datadir.Credentials", err)
 	}
+	if err := d.checkFileModes(); err != nil {
+		return Credentials{}, false, errs.Wrap("datadir.Credentials", err)
+	}
 	c = Credentials{AccessKey: "MK" + randomString(18, keyAlphabet), SecretKey: randomSecret()}
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err == nil {
@@ -45,6 +49,40 @@ func (d *Dir) Credentials() (c Credentials, made bool, err error) {
 	}
 	return c, true, errs.Wrap("datadir.Credentials", err)
 }
+
+// checkFileModes returns errs.AccessDenied if any disk cannot keep a file from other users, as on a
+// mount with fixed modes.
+func (d *Dir) checkFileModes() error {
+	if d.Disks == nil {
+		return checkFileMode(d.fs, d.Path)
+	}
+	for _, disk := range d.Disks.InUse() {
+		// The disk set deals with other errors when the credentials are written.
+		if err := checkFileMode(disk.FS, disk.Path); errs.Is(err, errs.AccessDenied) {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkFileMode tests dir with an empty file, so that no secret is ever exposed.
+func checkFileMode(fs vfs.FS, dir string) error {
+	name := filepath.Join(dir, credentialsName+".tmp")
+	f, err := vfs.OpenFile(fs, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer fs.Remove(name)
+	defer f.Close()
+	st, err := fs.Stat(name)
+	if err != nil || isPrivate(st) {
+		return err
+	}
+	return errs.E("", errs.AccessDenied, "the file system of %s gives new files mode %04o, so other users could read generated credentials: "+
+		"set MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD", dir, st.Mode().Perm())
+}
+
+func isPrivate(st vfs.FileInfo) bool { return st.Mode().Perm()&0o077 == 0 }
 
 // StoredCredentials reads the root credentials of a data directory without locking it, so a server
 // may be running there. It is for commands on the same machine whose user may read the file.
@@ -60,8 +98,10 @@ func readCredentials(fs vfs.FS, name string) (c Credentials, err error) {
 	if json.Unmarshal(saved.Text(b), &c) != nil || c.AccessKey == "" || c.SecretKey == "" {
 		return Credentials{}, errs.E("", errs.Corrupt, "%s is damaged: remove it to generate new credentials, or set MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD", name)
 	}
-	if st, err := fs.Stat(name); err == nil && st.Mode().Perm()&0o077 != 0 {
-		return Credentials{}, errs.E("", errs.AccessDenied, "%s is readable by other users (mode %04o): run chmod 600 on it, and consider rotating the credentials", name, st.Mode().Perm())
+	if st, err := fs.Stat(name); err == nil && !isPrivate(st) {
+		return Credentials{}, errs.E("", errs.AccessDenied, "%s is readable by other users (mode %04o): "+
+			"run chmod 600 on it, and consider rotating the credentials. "+
+			"If its file system has fixed modes, set MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD", name, st.Mode().Perm())
 	}
 	return c, nil
 }

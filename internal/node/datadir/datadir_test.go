@@ -102,6 +102,26 @@ func TestReadableCredentialsAreRefused(t *testing.T) {
 	require.True(t, errs.Is(err, errs.AccessDenied), "%v", err)
 }
 
+// fixedModes is a file system that ignores the mode of new files, as an SMB mount does.
+type fixedModes struct{ *vfs.Mem }
+
+func (fs fixedModes) OpenFile(name string, flag int, _ os.FileMode) (vfs.File, error) {
+	return fs.Mem.OpenFile(name, flag, 0o755)
+}
+
+func TestNoCredentialsAreGeneratedWithFixedModes(t *testing.T) {
+	fs := fixedModes{vfs.NewMem()}
+	d, err := Open(fs, "/data")
+	require.NoError(t, err)
+	defer d.Close()
+	_, _, err = d.Credentials()
+	require.ErrorContains(t, err, "set MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD")
+	names, err := fs.List("/data")
+	require.NoError(t, err)
+	require.NotContains(t, names, credentialsName)
+	require.NotContains(t, names, credentialsName+".tmp")
+}
+
 // The node ID is generated once for each directory, and again if its file is damaged.
 func TestNodeIDIsStablePerDirectory(t *testing.T) {
 	path := t.TempDir()
