@@ -70,6 +70,9 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolu
 	if err != nil {
 		return nil, err
 	}
+	if b.opt.FS == nil {
+		probeFileSystem(dir, log)
+	}
 	v := &localVolume{Server: srv, fs: fs, dir: dir, started: make(chan struct{}, 1)}
 	v.measure()
 	return v, nil

@@ -18,7 +18,9 @@ type mapper interface {
 // Guard.
 func Map(f File, length int64) (b []byte, unmap func() error, err error) {
 	if m, ok := f.(mapper); ok && length > 0 {
-		return m.Map(length)
+		if b, unmap, err = m.Map(length); err == nil {
+			return b, unmap, nil
+		}
 	}
 	b = make([]byte, length)
 	if n, err := f.ReadAt(b, 0); n < len(b) {

@@ -23,6 +23,9 @@ func (osFS) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if flag&ODirect != 0 {
+		return newDirectFile(f, flag)
+	}
 	return newOSFile(f), nil
 }
 

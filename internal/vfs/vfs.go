@@ -92,14 +92,15 @@ func OpenFile(fs FS, name string, flag int, perm os.FileMode) (File, error) {
 
 // OpenDirect opens name for direct I/O (O_DIRECT), which bypasses the page cache. Offsets, lengths
 // and buffer addresses must be multiples of DirectAlign; see AlignedBuffer. If the file system does
-// not support direct I/O, the file is opened normally and direct is false.
+// not support direct I/O, the file is opened normally and direct is false. If it refuses only the
+// writes, they fall back to the page cache.
 func OpenDirect(fs FS, name string, flag int, perm os.FileMode) (f File, direct bool, err error) {
 	if ODirect != 0 {
 		f, err = OpenFile(fs, name, flag|ODirect, perm)
 		if err == nil {
 			return f, true, nil
 		}
-		if !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOTSUP) {
+		if !refusesDirect(err) {
 			return nil, false, err
 		}
 		flag &^= os.O_EXCL // the kernel may have created the file before it refused the flag
