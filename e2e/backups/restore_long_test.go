@@ -40,7 +40,7 @@ func TestClusterIsRestoredOntoSeveralDisks(t *testing.T) {
 func TestUpgradedStoreIsRestoredFromMinIO(t *testing.T) {
 	t.Parallel()
 	r := onServer(t, harness.StartMinIO(t), false)
-	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: "599c349", Disks: 6, Env: map[string]string{},
+	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.ThirdRelease, Disks: 6, Env: map[string]string{},
 		Args: []string{"--code", "4+2", "--customer-keys-plaintext"}})
 	e := fillWithEverything(t, n)
 	require.NoError(t, n.Stop())

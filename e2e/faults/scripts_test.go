@@ -36,6 +36,7 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 //	release                     all nodes start with an older release: the last one
 //	first-release               like release, with harness.FirstRelease
 //	second-release              like release, with harness.SecondRelease
+//	third-release               like release, with harness.ThirdRelease
 //	faults                      the nodes run harness.FaultBinary
 //
 // In the other steps, NODE is a node's name, or "leader", "follower", "followers" or "all". These
@@ -90,6 +91,8 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 //
 //	upgrade NODE                restart the node with the current version
 //	downgrade NODE              restart the node with the older release
+//	agree NODE                  wait until that node reports equal hashes of all coordinators'
+//	                            metadata, at an entry after the start of this step
 //	raise NODE                  run minikv format raise at that node
 //	tagged NODE                 set bucket tags at that gateway
 //	summed NODE                 use a SHA-512 checksum, an ACL and versioning at that gateway
@@ -205,6 +208,9 @@ func planOf(t *testing.T, words []string) (p harness.Plan) {
 			continue
 		case "second-release":
 			p.Release, p.ReleaseCommit = true, harness.SecondRelease
+			continue
+		case "third-release":
+			p.Release, p.ReleaseCommit = true, harness.ThirdRelease
 			continue
 		case "release":
 			p.Release = true

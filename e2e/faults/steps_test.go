@@ -70,6 +70,7 @@ func init() {
 			})
 		},
 		"upgrade":   func(r *faultRun, args []string) error { return r.switchTo(args, false) },
+		"agree":     (*faultRun).agree,
 		"raise":     (*faultRun).raise,
 		"unraised":  (*faultRun).unraised,
 		"tagged":    (*faultRun).tagged,

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/e2e/harness"
+	"minikv/internal/ops"
 )
 
 // switchTo stops nodes cleanly and restarts them on the same data. They then run the older release
@@ -33,6 +35,29 @@ func (r *faultRun) switchTo(args []string, release bool) (err error) {
 		return targetErr
 	}
 	return err
+}
+
+// agree checks that all coordinators have equal rows after the entries that were applied so far.
+func (r *faultRun) agree(args []string) error {
+	var applied uint64
+	n := r.f.Nodes[args[0]]
+	st, _ := harness.StatusOf(r.t, n)
+	for _, c := range st.Coordinators {
+		applied = max(applied, c.AppliedIndex)
+	}
+	if applied == 0 {
+		return fmt.Errorf("no coordinator reports its applied index: %+v", st)
+	}
+	st = harness.StatusShows(r.t, n, "a new comparison of the metadata", func(st ops.StatusAnswer) bool {
+		behind := func(c ops.StatusCoordinator) bool { return c.ComparedIndex < applied }
+		return len(st.Coordinators) > 1 && !slices.ContainsFunc(st.Coordinators, behind)
+	})
+	for _, c := range st.Coordinators {
+		if c.Metadata != "same" {
+			return fmt.Errorf("the metadata of %s %s: %+v", c.Node, c.Metadata, st.Coordinators)
+		}
+	}
+	return nil
 }
 
 // raise raises the format level. It checks that minikv status advises the raise beforehand, and no

@@ -17,6 +17,7 @@ import (
 const (
 	FirstRelease  = "1df4e69" // format level 3
 	SecondRelease = "2790657" // format level 9
+	ThirdRelease  = "599c349" // format level 14
 )
 
 // releases caches the paths of the release binaries that have been built, by commit.

@@ -14,8 +14,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// releaseLevel is the highest format level that the last release supports.
-const releaseLevel = 14
+// These are the highest format levels of the last release and of harness.ThirdRelease.
+const (
+	releaseLevel      = 19
+	thirdReleaseLevel = 14
+)
 
 // switchNodes stops the nodes and starts them again on the same data. They run the last release if
 // release is true, and the binary under test otherwise.
@@ -60,6 +63,7 @@ func useReleaseFeatures(t *testing.T, n *harness.Node, load *diskLoad) {
 		{"user", "add", "ann", "--policy", "readonly"},
 		{"keyring", "rotate"},
 		{"clock", "accept", "--yes"},
+		{"convert", "start", "--no-backup", "--yes", "--wait"},
 		{"compact"},
 	} {
 		mustRun(t, n, args...)
@@ -80,12 +84,12 @@ func awaitIntact(t *testing.T, n *harness.Node, flags ...string) {
 	})
 }
 
-// requireDowngrade checks that the format level has not risen. It then switches the nodes to the
-// last release, which must serve all objects and accept new ones.
-func requireDowngrade(t *testing.T, load *diskLoad, nodes ...*harness.Node) {
+// requireDowngrade checks that the format level has not risen. It then switches the nodes to their
+// release, which must serve all objects and accept new ones.
+func requireDowngrade(t *testing.T, level int, load *diskLoad, nodes ...*harness.Node) {
 	t.Helper()
 	st, _ := harness.StatusOf(t, nodes[0])
-	require.EqualValues(t, releaseLevel, st.Level)
+	require.EqualValues(t, level, st.Level)
 	switchNodes(t, true, nodes...)
 	load.checkAll()
 	load.write(5)
@@ -108,7 +112,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		useReleaseFeatures(t, n, load)
 		n.Kill()
 		n.Run()
-		requireDowngrade(t, load, n)
+		requireDowngrade(t, releaseLevel, load, n)
 	})
 	t.Run("four disks", func(t *testing.T) {
 		t.Parallel()
@@ -130,11 +134,11 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		restoreDisks(t, n, backup, n.Disks)
 		awaitHealthy(t, n)
 		mustRun(t, n, "resume")
-		requireDowngrade(t, load, n)
+		requireDowngrade(t, releaseLevel, load, n)
 	})
-	t.Run("two of four disks that the release could not rebuild", func(t *testing.T) {
+	t.Run("two of four disks that release 599c349 could not rebuild", func(t *testing.T) {
 		t.Parallel()
-		n := harness.Start(t, harness.Options{Release: true, Disks: 4, Args: []string{"--shards", "16"}})
+		n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.ThirdRelease, Disks: 4, Args: []string{"--shards", "16"}})
 		load := newDiskLoad(t, n)
 		load.write(20)
 		harness.StatusShows(t, n, "no object is staged", func(st ops.StatusAnswer) bool {
@@ -152,7 +156,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		n.SetRelease(false)
 		startAsAdvised(t, n)
 		applyRemedies(t, n, nil)
-		requireDowngrade(t, load, n)
+		requireDowngrade(t, thirdReleaseLevel, load, n)
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
@@ -168,6 +172,6 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		mustRun(t, n, "raft", "transfer")
 		mustRun(t, n, "rebalance", "start")
 		useReleaseFeatures(t, n, load)
-		requireDowngrade(t, load, c.Nodes...)
+		requireDowngrade(t, releaseLevel, load, c.Nodes...)
 	})
 }

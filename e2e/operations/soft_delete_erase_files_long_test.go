@@ -113,7 +113,7 @@ func TestEraseWithSeparateRoles(t *testing.T) {
 //ci:part undo
 func TestEraseNamesAnOlderRelease(t *testing.T) {
 	t.Parallel()
-	c := harness.StartReleaseCluster(t, 3, "--ballast.size=1MiB")
+	c := harness.StartClusterOfRelease(t, harness.ThirdRelease, 3, "--ballast.size=1MiB")
 	upgrade := func(n *harness.Node) {
 		require.NoError(t, n.Stop())
 		n.SetRelease(false)

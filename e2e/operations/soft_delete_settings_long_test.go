@@ -14,13 +14,13 @@ import (
 )
 
 // TestUndoOfTheConfigurationInAnUpgradedStore restores buckets whose configuration was changed
-// under the last release. That release did not record who made such changes, so the restore must
+// under release 599c349. That release did not record who made such changes, so the restore must
 // report that it cannot revert them.
 //
 //ci:part undo
 func TestUndoOfTheConfigurationInAnUpgradedStore(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Release: true})
+	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.ThirdRelease})
 	c := n.AWS(harness.Retries)
 	key, secret := addUser(t, n, "app", "readwrite")
 	leaked := n.AWSAs(key, secret, harness.Retries)

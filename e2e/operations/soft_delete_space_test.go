@@ -136,7 +136,7 @@ func TestRestoredStoreKeepsHistoryDataUntilResume(t *testing.T) {
 func TestUndoRefusesBucketOfRemovedAccount(t *testing.T) {
 	t.Parallel()
 	for _, upgraded := range []bool{false, true} {
-		n := harness.Start(t, harness.Options{Release: upgraded})
+		n := harness.Start(t, harness.Options{Release: upgraded, ReleaseCommit: harness.ThirdRelease})
 		runCLI(t, n, 0, "status")
 		require.NoError(t, n.Stop())
 		n.SetRelease(false)

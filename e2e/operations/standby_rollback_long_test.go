@@ -22,7 +22,7 @@ import (
 //ci:part standby
 func TestStandbyIsPromotedAfterARollback(t *testing.T) {
 	t.Parallel()
-	a, b := startDRPair(t, false, false)
+	a, b := startDRPair(t, "")
 	began := time.Now()
 	common := a.write("common", 2)
 	b.wait()
@@ -56,7 +56,7 @@ func TestStandbyIsPromotedAfterARollback(t *testing.T) {
 //ci:part standby
 func TestReplicationRuleAfterSourceRollback(t *testing.T) {
 	t.Parallel()
-	a, remote := startDRSite(t, false), startDRSite(t, false)
+	a, remote := startDRSite(t, ""), startDRSite(t, "")
 	a.create("photos")
 	a.replicate(0, "add photos "+remote.S3+"/photos", drKeys...)
 	a.wait()
@@ -93,10 +93,10 @@ func TestReplicationRuleAfterSourceRollback(t *testing.T) {
 }
 
 //ci:part standby
-func TestStandbyPairWithTheLastRelease(t *testing.T) {
+func TestStandbyPairWithAReleaseWithoutTimelines(t *testing.T) {
 	t.Parallel()
 	const blind = "cannot detect a rollback"
-	older, newer := startDRPair(t, true, false)
+	older, newer := startDRPair(t, harness.ThirdRelease)
 	var acked []string
 	switchTwice := func(name string) {
 		t.Helper()
@@ -143,7 +143,7 @@ func TestStandbyPairWithTheLastRelease(t *testing.T) {
 //ci:part standby
 func TestStandbyDetectsRollbackToBeforePairing(t *testing.T) {
 	t.Parallel()
-	a, b := startDRSite(t, false), startDRSite(t, false)
+	a, b := startDRSite(t, ""), startDRSite(t, "")
 	a.create("photos")
 	putBack := a.archive()
 	b.replicate(0, "standby photos "+a.S3, drKeys...)
@@ -158,7 +158,7 @@ func TestStandbyDetectsRollbackToBeforePairing(t *testing.T) {
 //ci:part standby
 func TestStandbyDataIsReplacedByADeepResync(t *testing.T) {
 	t.Parallel()
-	a, b := startDRPair(t, false, false)
+	a, b := startDRPair(t, "")
 	body := harness.Noise(1, 3<<20)
 	_, err := drWrite{"state", string(body)}.send(t.Context(), a.AWS())
 	require.NoError(t, err)
@@ -190,7 +190,7 @@ func TestStandbyDataIsReplacedByADeepResync(t *testing.T) {
 //ci:part standby
 func TestStandbyOfAllBuckets(t *testing.T) {
 	t.Parallel()
-	a, b := startDRSite(t, false), startDRSite(t, false)
+	a, b := startDRSite(t, ""), startDRSite(t, "")
 	require.Contains(t, a.replicate(8, "switch --all"), "nothing was done")
 	a.replicate(2, "switch photos --all")
 	a.create("photos")

@@ -26,16 +26,18 @@ type drSite struct {
 	t *testing.T
 }
 
-func startDRSite(t *testing.T, release bool) drSite {
-	return drSite{harness.Start(t, harness.Options{Release: release, Args: []string{"--reach.allow", "127.0.0.0/8"}}), t}
+// startDRSite starts the release with the given commit, or the binary under test if that is empty.
+func startDRSite(t *testing.T, release string) drSite {
+	o := harness.Options{Release: release != "", ReleaseCommit: release, Args: []string{"--reach.allow", "127.0.0.0/8"}}
+	return drSite{harness.Start(t, o), t}
 }
 
 var drKeys = []string{"--remote-access-key", harness.RootUser, "--remote-secret-key", harness.RootPassword}
 
-// startDRPair starts a primary site a and a standby site b for the bucket photos. The arguments
-// select whether each site runs the last release instead of the binary under test.
-func startDRPair(t *testing.T, primaryRelease, standbyRelease bool) (a, b drSite) {
-	a, b = startDRSite(t, primaryRelease), startDRSite(t, standbyRelease)
+// startDRPair starts a primary site a and a standby site b for the bucket photos. The standby runs
+// the binary under test.
+func startDRPair(t *testing.T, primaryRelease string) (a, b drSite) {
+	a, b = startDRSite(t, primaryRelease), startDRSite(t, "")
 	a.create("photos")
 	b.replicate(0, "standby photos "+a.S3, drKeys...)
 	a.replicate(0, "primary photos --enable-versioning "+b.S3, drKeys...)
@@ -123,7 +125,7 @@ func (s drSite) requireEqual(standby drSite) {
 // loses no acknowledged write (I34).
 func TestStandbyIsRolledBack(t *testing.T) {
 	t.Parallel()
-	a, b := startDRPair(t, false, false)
+	a, b := startDRPair(t, "")
 	acked := a.write("before", 3)
 	a.wait()
 	putBack := b.archive()
@@ -151,7 +153,7 @@ func TestStandbyOfARolledBackPrimary(t *testing.T) {
 	for _, keepRestored := range []bool{false, true} {
 		t.Run(fmt.Sprint("keep the restored state: ", keepRestored), func(t *testing.T) {
 			t.Parallel()
-			a, b := startDRPair(t, false, false)
+			a, b := startDRPair(t, "")
 			common := a.write("common", 2)
 			a.wait()
 			putBack := a.archive()

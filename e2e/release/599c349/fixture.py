@@ -102,7 +102,8 @@ def state(s, m):
         "storage stat packed frames", "storage stat packed multipart", "diff history first second", "replicate ls"]}
     return out
 
-def make(binary, out):
+def make(binary, out, fill=fill, state=state, more=lambda binary, out: {}):
+    """The fixtures of later releases pass their own steps. more returns additions to the manifest."""
     os.makedirs(out)
     at = lambda name: os.path.join(out, name)
     open(at("settings.yaml"), "w").write(settings())
@@ -125,6 +126,7 @@ def make(binary, out):
             s.cli("backup", at("disks.backup"))
         m[name]["staged"] = status(s)["counts"]["staged_objects"]
         stop(servers, signal.SIGKILL if name == "killed" else signal.SIGTERM)
+    m |= more(binary, out)
     origin.stop()
     for n in os.listdir(out):
         if n.endswith(".log"):
@@ -178,7 +180,7 @@ def write_on(name, s):
     s.cli("undo", "restore", "history", "--to", "first", "--yes")
     same(f"{name}: restored snapshot", True, s.root.call("GET", "history", "coded").body == body("coded", 200_000))
 
-def verify(binary, data):
+def verify(binary, data, state=state, level=14, more=lambda binary, work, manifest: None):
     work = tempfile.mkdtemp(prefix="minikv-fixture-")
     at = lambda *name: os.path.join(work, *name)
     def run(*args):
@@ -210,9 +212,10 @@ def verify(binary, data):
             stop(servers)
             servers = start(binary, work, name)
             base.after_restart(name, servers[0], m[of], written)
-            same(name + ": format level", 14, status(servers[0])["level"])
+            same(name + ": format level", level, status(servers[0])["level"])
             stop(servers)
             run("volume", "verify", os.path.join(servers[0].name, "volume-1"))
+        more(binary, work, m)
     finally:
         for s in base.running:
             s.stop(signal.SIGKILL)
