@@ -147,7 +147,7 @@ generated: ## check that proto/metapb, the MD5 assembly and the generated pages 
 bench: binary bin/minikv-599c349 ## benchmark clusters and single processes against a release and other servers (about 10 minutes); see docs/benchmarks.md
 	$(GO) run ./e2e/bench $(BENCHFLAGS)
 
-bin/minikv-2790657 bin/minikv-599c349: bin/minikv-%:
+bin/minikv-2790657 bin/minikv-599c349 bin/minikv-e603bd8: bin/minikv-%:
 	rm -rf $@.src && mkdir -p $@.src && git archive $* | tar -xC $@.src
 	cd $@.src && $(GO) build -trimpath -ldflags '-s -w -X minikv/internal/buildinfo.Version=$*' -o ../$(@F) ./cmd/minikv
 	rm -rf $@.src
