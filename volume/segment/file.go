@@ -2,13 +2,13 @@
 // verified reads and crash recovery. File is the main type, and Header describes the start of the
 // file. Start reading at Create in file.go, then see ReadAt in read.go and FindEnd in scan.go.
 //
-// A segment is created under a temporary name. Its header is written, its space is reserved, and
+// A segment is created under a temporary name. Its header is written, space is reserved, and
 // the file is synced before it is renamed. Therefore:
 //
 //  1. A file with the name of a segment has a durable header. An invalid header is damage, and
 //     never the result of a crash.
-//  2. An append does not run out of space. Where the file was filled with zeros in advance (Create,
-//     ZeroAhead), a sync writes only data and no file system metadata.
+//  2. An append below Reserved does not run out of space. Where the file was filled with zeros in
+//     advance (Create, ZeroAhead), a sync writes only data and no file system metadata.
 //
 // A seal record in another segment states where a segment ends. Until there is one, FindEnd applies
 // the torn-tail rule:
@@ -53,7 +53,8 @@ type File struct {
 	// closed.
 	refs      atomic.Int64
 	view      atomic.Pointer[view]
-	viewTried atomic.Bool // set by the first attempt to map the file into memory
+	reserved  atomic.Int64 // see Reserved
+	viewTried atomic.Bool  // set by the first attempt to map the file into memory
 
 	// Only the appending goroutine writes the following fields.
 	pos    int64 // offset of the next append
@@ -73,10 +74,16 @@ var ErrEnough = errors.New("no more zeros")
 // nil, is called periodically while the zeros are written. If it returns ErrEnough, only the
 // filling ends; any other error makes Create fail.
 func Create(fs vfs.FS, dir string, h Header, fill int64, stop func() error) (*File, error) {
+	return CreateReserved(fs, dir, h, h.Capacity, fill, stop)
+}
+
+// CreateReserved is like Create, but reserves the space only up to the offset reserve, which must
+// not be below fill. See File.Reserve.
+func CreateReserved(fs vfs.FS, dir string, h Header, reserve, fill int64, stop func() error) (*File, error) {
 	const op = "segment.Create"
 	path := fs.PathJoin(dir, Name(h.Number, h.Kind))
 	tmp := path + ".tmp"
-	f, err := create(fs, tmp, h, fill, stop)
+	f, err := create(fs, tmp, h, reserve, fill, stop)
 	if err == nil {
 		if err = fs.Rename(tmp, path); err == nil {
 			if err = vfs.SyncDir(fs, dir); err != nil {
@@ -102,7 +109,7 @@ func kindOf(err error) errs.Kind {
 	return errs.Unavailable
 }
 
-func create(fs vfs.FS, path string, h Header, fill int64, stop func() error) (*File, error) {
+func create(fs vfs.FS, path string, h Header, reserve, fill int64, stop func() error) (*File, error) {
 	if err := fs.Remove(path); err != nil && !vfs.IsNotExist(err) {
 		return nil, err
 	}
@@ -116,7 +123,8 @@ func create(fs vfs.FS, path string, h Header, fill int64, stop func() error) (*F
 	f.r, f.w = w, w
 	b := make([]byte, HeaderLen)
 	h.encode(b)
-	if err = vfs.Preallocate(w, h.Capacity); err == nil {
+	f.reserved.Store(reserve)
+	if err = vfs.Preallocate(w, reserve); err == nil {
 		if _, err = w.WriteAt(b, 0); err == nil && fill > HeaderLen {
 			err = f.fill(fs, min(fill, h.Capacity), stop)
 		}
@@ -209,7 +217,13 @@ func Open(fs vfs.FS, dir, name string) (*File, error) {
 		r.Close()
 		return nil, err
 	}
+	info, err := r.Stat()
+	if err != nil {
+		r.Close()
+		return nil, errs.WrapKind(op, errs.Unavailable, err)
+	}
 	f := &File{Header: h, path: path, r: r, pos: HeaderLen}
+	f.reserved.Store(info.Size())
 	f.refs.Store(1)
 	f.synced.Store(HeaderLen)
 	return f, nil
@@ -320,6 +334,9 @@ func (f *File) AppendPadded(pad int, bufs ...[]byte) (err error) {
 		return errs.WrapKind("segment.Append", kindOf(err), err)
 	}
 	f.pos += int64(n - pad)
+	if f.pos > f.Reserved() {
+		f.reserved.Store(f.pos)
+	}
 	return nil
 }
 
@@ -355,7 +372,7 @@ func (f *File) ZeroAhead(group int) error {
 	if f.pos <= f.zeroed || group > aheadGroupMax {
 		return nil
 	}
-	end := min(f.pos+int64(min(max(aheadGroups*group, aheadMin), aheadMax)), f.Capacity)
+	end := min(f.pos+int64(min(max(aheadGroups*group, aheadMin), aheadMax)), f.Reserved())
 	if err := vfs.WriteZeros(f.w, f.pos, end); err != nil {
 		return errs.WrapKind("segment.ZeroAhead", kindOf(err), err)
 	}

@@ -41,7 +41,8 @@ type Tail struct {
 // below it must be known to be durable. visit, if not nil, is called as in Scan for every record
 // that parses, including those that turn out to be in the torn tail.
 func (f *File) FindEnd(from int64, visit Visit) (Tail, error) {
-	w := &window{f: f, end: f.Capacity}
+	// The file may end within its last record, whose header still counts.
+	w := &window{f: f, end: min(f.Capacity, f.Reserved()+int64(f.Layout().Size(record.DataMax)))}
 	t := Tail{Durable: from, End: from}
 	type span struct{ from, to int64 }
 	var last []span // the records that end above t.Durable
@@ -242,12 +243,13 @@ func (w *window) record(off int64) (h record.Header, data []byte, ok bool, err e
 // if there is none.
 func (w *window) next(off int64) int64 {
 	align := int64(w.f.Kind.Align())
-	for off+record.HeaderLen <= w.end {
-		b := w.at(off, int(min(stepMax, w.end-off)))
+	end := min(w.end, w.f.Reserved())
+	for off+record.HeaderLen <= end {
+		b := w.at(off, int(min(stepMax, end-off)))
 		if i := w.search(b, off, align); i >= 0 {
 			return off + i
 		}
-		if int64(len(b)) >= w.end-off {
+		if int64(len(b)) >= end-off {
 			break
 		}
 		off += (int64(len(b))-record.HeaderLen)/align*align + align

@@ -23,17 +23,23 @@ var sumsPool = sync.Pool{New: func() any {
 //
 // Prepare is idempotent: repeating it with the same bytes stores them once. It returns
 // errs.Conflict if the ID exists with other bytes, errs.Aborted if the blob was aborted or deleted,
-// errs.StaleEpoch if its epoch is below the horizon, errs.StorageFull if the disk is full, and
-// errs.EntityTooLarge if the blob exceeds Options.BlobMax. After any other error, including a
-// canceled context, the blob may or may not be stored.
+// errs.StaleEpoch if its epoch is below the horizon, errs.StorageFull if the disk is full,
+// errs.SlowDown if space is freed too slowly, and errs.EntityTooLarge if the blob exceeds
+// Options.BlobMax. After any other error, including a canceled context, the blob may or may not be
+// stored.
 func (st *Store) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
+	size := int64(totalLen(data))
+	if err := st.awaitRoom(ctx, size); err != nil {
+		return false, errs.Wrap("store.Prepare", err)
+	}
+	defer st.admission.running.Add(-size)
 	sums := sumsPool.Get().(*[]uint32)
 	defer sumsPool.Put(sums)
 	it, durable, err := st.admit(ctx, id, ep, data, sums)
 	if it.h.Type != record.Blob {
 		return durable, err
 	}
-	if durable, err = st.logFor(int(it.h.Length)).put(ctx, it); err != nil {
+	if durable, err = st.logForNew(int(it.h.Length)).put(ctx, it); err != nil {
 		return false, errs.Wrap("store.Prepare", err)
 	}
 	st.counters.prepares.Add(1)
@@ -45,10 +51,7 @@ func (st *Store) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs
 // prepare. sums is a buffer for the block checksums.
 func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte, sums *[]uint32) (it item, durable bool, err error) {
 	const op = "store.Prepare"
-	length := 0
-	for _, d := range data {
-		length += len(d)
-	}
+	length := totalLen(data)
 	if length > st.o.BlobMax {
 		return it, false, errs.E(op, errs.EntityTooLarge, "a blob has at most %d bytes, not %d", st.o.BlobMax, length)
 	}
@@ -80,7 +83,7 @@ func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, 
 	}
 	if st.full.Load() && (st.exhausted.Load() || ctx.Value(intoReserve{}) == nil) {
 		st.inFlight.finish(id)
-		return it, false, errs.E(op, errs.StorageFull, "the disk of this volume is full")
+		return it, false, st.fullError()
 	}
 	n := st.prepareWaitLevel()
 	if known {
@@ -92,6 +95,13 @@ func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, 
 		h:    record.Header{Type: record.Blob, ID: id, Epochs: ep, Length: uint32(length)},
 		sums: *sums, data: data, wait: n, isNew: !known,
 	}, false, nil
+}
+
+func totalLen(data [][]byte) (length int) {
+	for _, d := range data {
+		length += len(d)
+	}
+	return length
 }
 
 func (st *Store) logFor(length int) *log {
@@ -269,6 +279,7 @@ func (st *Store) Delete(ctx context.Context, ids ...object.BlobID) error {
 			return errs.Wrap(op, err)
 		}
 		st.counters.deletes.Add(int64(len(some)))
+		st.janitor.wakeUp()
 	}
 	return nil
 }
@@ -303,6 +314,9 @@ func (st *Store) readAt(ctx context.Context, id object.BlobID, dst []byte, off i
 	st.meter.end(&st.meter.Reads, n)
 	s.Release()
 	st.counters.reads.Add(1)
+	if err != nil && st.mayBeHole(id) { // the blob was deleted during the read
+		return 0, st.missingError(op, id, nil)
+	}
 	if err != nil {
 		st.counters.readErrors.Add(1)
 		if errs.Is(err, errs.Corrupt) {

@@ -81,16 +81,6 @@ func (l *log) syncAll() error {
 	return nil
 }
 
-// sealIfDamaged continues the log in a new segment if the active one is damaged, because compaction
-// empties only sealed segments. The caller must hold janitor.tidyMu.
-func (l *log) sealIfDamaged() error {
-	s := l.damagedActive()
-	if s == nil {
-		return nil
-	}
-	return errs.Wrap("sealing a damaged segment", l.sealEarly(s))
-}
-
 // sealEarly continues the log in a new segment if s is the active one. The caller must hold
 // janitor.tidyMu.
 func (l *log) sealEarly(s *seg) error {
@@ -107,18 +97,6 @@ func (l *log) sealEarly(s *seg) error {
 	}
 	wake(l.st.janitor.wakeCompactor)
 	return l.syncAll()
-}
-
-// damagedActive returns the unsealed segment of this log if it is damaged, and nil otherwise.
-func (l *log) damagedActive() *seg {
-	l.st.mu.Lock()
-	defer l.st.mu.Unlock()
-	for _, s := range *l.st.segments.Load() {
-		if s.damaged && s.end == 0 && s.Kind == l.kind {
-			return s
-		}
-	}
-	return nil
 }
 
 var errNotSealed = errs.E("store", errs.Unavailable, "a failed segment is not sealed yet")
@@ -383,6 +361,7 @@ func (st *Store) resume(c *checkpointHeader, files []*segment.File) error {
 		}
 		if e.role == roleActive {
 			l.active = (*st.segments.Load())[uint32(f.Number)]
+			l.active.dropped.Store(f.Pos() - segment.HeaderLen - l.active.bytes.Load())
 			l.capacity.Store(f.Capacity)
 			continue
 		}

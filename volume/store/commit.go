@@ -17,6 +17,7 @@ func (l *log) commit(g *batch) (durable bool, err error) {
 	g.trace.start = g.trace.now()
 	durable, err = l.write(g)
 	g.endTrace(durable, err)
+	l.health.record(err)
 	if err == nil {
 		l.applyGroup(g, durable)
 	}
@@ -37,16 +38,20 @@ func (l *log) commit(g *batch) (durable bool, err error) {
 func (l *log) write(g *batch) (durable bool, err error) {
 	l.st.meter.begin(&l.st.meter.Writes)
 	defer l.st.meter.end(&l.st.meter.Writes, g.used)
-	if l.active == nil || l.active.Room() < int64(g.used)+markSpace {
-		if err := l.rotate(int64(g.used)); err != nil {
-			return false, err
-		}
+	allocated, err := l.makeRoom(int64(g.used))
+	if err != nil {
+		return false, err
+	}
+	if allocated {
+		defer l.st.checkSpace() // the janitor reports a failure
 	}
 	a := l.active
 	g.finish(a.Seed, a.Pos(), a.Synced(), l.st.nextSequence)
 	pad := a.Padding(g.used)
 	err = a.AppendPadded(pad, g.buffers(l.layout, pad)...)
-	if err == nil && l.kind == segment.Small && l.st.o.Fsync == Always && !l.st.o.noFill {
+	// The larger blobs that a crowded volume packs into small segments are not written twice.
+	packs := g.used >= l.st.o.LargeBlob/2 && l.st.lastDisk().crowded()
+	if err == nil && l.writesZeros() && !packs {
 		err = a.ZeroAhead(g.used)
 	}
 	if err != nil {
@@ -123,6 +128,9 @@ func (l *log) applyGroup(g *batch, durable bool) {
 	l.applyNew(g)
 	for i := range g.entries {
 		e := &g.entries[i]
+		if e.h.Type != record.Blob {
+			l.active.control.Add(int64(l.layout.Size(int(e.h.Length))))
+		}
 		switch e.h.Type {
 		case record.Blob:
 			if !e.indexed {
@@ -135,7 +143,9 @@ func (l *log) applyGroup(g *batch, durable bool) {
 			data := e.at + l.layout.DataOff(int(e.h.Length))
 			ids, _ := record.ParseIDs(g.buf[data : data+int(e.h.Length)])
 			for _, id := range ids {
-				l.st.raiseState(id, index.Deleted)
+				if was := l.st.raiseState(id, index.Deleted); was.State() != 0 && was.State() < index.Deleted {
+					l.st.queueHole(&was)
+				}
 			}
 		}
 	}
@@ -193,9 +203,8 @@ func (l *log) fail(cause error) error {
 	end := a.Synced()
 	l.st.counters.failures.Add(1)
 	l.st.o.Logf("segment %s: %v; sealed at %d", segment.Name(a.Number, a.Kind), cause, end)
-	if errs.Is(cause, errs.StorageFull) && l.st.o.Ballast > 0 { // the file system had not reserved the segment's space
-		l.st.janitor.dropBallast()
-		l.st.janitor.wakeUp()
+	if errs.Is(cause, errs.StorageFull) && l.st.o.Ballast >= 0 { // the file system had not reserved the segment's space
+		l.st.dropBallast()
 	}
 	for _, id := range l.unsynced {
 		l.st.forget(id, a, end)
@@ -227,11 +236,9 @@ func (l *log) rotate(group int64) error {
 		return err
 	}
 	if a := l.active; a != nil {
-		if a.Synced() < a.Pos() {
-			if err := l.syncActive(); err != nil {
-				l.putSpare(f)
-				return err
-			}
+		if err := l.finishActive(); err != nil {
+			l.putSpare(f)
+			return err
 		}
 		l.seal(a.Pos(), record.Full)
 	}
@@ -241,6 +248,19 @@ func (l *log) rotate(group int64) error {
 		if err := l.active.Append(l.sealRecord()); err != nil {
 			return l.fail(err)
 		}
+	}
+	return nil
+}
+
+// finishActive makes the active segment durable before it is sealed. A mark record lets its last
+// group get holes too; see rule 3 in holes.go.
+func (l *log) finishActive() error {
+	unsynced := l.active.Synced() < l.active.Pos()
+	switch {
+	case (unsynced || l.needsMark) && l.st.punchesIn(l.active):
+		return l.certify(0)
+	case unsynced:
+		return l.syncActive()
 	}
 	return nil
 }
@@ -266,20 +286,19 @@ func (l *log) controlRecord(t record.Type, flags record.Flags, data []byte) []by
 // certify syncs the active segment, then appends and syncs a mark record that proves that all
 // earlier records are durable. If the mark does not fit or a write fails, the seal record in the
 // next segment serves that purpose.
-func (l *log) certify(flags record.Flags) {
+func (l *log) certify(flags record.Flags) error {
 	a := l.active
 	if a.Synced() < a.Pos() {
-		if l.syncActive() != nil {
-			return
+		if err := l.syncActive(); err != nil {
+			return err
 		}
 	}
 	l.needsMark = false
 	if a.Room() < int64(l.layout.Size(0)) {
-		return
+		return nil
 	}
 	if err := a.Append(l.controlRecord(record.Mark, flags, nil)); err != nil {
-		l.fail(err)
-		return
+		return l.fail(err)
 	}
-	l.syncActive()
+	return l.syncActive()
 }

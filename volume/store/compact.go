@@ -3,7 +3,6 @@ package store
 import (
 	"cmp"
 	"context"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +34,14 @@ type compaction struct {
 	began       atomic.Int64  // start time in Unix nanoseconds
 }
 
+// copiesInFlight returns the bytes that the running compaction has written, and has yet to free.
+func (c *compaction) copiesInFlight() int64 {
+	if c.segment.Load() == 0 {
+		return 0
+	}
+	return c.done.Load()
+}
+
 // CompactStats describes the running compaction and the remaining work.
 type CompactStats struct {
 	Running   bool
@@ -60,8 +67,8 @@ func (st *Store) CompactStats() CompactStats {
 		if x.end == 0 {
 			continue
 		}
-		s.Dead += max(0, x.end-segment.HeaderLen-x.bytes.Load())
-		if st.o.CompactDead > 0 && x.needsCompaction(st.o.CompactDead) {
+		s.Dead += max(0, x.end-segment.HeaderLen-x.holeBytes-x.bytes.Load())
+		if st.o.CompactDead > 0 && st.needsCompaction(x, st.o.CompactDead) {
 			s.Candidate++
 		}
 	}
@@ -80,7 +87,8 @@ type CompactProgress struct {
 type CompactReport struct {
 	Segments int   // number of segments compacted
 	Copied   int64 // bytes of blob data copied
-	Returned int64 // size in bytes of the segment files removed during the call
+	Returned int64 // bytes returned to the file system during the call
+	Freed    int64 // Returned, less the space that the copies take
 }
 
 // CompactNow compacts every segment whose fraction of dead bytes is at least dead (from 0 to 1),
@@ -104,13 +112,27 @@ func (st *Store) CompactNow(ctx context.Context, dead float64, progress func(Com
 		st: st, dead: max(dead, 1e-9), upTo: st.lastNumber.Load(), progress: progress,
 		begin: time.Now(), copied: st.counters.copied.Load(), returned: st.counters.returned.Load(),
 	}
+	if err := st.sealForCompaction(r.dead); err != nil {
+		return CompactReport{}, errs.Wrap(op, err)
+	}
 	err = r.run(inner)
 	if cause := context.Cause(inner); err != nil && cause != nil {
 		err = cause
 	}
 	r.report.Copied = st.counters.copied.Load() - r.copied
 	r.report.Returned = st.counters.returned.Load() - r.returned
+	r.report.Freed = max(0, r.report.Returned-max(r.done, r.report.Copied))
 	return r.report, errs.Wrap(op, err)
+}
+
+// sealForCompaction seals the active segments that have at least the given dead fraction.
+func (st *Store) sealForCompaction(dead float64) error {
+	st.janitor.tidyMu.Lock()
+	defer st.janitor.tidyMu.Unlock()
+	return st.sealActive(func(s *seg) bool {
+		garbage := s.activeGarbage()
+		return garbage >= stepMin && float64(garbage) >= dead*float64(garbage+s.bytes.Load())
+	})
 }
 
 // compactRun is the state of one call of CompactNow or Erase.
@@ -165,7 +187,7 @@ func (st *Store) bytesToCopy(dead float64, upTo uint64) int64 {
 	defer st.mu.Unlock()
 	n := int64(0)
 	for _, s := range *st.segments.Load() {
-		if s.compacting || (s.Number <= upTo && s.needsCompaction(dead)) {
+		if s.compacting || (s.Number <= upTo && st.needsCompaction(s, dead)) {
 			n += s.bytes.Load()
 		}
 	}
@@ -209,7 +231,8 @@ func (st *Store) compactOne(ctx context.Context, deadMin float64) (bool, error) 
 // Segments from which nothing can be copied are skipped.
 func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, step func(s *seg, n int)) (bool, error) {
 	for {
-		s, tooLarge := st.pickForCompaction(deadMin, upTo, st.roomForCopies())
+		_ = st.checkSpace() // the last measurement will do, and tidy reports the failure
+		s, tooLarge := st.pickForCompaction(deadMin, upTo, st.lastDisk().roomForCopies())
 		if s == nil && tooLarge {
 			return false, errs.E("store.Compact", errs.StorageFull, "the live data in the segments does not fit into half of the free space")
 		}
@@ -222,37 +245,21 @@ func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, 
 	}
 }
 
-// lowSpaceDeadRatio is the dead fraction at which background compaction starts on a full or nearly
-// full disk, where extra copying is better than refusing writes.
-const lowSpaceDeadRatio = 0.1
-
-// compactionThreshold returns the dead fraction at which a segment is compacted in the background.
-func (st *Store) compactionThreshold() float64 {
-	if st.lowSpace.Load() {
-		return min(st.o.CompactDead, lowSpaceDeadRatio)
-	}
-	return st.o.CompactDead
-}
-
 // roomForCopies returns the number of bytes that a compaction may use before it frees its segment.
 // That is normally half of the free space, because deletes and the metadata on the same disk need
 // the rest. If the reserve is so small that half of it may not hold a segment, compaction may use
-// all but two short segments.
-func (st *Store) roomForCopies() int64 {
-	u, err := st.o.FS.GetDiskUsage(st.dir)
-	if err != nil {
-		return math.MaxInt64
+// all but 2 MiB.
+func (d *diskState) roomForCopies() int64 {
+	if d.Reserve > 0 && d.Reserve < 4*smallDiskSegment {
+		return max(d.Free/2, min(d.Free-2*mib, smallDiskSegment))
 	}
-	free := int64(min(u.AvailBytes, math.MaxInt64))
-	if reserve := int64(st.o.reserve(u.TotalBytes)); reserve > 0 && reserve < 4*smallDiskSegment {
-		return max(free/2, min(free-2*shortSegment, smallDiskSegment))
-	}
-	return free / 2
+	return d.Free / 2
 }
 
 // compact compacts a segment that pickForCompaction returned. It reports whether it removed the
 // segment or reduced its live blobs.
 func (st *Store) compact(ctx context.Context, s *seg, step func(s *seg, n int)) (bool, error) {
+	defer st.compaction.segment.Store(0)
 	before := s.blobs.Load()
 	err := st.copyLiveBlobs(ctx, s, step)
 	if err == nil && s.blobs.Load() > 0 {
@@ -303,13 +310,12 @@ func (st *Store) removeCompacted(ctx context.Context, s *seg) (bool, error) {
 // needsCompaction reports whether s is sealed, has live blobs, and is damaged, marked for erasure,
 // or dead to at least the fraction dead. A segment whose remaining blobs an earlier compaction
 // could not copy does not qualify. The caller must hold Store.mu.
-func (s *seg) needsCompaction(dead float64) bool {
-	blobs, size := s.blobs.Load(), s.end-segment.HeaderLen
-	return s.end > 0 && !s.compacting && blobs > 0 && size > 0 && s.leftByCompaction != blobs && (s.damaged || s.erase || s.deadShare() >= dead)
-}
-
-func (s *seg) deadShare() float64 {
-	return 1 - float64(s.bytes.Load())/float64(s.end-segment.HeaderLen)
+func (st *Store) needsCompaction(s *seg, dead float64) bool {
+	blobs := s.blobs.Load()
+	if s.end <= segment.HeaderLen || s.compacting || blobs <= 0 || s.leftByCompaction == blobs {
+		return false
+	}
+	return s.damaged || s.erase || st.gain(s) >= dead
 }
 
 // pickForCompaction returns the candidate segment with the largest dead fraction whose live records
@@ -320,10 +326,10 @@ func (st *Store) pickForCompaction(deadMin float64, upTo uint64, room int64) (be
 	defer st.mu.Unlock()
 	for _, s := range *st.segments.Load() {
 		switch {
-		case s.Number > upTo || !s.needsCompaction(deadMin):
+		case s.Number > upTo || !st.needsCompaction(s, deadMin):
 		case s.bytes.Load() > room:
 			tooLarge = true
-		case best == nil || s.deadShare() > best.deadShare():
+		case best == nil || st.gain(s) > st.gain(best):
 			best = s
 		}
 	}
@@ -348,7 +354,6 @@ func (st *Store) endCompaction(s *seg, leave bool) {
 	if leave {
 		s.leftByCompaction = s.blobs.Load()
 	}
-	st.compaction.segment.Store(0)
 }
 
 // copyLiveBlobs copies the live blobs of s to the active segments. If it returns nil, the copies
@@ -389,6 +394,9 @@ func (st *Store) copyLiveBlobs(ctx context.Context, s *seg, step func(s *seg, n 
 		did := int64(copied)
 		if err := flush(); err != nil {
 			return err
+		}
+		if st.lastDisk().low() { // writes depend on this compaction
+			p.Set(0)
 		}
 		return p.Wait(ctx, did, nil)
 	})
@@ -431,7 +439,7 @@ func (st *Store) copyBlob(ctx context.Context, s *seg, off int64, h record.Heade
 	}
 	parts := [][]byte{data}
 	n := record.Header{Type: record.Blob, Flags: h.Flags, ID: h.ID, Epochs: h.Epochs, Length: h.Length}
-	to := st.logFor(len(data))
+	to := st.logForNew(len(data))
 	if s.Kind == segment.Small { // it may be from a higher LargeBlob, and the copy must not need more space
 		to = st.small
 	}

@@ -66,6 +66,3 @@ func (st *Store) Load() Load {
 	defer st.meter.mu.Unlock()
 	return st.meter.Load
 }
-
-// Reserve returns the free space below which prepares are refused, on a file system of total bytes.
-func (st *Store) Reserve(total uint64) uint64 { return st.o.reserve(total) }

@@ -133,8 +133,8 @@ func (st *Store) hasDeadBytes(ctx context.Context, s *seg) (dead bool, err error
 	if dead = dead || len(gaps) > 0; dead || err != nil || !sealed {
 		return dead, err
 	}
-	for at := end; at < s.Capacity && !dead && ctx.Err() == nil; at += mib {
-		dead = slices.ContainsFunc(s.Raw(at, int(min(s.Capacity-at, mib))), func(b byte) bool { return b != 0 })
+	for at := end; at < s.Reserved() && !dead && ctx.Err() == nil; at += mib {
+		dead = slices.ContainsFunc(s.Raw(at, int(min(s.Reserved()-at, mib))), func(b byte) bool { return b != 0 })
 	}
 	return dead, ctx.Err()
 }

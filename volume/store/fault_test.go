@@ -247,7 +247,7 @@ func TestDeletesWorkWithNoFreeSpace(t *testing.T) {
 			t.Fatalf("record %d: %v", i, err)
 		}
 	}
-	if u, _ := mem.GetDiskUsage("/"); st.janitor.hasBallast || u.AvailBytes > 512<<10 {
+	if u, _ := mem.GetDiskUsage("/"); st.disk.ballast.Size() > 0 || u.AvailBytes > 512<<10 {
 		t.Fatalf("the ballast was not needed: %+v", u)
 	}
 	must(t, st.Close())

@@ -25,6 +25,7 @@ func TestCompactionBelowTheReserve(t *testing.T) {
 			fs := vfs.NewInject(mem, vfs.Hooks{})
 			o := tinyOptions(fs)
 			o.Reserve, o.Ballast, o.CompactDead = 1<<20, 512<<10, -1
+			o.Holes = nil
 			st, err := Open("/v", o)
 			must(t, err)
 			n := fillUp(t, st, length)

@@ -40,9 +40,7 @@ type janitor struct {
 	indexNext time.Time // earliest time to retry a failed automatic checkpoint
 
 	unlinkedNext time.Time // when findUnlinked next lists the directory; guarded by tidyMu
-
-	ballastMu  sync.Mutex // guards the ballast file and hasBallast
-	hasBallast bool       // the ballast file exists
+	probedHoles  bool      // probeHoles has run; guarded by tidyMu
 }
 
 // indexPause is the delay after a failed automatic checkpoint, because each attempt may write the
@@ -81,32 +79,60 @@ func (j *janitor) start() {
 			}
 		})
 	}
-	j.runPeriodically("tidying", j.wake, j.st.tidy)
-	j.runPeriodically("rebuilding the index", j.wakeRebuilder, j.st.rebuildIndex)
+	ticks := []chan struct{}{
+		j.runPeriodically("tidying", j.wake, j.st.tidy),
+		j.runPeriodically("rebuilding the index", j.wakeRebuilder, j.st.rebuildIndex),
+	}
 	if j.st.o.CompactDead > 0 {
-		j.runPeriodically("compaction", j.wakeCompactor, func(ctx context.Context) error {
-			some, err := j.st.compactOne(ctx, j.st.compactionThreshold())
-			if some {
-				wake(j.wakeCompactor)
-			}
-			return err
-		})
+		ticks = append(ticks, j.runPeriodically("compaction", j.wakeCompactor, j.st.reclaimStep))
+	}
+	j.done.Go(func() { j.tick(ticks) })
+}
+
+// tick wakes all tasks in each interval of Options.Tidy, until the volume is closed.
+func (j *janitor) tick(tasks []chan struct{}) {
+	t := pace.NewTicker(j.st.o.Tidy)
+	defer t.Stop()
+	for {
+		select {
+		case <-j.ctx.Done():
+			return
+		case <-t.C:
+		}
+		for _, task := range tasks {
+			wake(task)
+		}
 	}
 }
 
-// runPeriodically starts a goroutine that calls do on every tick and whenever woken receives a
-// value, until the volume is closed. After a failure it waits for the next tick, because the
-// failure itself may wake the task.
-func (j *janitor) runPeriodically(name string, woken <-chan struct{}, do func(context.Context) error) {
+// reclaimStep frees the garbage of one segment, by holes if possible, and otherwise by compaction.
+func (st *Store) reclaimStep(ctx context.Context) error {
+	threshold := st.compactionThreshold()
+	some, err := st.searchHoles(ctx, min(threshold, lowSpaceDeadRatio))
+	if !some && err == nil {
+		some, err = st.compactOne(ctx, threshold)
+	}
+	if !some && err == nil && st.full.Load() { // a file system that compresses makes garbage look like holes
+		some, err = st.searchHoles(ctx, 0)
+	}
+	if some {
+		wake(st.janitor.wakeCompactor)
+	}
+	return err
+}
+
+// runPeriodically starts a goroutine that calls do whenever tick or woken receives a value, until
+// the volume is closed. After a failure it waits for the next tick, because the failure itself may
+// wake the task.
+func (j *janitor) runPeriodically(name string, woken <-chan struct{}, do func(context.Context) error) (tick chan struct{}) {
+	tick = make(chan struct{}, 1)
 	j.done.Go(func() {
-		t := time.NewTicker(j.st.o.Tidy)
-		defer t.Stop()
 		lastLogged, wakeups := "", woken
 		for {
 			select {
 			case <-j.ctx.Done():
 				return
-			case <-t.C:
+			case <-tick:
 			case <-wakeups:
 			}
 			err := do(j.ctx)
@@ -124,6 +150,7 @@ func (j *janitor) runPeriodically(name string, woken <-chan struct{}, do func(co
 			}
 		}
 	})
+	return tick
 }
 
 // beginTask registers a long-running call. The returned context is canceled when the volume is
@@ -194,23 +221,18 @@ func (st *Store) tidy(ctx context.Context) error {
 	if j.closed {
 		return errClosed
 	}
-	failed := j.checkSpace() // keep the first error, but still run the remaining steps
+	failed := st.checkSpace() // keep the first error, but still run the remaining steps
+	st.probeHoles()
 	st.findUnlinked(false)
-	failed = cmp.Or(failed, st.small.sealIfDamaged(), st.large.sealIfDamaged())
-	for _, s := range *st.segments.Load() {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		s.Cool()
-		removed, err := st.removeIfDead(ctx, s)
-		// Check the free space after each removal, because many more segments may follow, and each is
-		// read before it is removed.
-		if removed {
-			err = j.checkSpace()
-		}
-		if err != nil && failed == nil {
-			failed = errs.Wrap("store.Tidy", err)
-		}
+	st.retryFailingLogs(ctx)
+	// Only sealed segments are compacted and get holes.
+	failed = cmp.Or(failed, st.sealActive(func(s *seg) bool { return s.damaged || st.worthSealing(s) }))
+	failed = cmp.Or(failed, st.freeGarbage(ctx))
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if st.lastDisk().low() {
+		wake(j.wakeCompactor)
 	}
 	if st.checkpointIsDue() && !time.Now().Before(j.indexNext) {
 		err := st.checkpoint()
@@ -219,5 +241,36 @@ func (st *Store) tidy(ctx context.Context) error {
 		}
 		failed = cmp.Or(failed, err)
 	}
-	return cmp.Or(failed, j.checkSpace())
+	return cmp.Or(failed, st.checkSpace())
+}
+
+// trimsPerRound keeps the many untrimmed segments of an upgraded volume from delaying other work.
+const trimsPerRound = 16
+
+// freeGarbage frees the space that needs no compaction: dead segments, unused ends and queued
+// holes. It goes on after an error, and returns the first. The caller must hold janitor.tidyMu.
+func (st *Store) freeGarbage(ctx context.Context) (failed error) {
+	trims := 0
+	for _, s := range *st.segments.Load() {
+		if ctx.Err() != nil {
+			break
+		}
+		s.Cool()
+		removed, err := st.removeIfDead(ctx, s)
+		failed = cmp.Or(failed, err)
+		if removed {
+			// Many more segments may follow, and each is read before it is removed.
+			failed = cmp.Or(failed, st.checkSpace())
+			continue
+		}
+		if trims < trimsPerRound {
+			tried, err := st.trim(s)
+			failed = cmp.Or(failed, err)
+			if tried {
+				trims++
+			}
+		}
+		failed = cmp.Or(failed, st.punchQueued(s))
+	}
+	return errs.Wrap("store.Tidy", failed)
 }

@@ -153,8 +153,8 @@ func TestBallastFailureDoesNotBlockTidying(t *testing.T) {
 	for _, b := range mustList(t)(st.List(object.BlobID{}, 1000)) {
 		must(t, st.Delete(ctx, b.ID))
 	}
-	st.janitor.dropBallast()
-	fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath(ballastName+".tmp", vfs.Kinds(vfs.OpCreate)), syscall.EIO)})
+	st.dropBallast()
+	fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath(ballastName, vfs.Kinds(vfs.OpCreate)), syscall.EIO)})
 	if st.Tidy(ctx) == nil {
 		t.Fatal("nobody is told")
 	}

@@ -50,6 +50,7 @@ type log struct {
 
 	spareNeeded atomic.Bool  // a write is waiting for the spare that is being created
 	capacity    atomic.Int64 // size in bytes of the segment that became active last
+	health      writeHealth
 	wake        chan struct{}
 	stopped     chan struct{}
 
@@ -204,10 +205,14 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 	return b, at, nil
 }
 
-// groupMax returns the size in bytes up to which a batch takes further records. The end of a
-// segment stays unused if a group does not fit there, so short segments get small groups.
+// groupShare limits a group to 1/groupShare of its segment and of the volume's data, above 1 MiB. A
+// start after a crash copies the last group, so the ballast must have room for it.
+const groupShare = 16
+
+// groupMax returns the size in bytes up to which a batch takes further records.
 func (l *log) groupMax() int {
-	return int(min(int64(l.size), max(l.capacity.Load()/16, shortSegment)))
+	share := min(l.capacity.Load(), l.st.lastDisk().data) / groupShare
+	return int(min(int64(l.size), max(share, mib)))
 }
 
 // waitRoom waits until the full batch has been taken for a commit. The caller must hold l.mu, which

@@ -32,6 +32,8 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	st := &Store{o: o, dir: dir, lock: lock, index: index.New(nil), checksumJobs: make(chan *checksumJob), unavailableSegments: map[uint64]bool{}}
 	st.segments.Store(&map[uint32]*seg{})
+	st.disk.state.Store(new(diskState))
+	st.disk.ballast = vfs.OpenBallast(o.FS, o.FS.PathJoin(dir, ballastName))
 	st.inFlight.init()
 	st.meter.opened = time.Now()
 	st.small = newLog(st, segment.Small, o.smallGroup())
@@ -65,7 +67,8 @@ func (st *Store) open() error {
 	if err != nil {
 		return err
 	}
-	if err := st.janitor.checkSpace(); err != nil {
+	st.countOldHoles()
+	if err := st.checkSpace(); err != nil {
 		return err
 	}
 	go st.small.run()

@@ -51,7 +51,8 @@ type Options struct {
 
 	// SmallSegment is the size in bytes of a segment for small blobs. The default is 64 MiB.
 	SmallSegment int64
-	// LargeSegment is the size in bytes of a segment for large blobs. The default is 256 MiB.
+	// LargeSegment is the size in bytes of a segment for large blobs. The default is 256 MiB. Both
+	// kinds are shorter on a small disk, and longer once a thousand of them would not hold the data.
 	LargeSegment int64
 	// FirstSegment is the size in bytes of a small segment that is created on demand when the log has
 	// no active segment, as on a new volume. The default is 8 MiB, or SmallSegment if that is less.
@@ -66,12 +67,17 @@ type Options struct {
 	// MiB.
 	GroupBytes int
 
-	// Reserve is the free space in bytes below which prepares are refused. The default is 1 GiB or 3 %
-	// of the disk, whichever is larger. A negative value disables the reserve.
+	// Reserve is the free space in bytes below which prepares are refused. The default grows with the
+	// disk and the data, from 8 MiB to 16 GiB. A negative value disables the reserve.
 	Reserve int64
 	// Ballast is the size in bytes of a file that is released on a full disk so that deletes keep
-	// working. The default is 256 MiB. A negative value disables the ballast.
+	// working. The default grows with the data, from 6 to 256 MiB. A negative value disables it.
 	Ballast int64
+	// Space, if not nil, makes prepares wait for space that is about to be freed.
+	Space Surroundings
+	// Holes, if not nil, reports whether the data of deleted blobs may become holes in their segments.
+	// Releases up to e603bd8 report those as damaged records. It must not block.
+	Holes func() bool
 
 	// Certify is how long a log must be idle before it writes a mark record, which proves that its
 	// last group of records was synced. Until then, damage to that group would look like a torn write.
@@ -135,7 +141,6 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.LargeBlob, 64<<10)
 	setDefault(&o.BlobMax, record.DataMax)
 	setDefault(&o.GroupBytes, 4<<20)
-	setDefault(&o.Ballast, 256*mib)
 	setDefault(&o.Certify, time.Second)
 	setDefault(&o.LazyFlush, 50*time.Millisecond)
 	setDefault(&o.Tidy, time.Second)

@@ -13,6 +13,11 @@ import (
 // whether all of them have been synced. After an error, each blob may or may not be stored.
 func (st *Store) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error) {
 	const op = "store.PrepareMany"
+	size := int64(totalLen(data))
+	if err := st.awaitRoom(ctx, size); err != nil {
+		return false, errs.Wrap(op, err)
+	}
+	defer st.admission.running.Add(-size)
 	var groups []*group
 	var sums []uint32
 	durable, appended := true, int64(0)
@@ -28,7 +33,7 @@ func (st *Store) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []
 		if appended == 0 {
 			it.span = tracing.Current(ctx)
 		}
-		g, err := st.logFor(len(data[i])).append(ctx, it)
+		g, err := st.logForNew(len(data[i])).append(ctx, it)
 		if err != nil {
 			st.inFlight.finish(id)
 			return false, errs.Wrap(op, err)

@@ -26,7 +26,9 @@ func (st *Store) removeIfDead(ctx context.Context, s *seg) (bool, error) {
 	if removed {
 		j.removals++
 		st.counters.removed.Add(1)
-		st.counters.returned.Add(s.Capacity)
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		st.counters.returned.Add(s.Reserved() - s.holeBytes)
 		return true, nil
 	}
 	if s.blobs.Load() <= 0 {

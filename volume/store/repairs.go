@@ -22,7 +22,7 @@ const badMax = 1 << 16
 // noteBad adds a blob to the repair list.
 func (st *Store) noteBad(e *index.Entry, cause error) {
 	s := (*st.segments.Load())[e.Segment]
-	if s == nil {
+	if s == nil || st.mayBeHole(e.ID) {
 		return
 	}
 	if st.badCount.Load() >= badMax {

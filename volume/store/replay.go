@@ -241,7 +241,7 @@ func (r *replay) applyBlob(s *seg, off int64, h *record.Header) error {
 func (r *replay) applyControl(data []byte, to index.State) error {
 	ids, err := record.ParseIDs(data)
 	for _, id := range ids {
-		if was := r.st.raiseState(id, to); was == 0 || was == index.Evicted {
+		if was := r.st.raiseState(id, to); was.State() == 0 || was.State() == index.Evicted {
 			r.pendingStates[id] = max(r.pendingStates[id], to)
 		}
 	}

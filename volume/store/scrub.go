@@ -191,6 +191,9 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate func() in
 	p := pace.New(nil, rate())
 	step := int64(0)
 	gaps, err := s.Scan(segment.HeaderLen, end, func(off int64, h record.Header, _ []byte) error {
+		if st.mayHaveHole(s, off, &h) {
+			return ctx.Err()
+		}
 		n := int64(s.Layout().Size(int(h.Length)))
 		found.records.Add(1)
 		found.bytes.Add(n)
@@ -291,6 +294,9 @@ func (st *Store) scrubRecord(s *seg, off int64, h *record.Header, found *scrubbe
 	_, _, err := s.ReadRecord(off)
 	if err == nil || !errs.Is(err, errs.Corrupt) {
 		return err
+	}
+	if st.mayHaveHole(s, off, h) { // the blob was deleted during the read
+		return nil
 	}
 	found.bad.Add(1)
 	e, ok, ierr := st.lookup(h.ID)

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"time"
 
 	"minikv/internal/errs"
@@ -18,7 +17,7 @@ func (l *log) nextSegment(group int64) (*segment.File, error) {
 	if f != nil {
 		l.st.discard(f)
 	}
-	return l.st.makeSegment(context.Background(), l.kind, group)
+	return l.makeSegment(group)
 }
 
 // takeSpare removes and returns the spare segment, or nil if there is none. If a spare is being
@@ -86,7 +85,7 @@ func (l *log) maybeMakeSpare() {
 	l.spareNeeded.Store(false)
 	l.st.background.Go(func() {
 		defer close(made)
-		f, err := l.st.makeSpare(l.kind, l.stopFilling)
+		f, err := l.makeSpare()
 		if err != nil && !errs.Is(err, errs.StorageFull) && !errs.Is(err, errs.Unavailable) {
 			l.st.o.Logf("preallocating a segment: %v", err)
 		}

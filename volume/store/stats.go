@@ -8,7 +8,7 @@ type Stats struct {
 	Entries        int64 // index entries, including those of dropped blobs still on disk
 	IndexBytes     int64
 	Segments       int
-	SegmentBytes   int64 // total size of the segment files
+	SegmentBytes   int64 // disk space of the segment files, without their holes
 	FreeBytes      int64 // free space of the file system at the last check
 	Full           bool  // prepares are refused for lack of space
 	Lacking        int64 // bytes that must be freed before prepares are accepted again
@@ -26,16 +26,26 @@ type Stats struct {
 	CopiedBytes    int64 // bytes of blob data that compaction has copied
 	Bad            int64 // number of blobs on the repair list
 	Checkpoints    int64 // times that the index file was written since Open
-	Returned       int64 // total size in bytes of the removed segments
+	Returned       int64 // bytes returned to the file system: removed segments, unused ends and holes
 	Horizon        uint64
 	Scrub          ScrubStats
 	Compaction     CompactStats
+
+	Punched int64 // the part of Returned that holes have freed
+	// Room is the number of bytes that prepares can add without waiting. It is negative while they
+	// wait or are refused.
+	Room    int64
+	Waiting int64 // the bytes of the prepares that wait for room
+	// Reclaiming estimates the garbage in bytes that the volume can free about as fast as it is
+	// written.
+	Reclaiming int64
+	// WriteError is the last error of a log whose writes keep failing for another reason than space.
+	WriteError string
 }
 
 type counters struct {
-	prepares, deletes, reads, readErrors, groups, syncs, bytes        atomic.Int64
-	compacted, copied, checkpoints, failures, removed, free, returned atomic.Int64
-	lacking                                                           atomic.Int64
+	prepares, deletes, reads, readErrors, groups, syncs, bytes           atomic.Int64
+	compacted, copied, checkpoints, failures, removed, punched, returned atomic.Int64
 }
 
 func (*counters) newestEpoch(newest *atomic.Uint64, epoch uint64) {
@@ -49,20 +59,27 @@ func (*counters) newestEpoch(newest *atomic.Uint64, epoch uint64) {
 
 // Stats returns the store's contents and its activity since it was opened.
 func (st *Store) Stats() Stats {
-	c := &st.counters
+	c, d := &st.counters, st.lastDisk()
 	s := Stats{
 		Entries: st.index.Len(), IndexBytes: st.index.Bytes(),
-		FreeBytes: c.free.Load(), Full: st.full.Load(), Lacking: c.lacking.Load(), Damaged: len(st.Damage()),
+		FreeBytes: d.Free, Full: st.full.Load(), Damaged: len(st.Damage()),
 		Prepares: c.prepares.Load(), Deletes: c.deletes.Load(), Reads: c.reads.Load(), ReadErrors: c.readErrors.Load(),
 		Groups: c.groups.Load(), Syncs: c.syncs.Load(), BytesWritten: c.bytes.Load(),
 		WriteFailures: c.failures.Load(), SegmentRemoved: c.removed.Load(), Checkpoints: c.checkpoints.Load(), Compacted: c.compacted.Load(), CopiedBytes: c.copied.Load(), Bad: st.badCount.Load(), Horizon: st.horizon.Load(),
 		Returned: c.returned.Load(), Scrub: st.ScrubStats(), Compaction: st.CompactStats(),
+		Punched: c.punched.Load(), Reclaiming: st.reclaimable(cheapDeadRatio), WriteError: st.writeError(),
+		Room: d.room - d.margin() - max(st.admission.waiting.Load(), d.Write), Waiting: st.admission.waiting.Load(),
 	}
+	if s.Full {
+		s.Lacking = max(d.Lacking(), 1)
+	}
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	for _, seg := range *st.segments.Load() {
 		s.Segments++
 		s.Blobs += seg.blobs.Load()
 		s.Bytes += seg.lengths.Load()
-		s.SegmentBytes += seg.Capacity
+		s.SegmentBytes += seg.Reserved() - seg.holeBytes
 	}
 	return s
 }

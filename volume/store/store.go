@@ -33,6 +33,7 @@
 //     interrupts is repeated or completed.
 //  6. A blob is dropped only on the leader's authority (see package volume). The state that the
 //     store keeps is only a hint.
+//  7. Only the data of a blob with a durable tombstone becomes a hole; holes.go has the rules.
 package store
 
 import (
@@ -73,7 +74,9 @@ type Store struct {
 	newest     atomic.Uint64 // highest cluster epoch of any stored blob
 	full       atomic.Bool
 	exhausted  atomic.Bool // half of the reserve is used, or the ballast was released
-	lowSpace   atomic.Bool // the disk is full or nearly full
+	noHoles    atomic.Bool // the file system cannot punch holes
+	disk       diskMonitor
+	admission  admission
 	closing    atomic.Bool
 	counters   counters
 	meter      loadMeter
@@ -108,10 +111,14 @@ type Store struct {
 type seg struct {
 	*segment.File
 	liveCounts
+	dropped atomic.Int64 // total size of its dead records; used only while it is active
+	control atomic.Int64 // total size of the control records that it has received since Open
+	proven  atomic.Int64 // a durable_to of one of its records
 
 	// The following fields are guarded by janitor.tidyMu.
 	recordsCopied bool // its control records that are still needed have been rewritten
 	readyToRemove bool // prepareRemoval has succeeded, so only the file must be removed
+	keepsEnd      bool // the space after its end cannot be freed
 
 	// The following fields are guarded by Store.mu.
 	end              int64 // offset at which the segment was sealed, or 0 while it is active
@@ -123,6 +130,7 @@ type seg struct {
 	retryAtRemovals int64
 	erase           bool // Erase wants the segment removed, however little that frees
 	compacting      bool // the segment is being compacted
+	segmentHoles
 }
 
 // liveCounts counts the live blobs of a segment. The counts may be wrong after a damaged index was
@@ -180,14 +188,12 @@ func (st *Store) alterSegments(alter func(map[uint32]*seg)) {
 	st.segments.Store(&m)
 }
 
-// markSealed records that s ends at the offset end, and wakes the janitor if s has no live blobs.
+// markSealed records that s ends at the offset end, and wakes the janitor to free its garbage.
 func (st *Store) markSealed(s *seg, end int64) {
 	st.mu.Lock()
 	s.end = end
 	st.mu.Unlock()
-	if s.blobs.Load() == 0 {
-		st.janitor.wakeUp()
-	}
+	st.janitor.wakeUp()
 }
 
 // discard removes and closes a spare segment that was never written to.
@@ -284,6 +290,9 @@ func (st *Store) countBlob(s *seg, length int, sign int64) {
 // addCounts adds a number of blobs, their data length and their record size to the live counts of
 // s. The values may be negative. It wakes the janitor if a sealed segment has no live blobs left.
 func (st *Store) addCounts(s *seg, blobs, lengths, records int64) {
+	if records < 0 {
+		s.dropped.Add(-records)
+	}
 	s.bytes.Add(records)
 	s.lengths.Add(lengths)
 	if s.blobs.Add(blobs) > 0 {
@@ -306,10 +315,10 @@ func (st *Store) correctCounts(s *seg, was, found liveTally) {
 	}
 }
 
-// raiseState raises a blob's state in the index to at least to. It returns the previous state, or 0
-// if the blob is not in the index.
-func (st *Store) raiseState(id object.BlobID, to index.State) (was index.State) {
-	var e index.Entry
+// raiseState raises a blob's state in the index to at least to. It returns the previous entry, whose
+// state is 0 if the blob is not in the index.
+func (st *Store) raiseState(id object.BlobID, to index.State) (e index.Entry) {
+	var was index.State
 	_, err := st.index.Update(id, func(x *index.Entry) {
 		was, e = x.State(), *x
 		if to > was {
@@ -320,7 +329,7 @@ func (st *Store) raiseState(id object.BlobID, to index.State) (was index.State) 
 	if was != 0 && was < index.Dropped && to >= index.Dropped {
 		st.countBlob((*st.segments.Load())[e.Segment], e.Length(), -1)
 	}
-	return was
+	return e
 }
 
 // forget removes a blob from the index if its record lies in s at or above the offset from, and so

@@ -25,6 +25,7 @@ func tinyOptions(fs vfs.FS) Options {
 	return Options{
 		FS: fs, SmallSegment: 128 << 10, FirstSegment: 128 << 10, LargeSegment: 128 << 10, LargeBlob: 8 << 10, BlobMax: 64 << 10, GroupBytes: 16 << 10,
 		Reserve: -1, Ballast: -1, Certify: -1, Tidy: -1, OverlayMax: 5, CompactDead: 0.3, CompactRate: -1, ScrubRate: -1, LazyFlush: time.Hour, zeroCopyMin: vfs.DirectAlign, earlyIndexMin: 2, noSpares: true, noFill: true,
+		Holes: func() bool { return true },
 	}
 }
 

@@ -1,0 +1,134 @@
+package store
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/internal/pace"
+	"minikv/internal/space"
+)
+
+// Surroundings tells a volume what the rest of its store knows about space.
+type Surroundings interface {
+	// Freeing returns the bytes that the leader is about to delete because writes need space.
+	Freeing() int64
+	// RoomElsewhere reports whether other volumes have much more room, so that writes should go there
+	// instead of waiting for this one.
+	RoomElsewhere() bool
+	// MissingBallast returns the bytes that a coordinator on the same disk needs for its ballast. It
+	// must not block.
+	MissingBallast() int64
+}
+
+const (
+	admissionPoll = 5 * time.Millisecond
+	// noticeTime is how long the leader may take to notice that a volume lacks space, and to say what
+	// it will free: two heartbeats and one of its own checks.
+	noticeTime = 3 * time.Second
+)
+
+// admission makes prepares wait, in the order of their arrival, while space is about to be freed.
+type admission struct {
+	running atomic.Int64 // bytes of the admitted prepares
+	waiting atomic.Int64 // bytes of the waiting prepares
+
+	// turn is held by the first waiting prepare, and guards the following fields.
+	turn     pace.Mutex
+	returned int64     // counters.returned when it was last seen
+	freedAt  time.Time // when returned last changed, or the shortage began
+	shortAt  time.Time // when a prepare last had to leave the fast path
+}
+
+// awaitRoom waits until n bytes fit on the disk. It returns errs.SlowDown if freeing them takes too
+// long. If they cannot be freed, it marks the volume as full. After a nil result, the caller must
+// subtract n from admission.running when its write has ended.
+func (st *Store) awaitRoom(ctx context.Context, n int64) error {
+	a, d := &st.admission, st.lastDisk()
+	fits := a.running.Add(n) <= d.room-d.margin()
+	if fits && !st.lacksSpace() {
+		return nil
+	}
+	if st.o.Space == nil || ctx.Value(intoReserve{}) != nil {
+		return nil
+	}
+	a.running.Add(-n)
+	a.waiting.Add(n)
+	defer a.waiting.Add(-n)
+	deadline := time.Now().Add(space.WaitMax)
+	a.turn.Lock()
+	defer a.turn.Unlock()
+	for {
+		if st.closing.Load() {
+			return errClosed
+		}
+		done, err := st.tryAdmission(n, time.Now().After(deadline))
+		if err != nil {
+			return err
+		}
+		if done {
+			a.running.Add(n)
+			return nil
+		}
+		st.janitor.wakeUp()
+		if err := pace.Sleep(ctx, admissionPoll); err != nil {
+			return err
+		}
+	}
+}
+
+// tryAdmission reports whether a prepare of n bytes has finished waiting. The caller must hold
+// admission.turn.
+func (st *Store) tryAdmission(n int64, late bool) (done bool, err error) {
+	// These are read before the disk, so that bytes in transit are counted twice, and never missed.
+	running := st.admission.running.Load()
+	var coming int64
+	if !st.o.Space.RoomElsewhere() {
+		coming = st.o.Space.Freeing() + st.reclaimable(noSpaceDeadRatio)
+	}
+	if err := st.checkSpace(); err != nil {
+		return false, err
+	}
+	d, full := st.lastDisk(), st.full.Load()
+	lacking := max(n, d.Write) - d.room
+	fits := !full && running+lacking <= 0
+	if fits && running+lacking+d.margin() <= 0 {
+		return true, nil
+	}
+	recent := st.admission.freedRecently(st.counters.returned.Load())
+	elsewhere := st.o.Space.RoomElsewhere()
+	if fits { // in the margin, which is left free only while enough space keeps coming
+		return late || elsewhere || !recent || coming < lacking+d.margin(), nil
+	}
+	behindOthers := !full && lacking <= 0
+	expected := behindOthers || (!elsewhere && coming >= max(lacking, 1))
+	if expected && late {
+		return false, errs.E("store.Prepare", errs.SlowDown, "the disk of this volume is almost full, and space is still being freed")
+	}
+	leaderMayNotKnow := !full && recent && !elsewhere && !late
+	if expected || leaderMayNotKnow {
+		return false, nil
+	}
+	st.markFull(n)
+	return true, nil
+}
+
+// freedRecently reports whether space was freed, or the shortage began, within noticeTime.
+func (a *admission) freedRecently(returned int64) bool {
+	now := time.Now()
+	if returned != a.returned || now.Sub(a.shortAt) > noticeTime {
+		a.returned, a.freedAt = returned, now
+	}
+	a.shortAt = now
+	return now.Sub(a.freedAt) < noticeTime
+}
+
+// markFull makes the volume refuse all prepares until one of n bytes would fit.
+func (st *Store) markFull(n int64) {
+	st.disk.mu.Lock()
+	defer st.disk.mu.Unlock()
+	st.disk.refused = max(st.disk.refused, n)
+	d := *st.lastDisk()
+	st.publishDisk(&d)
+}
