@@ -99,7 +99,7 @@ func admissionOf(c *metapb.Command) admission {
 
 var (
 	errDiskFull = errs.E("coordinator.Propose", errs.StorageFull,
-		"the coordinator's disk is almost full; it only accepts requests that remove data or restrict access")
+		"the coordinator's disk is almost full (see volume.reserve); it only accepts requests that remove data or restrict access")
 	errAllowance = errs.E("coordinator.Propose", errs.StorageFull,
 		"the coordinator's disk is almost full, and policies, ACLs and bucket settings have grown by the %d MiB that it allows; "+
 			"remove some of them, or free disk space", allowanceBytes>>20)
@@ -111,7 +111,8 @@ func (c *Coordinator) proposeIfRoom(ctx context.Context, cmd *metapb.Command) (*
 	if class == admitted {
 		return c.proposeAllowed(ctx, cmd)
 	}
-	if short, _ := c.space.state(); !short {
+	short, lacking := c.space.state()
+	if !short {
 		return c.proposeAllowed(ctx, cmd)
 	}
 	if _, err := c.node.Ready(); errs.Is(err, errs.NotLeader) {
@@ -119,6 +120,9 @@ func (c *Coordinator) proposeIfRoom(ctx context.Context, cmd *metapb.Command) (*
 	}
 	if class == metered {
 		return c.proposeMetered(ctx, cmd)
+	}
+	if c.isFreeing(lacking) { // the gateway retries for some time, and then answers 503
+		return nil, errs.E("coordinator.Propose", errs.NotProposed, "the coordinator's disk is almost full, and space is being freed")
 	}
 	return nil, c.noRoomError(errDiskFull)
 }

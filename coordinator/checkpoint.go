@@ -21,6 +21,8 @@ import (
 type Checkpoint struct {
 	*consensus.Pinned
 	Time, Trusted time.Time // when it was taken, by the wall clock and by the store's trusted time
+
+	hold *backupHold
 }
 
 // checkpointSlack is how much a checkpoint may cost on a disk that is already short of space.
@@ -31,9 +33,10 @@ const checkpointSlack = 4 << 20
 // rely on that. Only one call may run at a time.
 func (c *Coordinator) WithCheckpoint(ctx context.Context, f func(*Checkpoint) error) error {
 	c.collectMu.Lock() // waits for a collection step that does not know the hold
-	c.holdAfter.Store(c.node.Applied())
+	hold := &backupHold{index: c.node.Applied()}
+	c.backupHold.Store(hold)
 	c.collectMu.Unlock()
-	defer c.holdAfter.Store(0)
+	defer c.backupHold.Store(nil)
 	pinned, err := c.node.Pin(ctx)
 	if err != nil {
 		return err
@@ -43,7 +46,7 @@ func (c *Coordinator) WithCheckpoint(ctx context.Context, f func(*Checkpoint) er
 	watched := make(chan struct{})
 	go func() { defer close(watched); c.releaseIfShort(ctx, pinned) }()
 	defer func() { cancel(); <-watched }()
-	return f(&Checkpoint{pinned, c.cfg.Clock.Now().UTC(), c.expiryTime().UTC()})
+	return f(&Checkpoint{pinned, c.cfg.Clock.Now().UTC(), c.expiryTime().UTC(), hold})
 }
 
 // releaseIfShort releases a checkpoint when the disk becomes full, or fuller. A store that is full

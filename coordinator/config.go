@@ -14,6 +14,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
+	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
@@ -31,7 +32,6 @@ const (
 	completedKeepDefault = 7 * 24 * time.Hour
 	downAfterDefault     = 30 * time.Second
 	outAfterDefault      = 10 * time.Minute
-	ballastDefault       = 256 << 20
 	collectEveryMax      = time.Minute
 	collectSoon          = time.Second
 	pruneEvery           = time.Hour
@@ -113,9 +113,13 @@ type Config struct {
 	// VolumeFull reports whether the volume of a single process refuses writes. If it is nil, the
 	// leader learns that from the heartbeats of nodes.
 	VolumeFull func() bool
+	// VolumeRoom, if not nil, returns the room of that volume.
+	VolumeRoom func() *coordpb.VolumeRoom
 	// Unread is Objects.Unread of the gateway of a single process, which returns the log index up to
 	// which no read needs deleted data. If it is nil, the leader learns that from heartbeats.
 	Unread func(decided uint64) uint64
+	// OpenReads, if not nil, is Objects.OpenReads of that gateway.
+	OpenReads func(decided uint64) object.OpenReads
 	// Moves copies blobs between volumes. If it is nil, shards never move.
 	Moves rebalance.Volumes
 	// Spread turns on automatic rebalancing, by the policy in Balance, whenever the volumes are
@@ -151,12 +155,12 @@ type Config struct {
 	BackupOfLeader func(ctx context.Context, w io.Writer) error
 
 	// BallastBytes is the size of the ballast file in Dir, which is deleted when space is short. The
-	// default is 256 MiB, and a negative value means no ballast.
+	// default grows with the metadata, from 6 to 256 MiB. A negative value means no ballast.
 	BallastBytes int64
 	// Space returns the free and total bytes of Dir's file system. If it is nil, FS is queried.
 	Space func() (free, total uint64, err error)
-	// MinFree returns the free space in bytes below which writes are refused. The default is 3 % of
-	// total, but at least 1 GiB.
+	// MinFree returns the free space in bytes below which writes are refused. The default grows with
+	// total and with the metadata, from 8 MiB to 16 GiB.
 	MinFree func(total uint64) uint64
 
 	Clock upkeep.Clock // if nil, the system's clock is used
@@ -181,9 +185,6 @@ func (c *Config) setDefaults() error {
 	if c.Space == nil {
 		c.Space = c.diskSpace
 	}
-	if c.MinFree == nil {
-		c.MinFree = minFree
-	}
 	setDefault(&c.Fsync, "always")
 	setDefault(&c.Pool.Shards, shardsDefault)
 	setDefault(&c.Pool.Replication, replicationDefault)
@@ -195,7 +196,6 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.ChangesKeep, changesKeepDefault)
 	setDefault(&c.ChangesUnsent, changesUnsentDefault)
 	setDefault(&c.Day, 24*time.Hour)
-	setDefault(&c.BallastBytes, ballastDefault)
 	setDefault(&c.RepairRate, repair.RateDefault)
 	setDefault(&c.CompareEvery, repair.CompareEveryDefault)
 	c.QueueDelay = max(c.QueueDelay, 0)
@@ -224,5 +224,3 @@ func (c *Config) diskSpace() (free, total uint64, err error) {
 	u, err := c.FS.GetDiskUsage(c.Dir)
 	return u.AvailBytes, u.TotalBytes, err
 }
-
-func minFree(total uint64) uint64 { return max(1<<30, total/100*3) }

@@ -60,18 +60,19 @@ type Coordinator struct {
 	closeOnce sync.Once
 	closeErr  error
 
-	// collectMu is held while the deletion queue is processed. It guards queuePlace and collectAt.
-	collectMu pace.Mutex
-	// holdAfter, if not 0, is a log index. What later entries have queued is kept for a Checkpoint.
-	holdAfter  atomic.Uint64
+	// collectMu is held while the deletion queue is processed. It guards queuePlace, collectAt and
+	// retryKeptAt.
+	collectMu  pace.Mutex
+	backupHold atomic.Pointer[backupHold] // nil unless there is a Checkpoint
+	reclaiming reclaimState
 	queuePlace upkeep.Place
 	backlog    atomic.Bool // the last collection step left due rows that can be collected
 	// clusterID caches the cluster's ID, because reading it decodes the whole layout. It is nil until
 	// the ID is known.
 	clusterID      atomic.Pointer[[]byte]
-	skipDelayUntil atomic.Int64  // monotonic time until which the deletion queue has no delay
 	bucketsCounted atomic.Bool   // the usage totals of all buckets are exact
 	collectAt      time.Duration // monotonic time at which the next collection step is due
+	retryKeptAt    time.Duration // when collection next begins at the head of the queue
 }
 
 // Open opens the coordinator's directory and starts the coordinator. It does not wait for a leader;
@@ -113,6 +114,7 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 		return nil, errs.Wrap(op, err)
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.measureMetadata()
 	c.readClock() // records the initial trusted time
 	c.wg.Go(c.leaderLoop)
 	c.wg.Go(func() { c.watchTrustedTime(c.ctx) })

@@ -1,15 +1,15 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
-	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"minikv/internal/errs"
+	"minikv/internal/space"
 	"minikv/internal/vfs"
 )
 
@@ -17,6 +17,9 @@ const (
 	ballastName = "BALLAST"
 	// spaceEvery is the maximum age of the cached free space.
 	spaceEvery = time.Second
+	// Below littleRoom bytes above the reserve, a second of writes could use up the reserve.
+	littleRoom            = 256 << 20
+	spaceEveryNearReserve = 10 * time.Millisecond
 	// reclaimEvery is the time between two Raft snapshots while space is short.
 	reclaimEvery = 30 * time.Second
 )
@@ -25,30 +28,35 @@ const (
 // refused before they are proposed (I11). It also maintains the ballast file, and deletes it when
 // space is short, so that deletes and Raft keep working.
 type spaceMonitor struct {
-	cfg *Config
+	cfg            *Config
+	metadata       atomic.Int64 // the size of the metadata in bytes, or 0 if it is unknown
+	missingBallast atomic.Int64
 
 	mu            sync.Mutex // guards the following fields
 	checked       time.Time
 	short         bool
 	lacking       uint64 // bytes that must be freed before writes are accepted again, or 0
-	hasBallast    bool   // the ballast file exists with its full size
-	allowanceUsed int    // bytes that metered commands have added since space became short
+	last          space.Shortfall
+	ballast       *vfs.Ballast
+	allowanceUsed int // bytes that metered commands have added since space became short
 }
 
 func newSpaceMonitor(cfg *Config) *spaceMonitor {
-	s := &spaceMonitor{cfg: cfg}
+	s := &spaceMonitor{cfg: cfg, ballast: vfs.OpenBallast(cfg.FS, cfg.FS.PathJoin(cfg.Dir, ballastName))}
 	s.check()
 	return s
 }
-
-func (s *spaceMonitor) ballastPath() string { return s.cfg.FS.PathJoin(s.cfg.Dir, ballastName) }
 
 // state reports whether space is short, and how many bytes must be freed. The result is at most
 // spaceEvery old.
 func (s *spaceMonitor) state() (short bool, lacking uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cfg.Clock.Now().Sub(s.checked).Abs() >= spaceEvery {
+	ageMax := spaceEvery
+	if -s.last.Lacking() < littleRoom {
+		ageMax = spaceEveryNearReserve
+	}
+	if s.cfg.Clock.Now().Sub(s.checked).Abs() >= ageMax {
 		s.checkLocked()
 	}
 	return s.short, s.lacking
@@ -72,8 +80,43 @@ func (s *spaceMonitor) check() {
 	s.checkLocked()
 }
 
-// checkLocked compares the free space with Config.MinFree, and creates or deletes the ballast. The
-// ballast is recreated before writes resume, so they need room for it on top of that minimum.
+// metadataShare sets the default reserve and ballast: each has 1/metadataShare of the size of the
+// metadata, for the new tables of a compaction.
+const metadataShare = 4
+
+// measureMetadata updates the size of the metadata, on which the reserve and the ballast depend.
+func (c *Coordinator) measureMetadata() { c.space.metadata.Store(int64(c.node.StateBytes())) }
+
+// minFree returns the free space below which writes are refused, on a disk of total bytes.
+func (s *spaceMonitor) minFree(total uint64) uint64 {
+	if s.cfg.MinFree != nil {
+		return s.cfg.MinFree(total)
+	}
+	return uint64(space.Reserve(int64(total), s.metadata.Load()/metadataShare))
+}
+
+// ballastSize returns the size that the ballast should have. The caller must hold s.mu.
+func (s *spaceMonitor) ballastSize() int64 {
+	metadata := s.metadata.Load()
+	size := space.Ballast(s.cfg.BallastBytes, s.ballast.Size(), metadata/metadataShare)
+	if metadata == 0 && s.cfg.BallastBytes == 0 { // the metadata is not open yet
+		return max(size, s.ballast.Size())
+	}
+	return size
+}
+
+// room returns the free bytes above the reserve at the last check.
+func (s *spaceMonitor) room() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return -s.last.Lacking()
+}
+
+// MissingBallast returns the bytes that the coordinator's ballast will take once they are free.
+func (c *Coordinator) MissingBallast() int64 { return c.space.missingBallast.Load() }
+
+// checkLocked compares the free space with the reserve, and resizes or deletes the ballast. The
+// ballast is recreated before writes resume, so they need room for it on top of the reserve.
 func (s *spaceMonitor) checkLocked() {
 	s.checked = s.cfg.Clock.Now()
 	free, total, err := s.cfg.Space()
@@ -81,23 +124,33 @@ func (s *spaceMonitor) checkLocked() {
 		s.cfg.Log.Warn("cannot determine the free disk space", zap.Error(err))
 		return
 	}
-	need := s.cfg.MinFree(total)
-	if s.cfg.BallastBytes > 0 && !s.hasBallast && !s.findBallast() {
-		need += uint64(s.cfg.BallastBytes)
-	}
-	if free >= need && (s.hasBallast || s.cfg.BallastBytes <= 0 || s.createBallast() == nil) {
+	size := s.ballastSize()
+	s.last = space.Shortfall{Free: int64(free), Reserve: int64(s.minFree(total)), Ballast: max(0, size-s.ballast.Size())}
+	if s.last.Lacking() <= 0 && s.resizeBallast(size) {
 		if s.short {
 			s.cfg.Log.Info("the coordinator's disk has free space again", zap.Uint64("free", free))
 		}
-		s.short, s.lacking, s.allowanceUsed = false, 0, 0
+		s.short = false
+		s.lacking, s.allowanceUsed = 0, 0
+		s.missingBallast.Store(0)
 		return
 	}
-	s.lacking = max(need, free+1) - free
+	s.lacking = uint64(max(s.last.Lacking(), 1))
 	if !s.short {
-		s.cfg.Log.Error("the coordinator's disk is almost full; writes are refused", zap.Uint64("free", free), zap.Uint64("needed", need))
+		s.cfg.Log.Error("the coordinator's disk is almost full; writes are refused", zap.Stringer("cause", s.last))
 	}
 	s.short = true
-	s.releaseBallast()
+	if s.ballast.Release() == nil {
+		s.missingBallast.Store(s.ballastSize())
+	}
+}
+
+func (s *spaceMonitor) resizeBallast(size int64) (ok bool) {
+	err := s.ballast.Resize(size)
+	if err != nil {
+		s.cfg.Log.Warn("cannot create the ballast file", zap.Error(err))
+	}
+	return err == nil
 }
 
 // isShort reports whether space is short. Unlike state, it always queries the file system.
@@ -112,6 +165,7 @@ func (s *spaceMonitor) isShort() bool {
 // stay in Pebble's memtables, and older snapshots have hard links to the tables with the deleted
 // rows. While writes are refused, the log grows too slowly to trigger a snapshot.
 func (c *Coordinator) ReclaimOnce() error {
+	c.measureMetadata()
 	if !c.space.isShort() {
 		return nil
 	}
@@ -129,36 +183,5 @@ func (c *Coordinator) reclaim(ctx context.Context) {
 		if err := c.ReclaimOnce(); err != nil && ctx.Err() == nil {
 			c.cfg.Log.Warn("a snapshot to reclaim disk space failed", zap.Error(err))
 		}
-	}
-}
-
-// findBallast reports whether a complete ballast file exists, for example from an earlier run.
-func (s *spaceMonitor) findBallast() bool {
-	st, err := s.cfg.FS.Stat(s.ballastPath())
-	s.hasBallast = err == nil && st.Size() == s.cfg.BallastBytes
-	return s.hasBallast
-}
-
-// createBallast preallocates the ballast file.
-func (s *spaceMonitor) createBallast() error {
-	fs, name := s.cfg.FS, s.ballastPath()
-	f, err := vfs.OpenFile(fs, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	err = vfs.Preallocate(f, s.cfg.BallastBytes)
-	err = cmp.Or(err, f.Close())
-	if err != nil {
-		fs.Remove(name)
-		s.cfg.Log.Warn("cannot create the ballast file", zap.Error(err))
-		return err
-	}
-	s.hasBallast = true
-	return nil
-}
-
-func (s *spaceMonitor) releaseBallast() {
-	if err := s.cfg.FS.Remove(s.ballastPath()); err == nil || vfs.IsNotExist(err) {
-		s.hasBallast = false
 	}
 }

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"math"
 	"sync"
 	"time"
 
@@ -85,53 +84,4 @@ func (c *Coordinator) TickOnce(ctx context.Context) error {
 		c.cfg.Log.Info("epoch", zap.Uint64("epoch", row.GetEpoch()), zap.Uint64("horizon", row.GetHorizon()))
 	}
 	return err
-}
-
-// CollectOnce does one step of garbage collection on the deletion queue. A row is due once this
-// coordinator applied its log entry Config.QueueDelay ago, by the monotonic clock, so the wall
-// clock times in entries do not matter. While space is short, rows whose data no reader needs are
-// due too.
-func (c *Coordinator) CollectOnce(ctx context.Context) (upkeep.Collected, error) {
-	v := c.cfg.Blobs
-	if v == nil {
-		return upkeep.Collected{}, nil
-	}
-	now := c.cfg.Clock.Elapsed()
-	c.entryAges.record(c.node.Applied(), now)
-	upTo := c.entryAges.newestOldEnough(now)
-	switch {
-	case c.cfg.QueueDelay == 0:
-		upTo = math.MaxUint64
-	case c.skipsQueueDelay():
-		upTo = max(upTo, c.safeDeleteIndex())
-	}
-	c.collectMu.Lock()
-	defer c.collectMu.Unlock()
-	if held := c.holdAfter.Load(); held != 0 && !c.skipsQueueDelay() {
-		upTo = min(upTo, held)
-	}
-	c.queuePlace.Full = c.anyDiskFull()
-	did, err := upkeep.Collect(ctx, c, v, upTo, &c.queuePlace)
-	c.backlog.Store(c.queuePlace.Midway() && did.Runs+did.Parts > did.Waited)
-	c.collectAt = c.cfg.Clock.Elapsed() + collectPause(c.cfg.QueueDelay, did, c.queuePlace.Midway())
-	return did, err
-}
-
-// untilCollect returns the time until the next call of CollectIfDue. It is short even if no step is
-// due, so that a full disk is noticed.
-func (c *Coordinator) untilCollect(time.Time) time.Duration {
-	c.collectMu.Lock()
-	defer c.collectMu.Unlock()
-	return min(collectSoon, max(c.collectAt-c.cfg.Clock.Elapsed(), time.Millisecond))
-}
-
-// collectPause returns the pause between two collection steps. If a step stopped at its limit, the
-// next follows soon, unless most of its rows are waiting for volumes. With one step a minute,
-// collection could not keep up with more than 273 deleted objects per second.
-func collectPause(delay time.Duration, did upkeep.Collected, midway bool) time.Duration {
-	pause := min(collectEveryMax, max(delay/4, 100*time.Millisecond))
-	if midway && did.Runs+did.Parts > did.Waited {
-		return min(collectSoon, pause)
-	}
-	return pause
 }

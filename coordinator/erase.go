@@ -232,7 +232,7 @@ func (c *Coordinator) EraseFiles(ctx context.Context, index uint64) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	if need := c.node.StateBytes() + max(eraseSpace, c.cfg.MinFree(total)); total > 0 && free < need {
+	if need := c.node.StateBytes() + max(eraseSpace, c.space.minFree(total)); total > 0 && free < need {
 		return errs.E(op, errs.StorageFull, "a new copy of the metadata needs %d MiB of free space, and there are %d MiB", need>>20, free>>20)
 	}
 	// Repair any damage first. Reading a damaged table would end the process, and a repair may need

@@ -1,11 +1,13 @@
 package coordinator
 
 import (
-	"context"
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"minikv/coordinator/upkeep"
+	"minikv/internal/object"
 	"minikv/proto/coordpb"
 )
 
@@ -54,16 +56,16 @@ func (c *Coordinator) safeDeleteIndex() uint64 {
 	return c.registry.Readers.Unread(now, c.registry.Volumes.Age(now))
 }
 
-// CollectIfDue calls CollectOnce if the next collection step is due, or if space is short.
-func (c *Coordinator) CollectIfDue(ctx context.Context) error {
-	c.collectMu.Lock()
-	due := c.cfg.Clock.Elapsed() >= c.collectAt
-	c.collectMu.Unlock()
-	if !due && !c.skipsQueueDelay() {
-		return nil
+// openReads is like safeDeleteIndex, but names the data of downloads instead of waiting for them.
+func (c *Coordinator) openReads() object.OpenReads {
+	switch {
+	case c.cfg.OpenReads != nil:
+		return c.cfg.OpenReads(c.node.Applied())
+	case c.cfg.Unread != nil:
+		return object.OpenReads{Unread: c.safeDeleteIndex()}
 	}
-	_, err := c.CollectOnce(ctx)
-	return err
+	now := c.cfg.Clock.Now()
+	return c.registry.Readers.OpenReads(now, c.registry.Volumes.Age(now))
 }
 
 // Held returns the space that deleted data and open uploads occupy, from a recent count. It returns
@@ -101,5 +103,24 @@ func (c *Coordinator) HeldIfShort() *coordpb.Held {
 	if !c.anyDiskFull() {
 		return nil
 	}
-	return c.Held()
+	held := proto.CloneOf(c.Held())
+	if held != nil {
+		held.LackingBytes = c.mostLacking()
+	}
+	return held
+}
+
+// mostLacking returns the most bytes that any full disk lacks.
+func (c *Coordinator) mostLacking() uint64 {
+	_, most := c.space.state()
+	if c.cfg.VolumeRoom != nil {
+		most = max(most, uint64(c.cfg.VolumeRoom().LackingBytes))
+	}
+	now := c.cfg.Clock.Now()
+	for _, h := range c.registry.Volumes.All() {
+		if now.Sub(h.At) < suspectAfter {
+			most = max(most, uint64(h.Last.GetRoom().GetLackingBytes()))
+		}
+	}
+	return most
 }

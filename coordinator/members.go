@@ -60,6 +60,7 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	reply.Differences = register.DifferencesOf(c.registry.Nodes.Differences(c.cfg.Clock.Now()), r.Node)
 	reply.Predecessors, reply.Slow = predecessors(l, r), c.slowVolumes()
 	reply.Away, reply.Full = c.unfitForStripes(l)
+	reply.Outlook = c.outlookFor(r, reply.Full)
 	reply.Claimed = c.claimedVolumes()
 	reply.Decided, reply.Held = c.node.Applied(), c.HeldIfShort()
 	if id := r.Info.GetCoordinator(); id != "" && id != c.ID() {

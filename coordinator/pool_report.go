@@ -79,7 +79,7 @@ func (c *Coordinator) poolReports(l *metapb.Layout, missing *metapb.Answer) (out
 			free[number] = d.Free - d.Reserve
 		} else if v.Row.Address == "" { // the volume of a single process shares the coordinator's disk
 			if bytes, total, err := c.cfg.Space(); err == nil {
-				free[number] = int64(min(bytes-min(bytes, c.cfg.MinFree(total)), math.MaxInt64))
+				free[number] = int64(min(bytes-min(bytes, c.space.minFree(total)), math.MaxInt64))
 			}
 		}
 	}

@@ -25,9 +25,6 @@ const (
 	// trimFullWait is how long to wait on a full disk for dropped data to be freed, before dropping
 	// more.
 	trimFullWait = 3 * time.Second
-	// skipDelayPeriod is how long the deletion queue has no delay after a trim for an almost full
-	// disk.
-	skipDelayPeriod = 10 * time.Second
 	// timesTrimInterval is the time between two trims of the table that maps times to stamps. Its rows
 	// are kept this much longer than the longest soft delete period.
 	timesTrimInterval = time.Hour
@@ -36,18 +33,6 @@ const (
 	// before any loses more.
 	trimSlices = 64
 )
-
-// The store counts as almost full if it has no room for almostFullSteps more trimmer steps at the
-// current write rate. So that one large upload does not trigger this, the room must also be below
-// the larger of almostFullBytes and a hundredth of the store, and below a tenth of the store.
-const (
-	almostFullSteps = 10
-	almostFullBytes = 512 << 20
-)
-
-// fullStepMin is the least data that is dropped for a full disk, because volumes free only whole
-// segments.
-const fullStepMin = 32 << 20
 
 // These constants limit the search for shared data in the histories of a store below
 // object.LevelRecovery.
@@ -68,6 +53,8 @@ type trimmer struct {
 	pendingWrites meta.Writes   // writes that enforceLimit has not handled yet
 	limitAt       time.Duration // earliest time of the next enforceLimit
 
+	load writeLoad
+
 	fullAt   time.Duration // earliest time of the next trim for a full disk
 	fullFree int64         // the room for writes at the last check of the full disk
 	// fullPercent is the percentage of the capacity that the last trim for a full disk has dropped.
@@ -75,14 +62,10 @@ type trimmer struct {
 	fullPercent uint64
 }
 
-// skipsQueueDelay reports whether deleted data is freed without waiting for Config.QueueDelay,
-// because space is short.
-func (c *Coordinator) skipsQueueDelay() bool {
-	return c.cfg.Clock.Elapsed() < time.Duration(c.skipDelayUntil.Load()) || c.anyDiskFull()
-}
-
 func (c *Coordinator) trimDuty() upkeep.Duty {
 	c.node.TakeWrites() // discard the writes that the previous leader has handled
+	c.reclaiming.collected.Store(0)
+	c.reclaiming.untrimmable.Store(0)
 	t := &trimmer{c: c, pause: trimEvery, pendingWrites: meta.Writes{}}
 	return upkeep.Duty{Name: "trim soft-deleted objects", Next: func(time.Time) time.Duration { return t.pause }, Step: t.step}
 }
@@ -90,17 +73,35 @@ func (c *Coordinator) trimDuty() upkeep.Duty {
 func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 	c, cluster := t.c, t.c.node.Cluster()
 	t.pause = trimEvery
-	if cluster.GetLevel() < object.LevelSoftDelete {
-		return nil
-	}
 	writes := c.node.TakeWrites()
-	counted, err := t.finishCounts(ctx)
+	if len(writes) > 0 {
+		c.measureMetadata()
+	}
+	l, err := c.layout(ctx)
+	if err != nil || len(l.GetPools()) == 0 {
+		return err
+	}
+	size, err := t.capacity(l)
+	if err != nil {
+		return err
+	}
+	rooms, err := c.surveyRooms(ctx, l, size)
 	if err != nil {
 		return err
 	}
 	// A restored store trims only for lack of space until it is resumed, because another backup may
 	// need the data that its history holds.
-	paused := cluster.Keep
+	paused := cluster.GetKeep()
+	if err := t.reclaimAhead(ctx, rooms, size, writes, paused); err != nil {
+		return err
+	}
+	if cluster.GetLevel() < object.LevelSoftDelete {
+		return nil
+	}
+	counted, err := t.finishCounts(ctx)
+	if err != nil {
+		return err
+	}
 	if !paused && c.cfg.Clock.Elapsed() >= t.ageAt {
 		if err := t.trimByAge(ctx); err != nil {
 			return err
@@ -111,15 +112,7 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 		clear(t.pendingWrites)
 		return nil
 	}
-	l, err := c.layout(ctx)
-	if err != nil {
-		return err
-	}
-	size, err := t.capacity(l)
-	if err != nil {
-		return err
-	}
-	if err := t.makeRoom(ctx, l, size, writes); err != nil || paused {
+	if err := t.makeRoom(ctx, rooms, size); err != nil || paused {
 		return err
 	}
 	for by, s := range writes {
@@ -227,7 +220,8 @@ func (t *trimmer) enforceLimit(ctx context.Context, limit meta.Space) error {
 		t.limitAt = c.cfg.Clock.Elapsed() + min(overcountPauseFactor*time.Since(began), time.Minute)
 		excess = excess.Minus(meta.Space{Volumes: shared})
 	}
-	return t.pushOut(ctx, writes, excess)
+	_, err := t.pushOut(ctx, writes, excess)
+	return err
 }
 
 func totalWrites(writes meta.Writes) (sum meta.Space) {
@@ -241,13 +235,13 @@ func totalWrites(writes meta.Writes) (sum meta.Space) {
 // charged to that bucket's history first, then to the histories of its account, and then to all.
 // The largest writer is handled first, so that a flood of writes does not cost other buckets
 // anything while it has a history of its own.
-func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Space) error {
+func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Space) (dropped meta.Space, err error) {
 	if totalWrites(writes).Min(most) == (meta.Space{}) {
-		return nil
+		return dropped, nil
 	}
 	all, err := t.buckets(ctx, t.c.cfg.Clock.Now().UnixMilli())
 	if err != nil {
-		return err
+		return dropped, err
 	}
 	for _, scope := range []func(meta.Writer) meta.Writer{
 		func(w meta.Writer) meta.Writer { return w },
@@ -267,41 +261,37 @@ func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Spa
 		}) {
 			freed, err := t.dropOldest(ctx, histories[w], debts[w].Min(most))
 			if err != nil {
-				return err
+				return dropped, err
 			}
+			dropped = dropped.Plus(freed)
 			debts[w], most = debts[w].Minus(freed), most.Minus(freed)
 		}
 		writes = debts
 	}
-	return nil
+	return dropped, nil
 }
 
 // makeRoom drops history, even below the soft delete limit, while writes are refused for lack of
-// space or are about to be. In the latter case it clears the volume bytes in writes, so that
-// enforceLimit does not trim for them again.
-func (t *trimmer) makeRoom(ctx context.Context, l *metapb.Layout, size meta.Space, writes meta.Writes) error {
-	c, written := t.c, totalWrites(writes).Volumes
-	margin := int64(min(almostFullSteps*written, max(almostFullBytes, size.Volumes/100), size.Volumes/10))
-	free, err := c.writeRoom(ctx, l, margin)
-	if err != nil {
-		return err
-	}
-	if written > 0 && free < margin && t.keptTotals().Volumes > 0 {
-		c.skipDelayUntil.Store(int64(c.cfg.Clock.Elapsed() + skipDelayPeriod))
-		if err := t.pushOut(ctx, writes, meta.Space{Volumes: written}); err != nil {
-			return err
-		}
-		for by, s := range writes {
-			writes[by] = meta.Space{Metadata: s.Metadata}
+// space and there is no garbage to free instead.
+func (t *trimmer) makeRoom(ctx context.Context, rooms *roomSurvey, size meta.Space) error {
+	c := t.c
+	if v := rooms.tightest; rooms.store < 0 && v.room < 0 {
+		garbage := float64(v.reclaiming) + float64(c.pendingDeletes())/v.scale(size)
+		if garbage >= float64(-v.room) {
+			return nil
 		}
 	}
-	drop := t.forFullDisk(size, free, c.metadataLacksRoom(ctx))
+	drop := t.forFullDisk(size, rooms.store, c.metadataLacksRoom(ctx))
 	if drop == (meta.Space{}) {
 		return nil
 	}
 	all, err := t.buckets(ctx, c.cfg.Clock.Now().UnixMilli())
+	if err != nil {
+		return err
+	}
+	freed, err := t.dropOldest(ctx, all.Buckets, drop)
 	if err == nil {
-		_, err = t.dropOldest(ctx, all.Buckets, drop)
+		t.noteTrimmed(drop, freed)
 	}
 	return err
 }
@@ -324,7 +314,7 @@ func (t *trimmer) forFullDisk(size meta.Space, free int64, metadataFull bool) (d
 		return drop
 	}
 	t.fullPercent = min(max(1, 2*t.fullPercent), 100)
-	drop.Volumes = min(kept.Volumes, max(fullStepMin, size.Volumes/100)*t.fullPercent)
+	drop.Volumes = min(kept.Volumes, size.Volumes/100*t.fullPercent)
 	if metadataFull {
 		// Drop the same fraction of the history's metadata as of its total size, because a hundredth of
 		// the disk in rows could be the whole history.

@@ -26,7 +26,7 @@ const roomUnlimited = math.MaxInt64 / 2
 func (c *Coordinator) writeRoom(ctx context.Context, l *metapb.Layout, enough int64) (int64, error) {
 	if c.cfg.VolumeFull != nil { // the volume of a single process shares the coordinator's disk
 		free, total, err := c.cfg.Space()
-		return roomOf(int64(free)-int64(c.cfg.MinFree(total)), c.cfg.VolumeFull()), err
+		return roomOf(int64(free)-int64(c.space.minFree(total)), c.cfg.VolumeFull()), err
 	}
 	room := map[uint32]int64{}
 	for _, v := range c.volumeStatuses(l, nil) {

@@ -18,6 +18,10 @@ import (
 // These are the intervals and timeouts of heartbeats, including the last one at shutdown.
 const (
 	defaultHeartbeatEvery = time.Second
+	// hurriedHeartbeatEvery applies while the leader frees space for writes. It needs two heartbeats
+	// to learn that no read needs the data.
+	hurriedHeartbeatEvery = 100 * time.Millisecond
+	refreshTimeout        = 500 * time.Millisecond
 	heartbeatTimeout      = 5 * time.Second
 	leaveTimeout          = 500 * time.Millisecond
 	leaveRetryDelay       = 20 * time.Millisecond
@@ -27,6 +31,7 @@ const (
 // stops. A heartbeat is a Join request.
 func (n *Node) sendHeartbeats() {
 	last := ""
+	var requested chan<- struct{}
 	for {
 		ctx, cancel := context.WithTimeout(n.ctx, heartbeatTimeout)
 		reply, err := n.Leader.Join(ctx, n.joinRequest())
@@ -38,9 +43,42 @@ func (n *Node) sendHeartbeats() {
 			last = err.Error()
 			n.log.Warn("cannot send a heartbeat to the leader", zap.Error(err))
 		}
-		if !n.pause(n.ctx, n.HeartbeatEvery) {
+		if requested != nil {
+			close(requested)
+			requested = nil
+		}
+		pause := n.HeartbeatEvery
+		if reply.GetOutlook().GetHurry() {
+			pause = min(pause, hurriedHeartbeatEvery)
+		}
+		select {
+		case <-time.After(pause):
+		case requested = <-n.heartbeatRequests:
+		case <-n.ctx.Done():
 			return
 		}
+	}
+}
+
+// Refresh sends a heartbeat at once, and waits briefly until its reply has been handled. It does
+// nothing if it has just done so.
+func (n *Node) Refresh() {
+	n.refreshMu.Lock()
+	defer n.refreshMu.Unlock()
+	if time.Since(n.refreshedAt) < hurriedHeartbeatEvery/2 {
+		return
+	}
+	defer func() { n.refreshedAt = time.Now() }()
+	ctx, cancel := context.WithTimeout(n.ctx, refreshTimeout)
+	defer cancel()
+	handled := make(chan struct{})
+	select {
+	case n.heartbeatRequests <- handled:
+	case <-ctx.Done():
+	}
+	select {
+	case <-handled:
+	case <-ctx.Done():
 	}
 }
 

@@ -105,12 +105,17 @@ type Node struct {
 	clock        clockSkew
 	compared     atomic.Pointer[Comparison] // the latest comparison, while this node is the leader
 	statusErrors statusErrors
+
+	heartbeatRequests chan chan<- struct{} // each is closed after the heartbeat
+	refreshMu         pace.Mutex           // guards refreshedAt
+	refreshedAt       time.Time
 }
 
 // New creates a Node, which does nothing until Enter is called. The node records in waiting why it
 // cannot serve yet.
 func New(cfg *config.Config, ports *Ports, parts Parts, waiting *Waiting, log *zap.Logger) *Node {
 	n := &Node{Parts: parts, cfg: cfg, ports: ports, log: log, name: newNameState(), waiting: waiting}
+	n.heartbeatRequests = make(chan chan<- struct{})
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.HeartbeatEvery = cmp.Or(n.HeartbeatEvery, defaultHeartbeatEvery)
 	if n.Dial == nil {

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"encoding/binary"
 	"math"
 
 	"minikv/coordinator/kv"
@@ -31,11 +32,23 @@ func (m *Machine) Held(rows int) (Held, error) {
 		return Held{}, errs.Wrap(op, err)
 	}
 	c := heldCount{r: s, rowsLeft: rows}
-	if err = c.queue(); err == nil {
+	if err = c.queue([]byte{tableQueue}); err == nil {
 		err = c.uploads()
 	}
 	err = cmp.Or(err, s.Close())
 	return c.h, errs.Wrap(op, err)
+}
+
+// QueuedAfter is like Held, for only the deleted data that the log entries after index have queued.
+func (m *Machine) QueuedAfter(index uint64, rows int) (Held, error) {
+	const op = "meta.QueuedAfter"
+	s, err := m.db.Newest()
+	if err != nil {
+		return Held{}, errs.Wrap(op, err)
+	}
+	c := heldCount{r: s, rowsLeft: rows}
+	err = c.queue(binary.BigEndian.AppendUint64([]byte{tableQueue}, index+1))
+	return c.h, errs.Wrap(op, cmp.Or(err, s.Close()))
 }
 
 type heldCount struct {
@@ -46,7 +59,12 @@ type heldCount struct {
 
 // each calls f with the value of each row under prefix, until the row limit is reached.
 func (c *heldCount) each(prefix []byte, f func(v []byte) error) error {
-	return scanTable(c.r, prefix, func(_, v []byte) (bool, error) {
+	return c.eachFrom(prefix, prefix, f)
+}
+
+// eachFrom is like each, but begins at the key from.
+func (c *heldCount) eachFrom(prefix, from []byte, f func(v []byte) error) error {
+	return scan(c.r, from, prefixEnd(prefix), func(_, v []byte) (bool, error) {
 		if c.rowsLeft <= 0 {
 			c.h.More = true
 			return false, nil
@@ -56,8 +74,8 @@ func (c *heldCount) each(prefix []byte, f func(v []byte) error) error {
 	})
 }
 
-func (c *heldCount) queue() error {
-	return c.each([]byte{tableQueue}, func(v []byte) error {
+func (c *heldCount) queue(from []byte) error {
+	return c.eachFrom([]byte{tableQueue}, from, func(v []byte) error {
 		row := new(metapb.QueueRow)
 		if err := decodeRow(v, row); err != nil {
 			return err

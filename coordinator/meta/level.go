@@ -27,7 +27,8 @@ import (
 //	17 passwords; users and groups of an LDAP directory; filters of restores
 //	18 restores from a backup repository; conversions between pools
 //	19 imported versions with their IDs, times and ETags; documents of the store
-const Level = object.LevelImport
+//	20 holes in the segments of volumes
+const Level = object.LevelHoles
 
 // LevelOf returns the format level that a command needs, which is the highest needs_level in
 // proto/meta.proto among the fields that are set.

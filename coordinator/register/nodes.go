@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/coordpb"
 )
 
@@ -75,6 +76,9 @@ func Check(r *coordpb.JoinRequest) error {
 	}
 	if len(i.GetRoles()) > infoRolesMax || len(i.GetSettings()) > infoSettingsMax || len(i.GetId()) > 16 || len(i.GetStart()) > 16 {
 		return errs.E(op, errs.Invalid, "the heartbeat of node %s is too large", r.Node)
+	}
+	if proto.Size(i.GetReads()) > (object.OpenReadsMax+1)*(len(object.DataID{})+2) {
+		return errs.E(op, errs.Invalid, "the heartbeat of node %s names too many reads", r.Node)
 	}
 	for n, d := range i.GetDisks() {
 		if n >= infoDisksMax || proto.Size(d) > infoDiskMax {

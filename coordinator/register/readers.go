@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"minikv/internal/object"
 	"minikv/proto/coordpb"
 )
 
@@ -54,7 +55,7 @@ func (r *Readers) Heard(j *coordpb.JoinRequest, refused bool, now time.Time) {
 	case r.all == nil:
 		r.all = map[string]reader{}
 	}
-	said := &coordpb.Reader{Node: j.Node, Id: bytes.Clone(j.Info.GetId()), Unread: j.Info.GetUnread()}
+	said := &coordpb.Reader{Node: j.Node, Id: bytes.Clone(j.Info.GetId()), Unread: j.Info.GetUnread(), Reads: j.Info.GetReads()}
 	r.all[key] = reader{Reader: said, at: now, direct: true}
 }
 
@@ -93,12 +94,7 @@ func (r *Readers) Listen(all []*coordpb.Reader, now time.Time) {
 func (r *Readers) Unread(now time.Time, age time.Duration) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forget(now)
-	wait := nodeSilent
-	if now.Add(-age).Sub(r.receivedAt) > readerListAgeMax {
-		wait = unknownReadersWait
-	}
-	if age < wait || len(r.all) == 0 || len(r.all) >= nodesMax {
+	if !r.isComplete(now, age) {
 		return 0
 	}
 	least := uint64(math.MaxUint64)
@@ -106,6 +102,33 @@ func (r *Readers) Unread(now time.Time, age time.Duration) uint64 {
 		least = min(least, x.Unread)
 	}
 	return least
+}
+
+// OpenReads is like Unread, but names the data of downloads instead of waiting for them.
+func (r *Readers) OpenReads(now time.Time, age time.Duration) object.OpenReads {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.isComplete(now, age) {
+		return object.OpenReads{}
+	}
+	reads := object.OpenReads{Unread: math.MaxUint64, Data: map[object.DataID]bool{}}
+	for _, x := range r.all {
+		reads.Unread = min(reads.Unread, max(x.Unread, x.Reads.GetUnread()))
+		for _, id := range x.Reads.GetData() {
+			reads.Data[object.DataIDOf(nil, id)] = true
+		}
+	}
+	return reads
+}
+
+// isComplete reports whether the list has every node that may be reading.
+func (r *Readers) isComplete(now time.Time, age time.Duration) bool {
+	r.forget(now)
+	wait := nodeSilent
+	if now.Add(-age).Sub(r.receivedAt) > readerListAgeMax {
+		wait = unknownReadersWait
+	}
+	return age >= wait && len(r.all) > 0 && len(r.all) < nodesMax
 }
 
 func (r *Readers) forget(now time.Time) {

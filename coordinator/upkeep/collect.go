@@ -36,9 +36,15 @@ type Place struct {
 	// Full is set by the caller if a disk is full. Otherwise, a store that is paused after a restore
 	// keeps the runs that were already queued in its backup, because an older backup may need them.
 	Full bool
+	// Keep, if not nil, selects rows that stay queued although they are due. index is that of the log
+	// entry that queued the row.
+	Keep func(index uint64, row *metapb.QueueRow) bool
 
 	after []byte
 }
+
+// SkipTo moves the cursor behind the rows that were queued at or before a log index.
+func (p *Place) SkipTo(index uint64) { p.after = binary.BigEndian.AppendUint64(nil, index+1) }
 
 // Midway reports whether the last call of Collect stopped at its limit, so that more rows may be
 // due.
@@ -69,7 +75,7 @@ func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Plac
 		if firstTooNew >= 0 {
 			rows = page[:firstTooNew]
 		}
-		if err := c.collect(ctx, rows); err != nil {
+		if err := c.collect(ctx, rows, from.Keep); err != nil {
 			return c.result, errs.Wrap(op, err)
 		}
 		if firstTooNew >= 0 || len(page) < queuePage {
@@ -117,9 +123,12 @@ func (c *collector) page(ctx context.Context, after []byte) ([]*metapb.QueueEntr
 }
 
 // collect processes rows of the deletion queue that are due.
-func (c *collector) collect(ctx context.Context, rows []*metapb.QueueEntry) error {
+func (c *collector) collect(ctx context.Context, rows []*metapb.QueueEntry, keep func(uint64, *metapb.QueueRow) bool) error {
 	var runs []*metapb.QueueEntry
 	for _, e := range rows {
+		if keep != nil && keep(queuedBy(e.Key), e.Row) {
+			continue
+		}
 		if e.Row.GetRun() != nil || len(e.Row.GetInline())+len(e.Row.GetMoved()) > 0 {
 			runs = append(runs, e)
 			continue

@@ -158,7 +158,7 @@ func (o *Objects) readSource(ctx context.Context, req *CopyRequest) (expect []by
 		return nil, nil, nil
 	}
 	if summed {
-		defer o.readers.enter()()
+		defer o.readers.enter().leave()
 	}
 	src, err := o.sourceOf(ctx, &req.Source, GetRequest{WantBody: summed})
 	if err != nil {

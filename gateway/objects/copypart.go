@@ -69,7 +69,7 @@ func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResul
 // copyPart makes one attempt at CopyPart: it gets the digests of one version of the source, and
 // proposes the part. It returns errs.SourceChanged if that version is gone.
 func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm digest.Algorithm, s *writeCipher) (*PartResult, error) {
-	defer o.readers.enter()()
+	defer o.readers.enter().leave()
 	var hint uint64
 	if req.Range != nil {
 		hint = req.Range[0]

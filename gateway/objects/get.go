@@ -130,12 +130,13 @@ func (o *Objects) Open(ctx context.Context, ask Ask, req GetRequest, choose func
 }
 
 func (o *Objects) read(ctx context.Context, req GetRequest, decide func(*Object) (off, n uint64, err error)) (*Object, *payload.Reader, error) {
-	leave := o.readers.enter()
+	read := o.readers.enter()
 	obj, r, err := o.open(ctx, req, decide)
 	if r == nil {
-		leave()
+		read.leave()
 	} else {
-		r.OnClose(leave)
+		read.limitTo(obj)
+		r.OnClose(read.leave)
 	}
 	return obj, r, err
 }

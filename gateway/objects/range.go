@@ -17,12 +17,13 @@ func (obj *Object) OpenRange(ctx context.Context, ask Ask, off, n uint64) (*payl
 	if err := obj.objects.MayRead(ctx, ask, obj.Bucket, ListEntry{Key: string(ask.Key), Row: obj.Row}); err != nil {
 		return nil, err
 	}
-	leave := obj.objects.readers.enter()
+	read := obj.objects.readers.enter()
 	r, err := obj.openRange(ctx, off, n)
 	if err != nil {
-		leave()
+		read.leave()
 		return nil, err
 	}
-	r.OnClose(leave)
+	read.limitTo(obj)
+	r.OnClose(read.leave)
 	return r, nil
 }

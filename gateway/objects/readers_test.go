@@ -17,14 +17,14 @@ import (
 // ends.
 func TestOpenReadersDelayDeletion(t *testing.T) {
 	var r readers
-	first := r.enter() // begins before any committed index is known
+	first := r.enter().leave // begins before any committed index is known
 	require.Zero(t, r.safeIndex(10))
-	second := r.enter()
+	second := r.enter().leave
 	require.Zero(t, r.safeIndex(20))
 	first()
 	first()
 	require.Equal(t, uint64(10), r.safeIndex(20))
-	third := r.enter()
+	third := r.enter().leave
 	require.Equal(t, uint64(10), r.safeIndex(15), "an older answer changes nothing")
 	second()
 	require.Equal(t, uint64(20), r.safeIndex(30))
@@ -69,7 +69,7 @@ func TestSafeIndexNeverPassesAnOpenRead(t *testing.T) {
 	for range 3 {
 		reads.Go(func() {
 			for decided.Load() < 200_000 {
-				leave := r.enter()
+				leave := r.enter().leave
 				seen := decided.Load() // the oldest metadata that this read can see
 				runtime.Gosched()
 				if now := safe.Load(); now > seen {

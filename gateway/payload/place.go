@@ -204,6 +204,9 @@ func (s *Store) claimed(volume uint32) bool { return s.opt.Claimed != nil && s.o
 // noQuorum returns the error that explains why no shard is writable. The caller must hold w.mu.
 func (w *Write) noQuorum() error {
 	const op = "payload.place"
+	if err := w.slowDown(); err != nil {
+		return err
+	}
 	var worst error
 	for _, l := range w.lanes {
 		switch {
@@ -218,6 +221,17 @@ func (w *Write) noQuorum() error {
 		return errs.E(op, errs.Unavailable, "no shard has a write quorum of volumes")
 	}
 	return errs.WrapKind(op, errs.Unavailable, worst)
+}
+
+// slowDown returns the error of a volume that is still freeing space or memory, or nil. The caller
+// must hold w.mu.
+func (w *Write) slowDown() error {
+	for _, l := range w.lanes {
+		if errs.Is(l.err, errs.SlowDown) {
+			return errs.Wrap("payload.place", l.err)
+		}
+	}
+	return nil
 }
 
 // lane returns the write's lane for a volume, and creates it on first use. The lane of an

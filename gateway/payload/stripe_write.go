@@ -82,7 +82,7 @@ func (w *Write) healthOf(group []*metapb.ShardRow, known map[uint32]health) (wor
 func (w *Write) volumeHealth(v uint32) health {
 	s, bad := w.s, w.lane(v).err
 	switch {
-	case errs.Is(bad, errs.StorageFull):
+	case errs.Is(bad, errs.StorageFull), errs.Is(bad, errs.SlowDown): // replicas would need even more space
 		return full
 	case bad != nil || s.isDown(v) || s.stalled.has(v):
 		return unavailable
@@ -124,6 +124,9 @@ func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
 			}
 		}
 		if accept == full {
+			if err := w.slowDown(); err != nil {
+				return nil, err
+			}
 			return nil, errs.E("payload.place", errs.StorageFull, "too many volumes of the %v pool are full", w.code)
 		}
 	}
@@ -236,7 +239,7 @@ func (w *Write) giveUpStripe(ctx context.Context, a *attempt, err error) error {
 		}
 		_, err := w.refreshTable(ctx)
 		return err
-	case errs.StorageFull: // not counted as a try; the next group will not have the full volume
+	case errs.StorageFull, errs.SlowDown: // not counted as a try; the next group will not have the full volume
 	default:
 		b.stripeTries++
 	}

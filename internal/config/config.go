@@ -163,10 +163,9 @@ type Config struct {
 	CollectInterval time.Duration
 	// AccessLogsInterval is the time between deliveries of access logs to their target buckets.
 	AccessLogsInterval time.Duration
-	// VolumeReserve is the free space below which writes are refused. Zero means the larger of 1 GiB
-	// and 3 % of the disk.
+	// VolumeReserve is the free space below which writes are refused. Zero selects the default.
 	VolumeReserve int64
-	Ballast       int64
+	Ballast       int64 // zero selects the default, and a negative value means none
 
 	texts   map[string]string // the value of each setting as text, by key
 	sources map[string]string // the name of each setting's source, by key

@@ -117,6 +117,15 @@ func sizeIn(lo, hi int64, auto bool) func(string) (int64, error) {
 	}
 }
 
+// parseBallast returns the value of Config.Ballast.
+func parseBallast(s string) (int64, error) {
+	n, err := sizeIn(0, 16<<30, true)(s)
+	if n == 0 && !strings.EqualFold(s, "auto") {
+		return -1, err
+	}
+	return n, err
+}
+
 // smallSizeIn is like sizeIn for a setting of type int.
 func smallSizeIn(lo, hi int64) func(string) (int, error) {
 	parse := sizeIn(lo, hi, false)

@@ -56,7 +56,8 @@ type backend struct {
 	rpcVolumes  atomic.Pointer[[]rpc.LocalVolume] // the open volumes, as the RPC server serves them
 	remote      *rpc.CoordinatorClient
 	leader      *member.Leader
-	coord       *coordinator.Coordinator // nil without the coordinator role
+	coord       *coordinator.Coordinator                // nil without the coordinator role
+	openedCoord atomic.Pointer[coordinator.Coordinator] // coord, for the volumes, which start before it
 	peers       *peers
 	relay       *rpc.Relay
 	badReplicas atomic.Uint64
@@ -276,6 +277,7 @@ func (b *backend) heartbeatInfo() *coordpb.NodeInfo {
 		i.Coordinator = b.coord.ID()
 	}
 	i.Unresolved, i.Unread = uint64(b.unresolved()), b.hints.unread(b.cfg.Has(config.RoleGateway))
+	i.Reads = b.hints.openReads()
 	if e := b.hints.newest.Load(); e != nil {
 		i.Decided, i.DecidedIn = e.index, e.cluster
 	}

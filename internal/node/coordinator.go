@@ -17,7 +17,7 @@ func (b *backend) baseCoordinatorConfig() coordinator.Config {
 		FS: b.opt.files(), Dir: b.dir.Coordinator(), Log: b.nodeLog.Named("coordinator"), Fatal: b.fatal, Clock: nodeClock{opt: b.opt}, Fsync: cfg.Fsync,
 		Pool:          coordinator.Pool{Shards: uint32(cfg.Shards), BlobSize: uint32(cfg.BlobSize)},
 		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: disabledIfZero(cfg.QueueDelay),
-		BallastBytes: disabledIfZero(cfg.Ballast), SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
+		BallastBytes: cfg.Ballast, SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
 		ChangesKeep: cfg.ChangesKeep, ChangesUnsent: cfg.ChangesUnsent, ChangesLimit: uint64(cfg.ChangesLimit),
 		ScrubRegularly: true, ScrubFiles: b.dir.ScrubFiles,
 	}

@@ -26,6 +26,9 @@ func (b *backend) coordinatorReply() *coordpb.StatusReply {
 		Level: meta.Level, Digests: digestsReply(st.Digests), SpaceLacking: st.Lacking, Held: b.coord.Held(), KeptFrom: st.KeptFrom,
 		LostEntries: st.LostEntries, ClockWarning: st.ClockWarning, Searching: st.Searching,
 	}
+	if own := b.own(); r.StorageFull && len(own) == 1 { // the volume on the same disk may need more
+		r.SpaceLacking = max(r.SpaceLacking, uint64(own[0].Stats().Lacking))
+	}
 	withDamage(r, b.coord)
 	if b.alone() {
 		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Voter: true}}

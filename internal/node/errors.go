@@ -28,7 +28,7 @@ func (n *Node) explainError(err error) error {
 	case err == nil:
 	case vfs.IsNoSpace(err) || errs.Is(err, errs.StorageFull):
 		return fmt.Errorf("data: no space left on the disk of %s: free some space, or choose another directory with --data "+
-			"(starting needs about 64 MiB, and the first start also needs ballast.size, %d MiB): %w", path, n.cfg.Ballast>>20, err)
+			"(starting needs about 8 MiB, besides ballast.size): %w", path, err)
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &denied) && strings.HasPrefix(denied.Path, path):
 		return fmt.Errorf("data: uid %d cannot write to %s: change the directory's owner (chown -R %[1]d DIR; "+
 			"for a container, on the host), or run the server as its owner (docker run --user): %[3]w", os.Geteuid(), path, err)

@@ -8,6 +8,7 @@ import (
 
 	"minikv/gateway"
 	"minikv/gateway/objects"
+	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/coordpb"
 )
@@ -16,14 +17,15 @@ import (
 // volumes are slow, down or full. In the other direction, it tells the leader which deleted data
 // the gateway's reads no longer need.
 type leaderHints struct {
-	objects atomic.Pointer[objects.Objects] // nil until the gateway is attached
-	decided atomic.Uint64                   // a committed Raft index, from the leader's last reply
-	newest  atomic.Pointer[decidedEntry]    // the highest committed index that any leader has reported
-	held    atomic.Pointer[coordpb.Held]    // nil unless writes are refused for lack of space
-	slow    atomic.Pointer[[]uint32]        // volumes that the leader has found to be slow
-	away    atomic.Pointer[[]uint32]        // volumes that are down
-	full    atomic.Pointer[[]uint32]        // volumes that are full
-	claimed atomic.Pointer[[]uint32]        // volumes whose free space is needed for a rebuild
+	objects atomic.Pointer[objects.Objects]      // nil until the gateway is attached
+	decided atomic.Uint64                        // a committed Raft index, from the leader's last reply
+	newest  atomic.Pointer[decidedEntry]         // the highest committed index that any leader has reported
+	held    atomic.Pointer[coordpb.Held]         // nil unless writes are refused for lack of space
+	outlook atomic.Pointer[coordpb.SpaceOutlook] // nil unless space is low
+	slow    atomic.Pointer[[]uint32]             // volumes that the leader has found to be slow
+	away    atomic.Pointer[[]uint32]             // volumes that are down
+	full    atomic.Pointer[[]uint32]             // volumes that are full
+	claimed atomic.Pointer[[]uint32]             // volumes whose free space is needed for a rebuild
 }
 
 // decidedEntry identifies a committed entry of the Raft log. It includes the cluster's ID, because
@@ -40,6 +42,7 @@ func (f *leaderHints) update(r *coordpb.JoinReply) {
 		f.newest.Store(&decidedEntry{r.Cluster, r.Decided})
 	}
 	f.held.Store(r.Held)
+	f.outlook.Store(r.Outlook)
 	f.slow.Store(&r.Slow)
 	f.away.Store(&r.Away)
 	f.full.Store(&r.Full)
@@ -61,6 +64,23 @@ func (f *leaderHints) unreadAt(decided uint64) uint64 {
 		return o.Unread(decided)
 	}
 	return 0
+}
+
+func (f *leaderHints) openReadsAt(decided uint64) object.OpenReads {
+	if o := f.objects.Load(); o != nil && decided > 0 {
+		return o.OpenReads(decided)
+	}
+	return object.OpenReads{}
+}
+
+// openReads returns the value of coordpb.NodeInfo.Reads.
+func (f *leaderHints) openReads() *coordpb.OpenReads {
+	reads := f.openReadsAt(f.decided.Load())
+	message := &coordpb.OpenReads{Unread: reads.Unread}
+	for id := range reads.Data {
+		message.Data = append(message.Data, id[:])
+	}
+	return message
 }
 
 // attach connects the gateway of this process to the backend, once the gateway's parts exist.
@@ -87,7 +107,6 @@ func (b *backend) slow(volume uint32) bool {
 }
 
 func (b *backend) away(volume uint32) bool { return containsVolume(b.hints.away.Load(), volume) }
-func (b *backend) full(volume uint32) bool { return containsVolume(b.hints.full.Load(), volume) }
 
 func (b *backend) claimed(volume uint32) bool { return containsVolume(b.hints.claimed.Load(), volume) }
 
@@ -95,17 +114,24 @@ func containsVolume(volumes *[]uint32, volume uint32) bool {
 	return volumes != nil && slices.Contains(*volumes, volume)
 }
 
-// reclaimNotice returns a sentence that says how much space will be reclaimed and when, to be
-// appended to 507 error messages. It returns "" if no space is about to be reclaimed.
+// reclaimNotice returns the sentences that are appended to 507 error messages: how much space is
+// lacking, and how much will be reclaimed and when.
 func (n *Node) reclaimNotice() string {
 	s := n.servingBackend.Load()
 	if s == nil {
 		return ""
 	}
+	if !s.oneDisk() {
+		s.member.Refresh()
+	}
 	h := s.held()
+	notice := " The setting volume.reserve keeps some space free; see minikv status."
+	if lacking := h.GetLackingBytes(); lacking > 0 {
+		notice = " A disk needs " + ops.BytesText(lacking) + " more free space, or a lower volume.reserve."
+	}
 	text := ops.ComesBack(h.GetDeletedBytes(), time.UnixMilli(h.GetDeletedDueMs()))
 	if text == "" {
-		return ""
+		return notice
 	}
-	return " " + text + "."
+	return notice + " " + text + "."
 }

@@ -69,6 +69,7 @@ func (b *backend) openOwnCoordinator(ctx context.Context, cc coordinator.Config)
 		b.opt.AdjustCoordinator(&cc)
 	}
 	b.coord, err = coordinator.Open(ctx, cc)
+	b.openedCoord.Store(b.coord)
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"minikv/internal/metaclient"
 	"minikv/internal/node/admin"
 	"minikv/internal/object"
+	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
 
@@ -59,7 +60,7 @@ func (b *backend) openAlone(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	cc.Unread = b.hints.unreadAt
+	cc.Unread, cc.OpenReads = b.hints.unreadAt, b.hints.openReadsAt
 	if err = b.openOwnCoordinator(ctx, cc); err != nil {
 		return err
 	}
@@ -114,6 +115,7 @@ func (b *backend) openOnlyDisk() (cc coordinator.Config, err error) {
 	cc = b.baseCoordinatorConfig()
 	cc.Pool.Replication, cc.Volumes, cc.Blobs, cc.Care = 1, []*metapb.VolumeRow{v.row()}, v, b.repairVolumes()
 	cc.VolumeFull = func() bool { return v.Stats().Full }
+	cc.VolumeRoom = func() *coordpb.VolumeRoom { return roomOf(v.Stats()) }
 	return cc, v.checkMetadata(b.dir, old)
 }
 

@@ -51,10 +51,12 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolu
 	if err != nil {
 		return nil, err
 	}
+	v := &localVolume{fs: fs, dir: dir, started: make(chan struct{}, 1)}
 	settings := volume.Config{
 		Store: store.Options{
 			OwnIDs: true, Volumes: len(cfg.DataPaths()),
-			FS: fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: disabledIfZero(cfg.Ballast),
+			FS: fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: cfg.Ballast,
+			Space: surroundings{b, &v.number}, Holes: b.allowsHoles,
 			Logf: func(format string, args ...any) {
 				if g, ok := fs.(*disks.Guard); !ok || g.Err() == nil { // the errors of a failed disk would only repeat its failure
 					log.Sugar().Warnf(format, args...)
@@ -66,14 +68,13 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolu
 	if b.opt.AdjustVolume != nil {
 		b.opt.AdjustVolume(&settings)
 	}
-	srv, err := volume.Open(dir, settings)
+	v.Server, err = volume.Open(dir, settings)
 	if err != nil {
 		return nil, err
 	}
 	if b.opt.FS == nil {
 		probeFileSystem(dir, log)
 	}
-	v := &localVolume{Server: srv, fs: fs, dir: dir, started: make(chan struct{}, 1)}
 	v.measure()
 	return v, nil
 }

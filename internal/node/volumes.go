@@ -300,7 +300,7 @@ func (v memberVolume) Told() *coordpb.NodeVolume {
 	return &coordpb.NodeVolume{
 		DiskTotal: disk.TotalBytes, DiskUsed: disk.UsedBytes, Reserve: new(v.part.Reserve(disk.TotalBytes)),
 		Incarnation: id[:], Number: v.part.number.Load(), Address: v.address, DiskFree: disk.AvailBytes, Used: uint64(st.SegmentBytes),
-		Blobs: uint64(st.Blobs), Full: st.Full, Weight: v.cfg.VolumeWeight, Format: v.part.Format(),
+		Blobs: uint64(st.Blobs), Full: st.Full, Weight: v.cfg.VolumeWeight, Format: v.part.Format(), Room: roomOf(st),
 	}
 }
 

@@ -47,3 +47,7 @@ const LevelConvert = 18
 // LevelImport is the format level at which imported versions keep their ids, times and ETags, and
 // at which the store has documents of its own.
 const LevelImport = 19
+
+// LevelHoles is the format level at which volumes free the data of deleted blobs as holes in their
+// segments. It changes nothing in the metadata.
+const LevelHoles = 20

@@ -40,6 +40,8 @@ type Source struct {
 	Read func(ctx context.Context, b Blob, dst []byte) error
 	// Unreadable is called, in the order of Blobs, for each blob that the new catalog lacks.
 	Unreadable func(b Blob, err error)
+	// Passed, if not nil, is called now and then with a blob up to which all have been read.
+	Passed func(b Blob)
 }
 
 // ErrPaused ends CopyBlobs early. The new catalog then keeps the rest of the previous one.
@@ -82,6 +84,23 @@ type copier struct {
 
 	chunk []Entry
 	last  Key // the last key that was planned
+}
+
+// Lacking yields those of the blobs that the previous catalog does not list. They must be in the
+// order of their keys.
+func (w *Writer) Lacking(ctx context.Context, blobs iter.Seq2[Blob, error]) iter.Seq2[Blob, error] {
+	return func(yield func(Blob, error) bool) {
+		previous := w.r.Index(w.base)
+		for blob, err := range blobs {
+			found := false
+			if err == nil {
+				_, found, err = previous.Find(ctx, KeyOf(blob.ID))
+			}
+			if !found && !yield(blob, err) {
+				return
+			}
+		}
+	}
 }
 
 // CopyBlobs builds the new catalog. It copies the blobs that the previous catalog lacks, and those
@@ -228,6 +247,9 @@ func (c *copier) finishOldest(ctx context.Context) (*batch, error) {
 		if err := c.finish(ctx, &b.tasks[i]); err != nil {
 			return nil, err
 		}
+	}
+	if c.source.Passed != nil && len(b.tasks) > 0 {
+		c.source.Passed(b.tasks[len(b.tasks)-1].Blob)
 	}
 	b.tasks, b.bytes = b.tasks[:0], 0
 	return b, nil

@@ -30,7 +30,7 @@ type manyVolume interface {
 func (c *VolumeClient) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
 	durable, err := c.prepareInCalls(ctx, manyBlobsMax, ids, epochs, data)
 	switch errs.KindOf(err) {
-	case errs.StorageFull, errs.StaleEpoch, errs.StaleShardEpoch:
+	case errs.StorageFull, errs.SlowDown, errs.StaleEpoch, errs.StaleShardEpoch:
 		return false, err
 	}
 	if err == nil || ctx.Err() != nil {

@@ -879,6 +879,7 @@ type Held struct {
 	UploadBytes    uint64 `protobuf:"varint,3,opt,name=upload_bytes,json=uploadBytes,proto3" json:"upload_bytes,omitempty"`            // total size of the parts of open multipart uploads
 	UploadOldestMs int64  `protobuf:"varint,4,opt,name=upload_oldest_ms,json=uploadOldestMs,proto3" json:"upload_oldest_ms,omitempty"` // Unix time when the oldest open upload began, or 0 if there is none
 	More           bool   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                                             // counting stopped at a limit, so the sums are incomplete
+	LackingBytes   uint64 `protobuf:"varint,400,opt,name=lacking_bytes,json=lackingBytes,proto3" json:"lacking_bytes,omitempty"`       // the most that any full disk lacks; set only in a JoinReply
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -946,6 +947,13 @@ func (x *Held) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *Held) GetLackingBytes() uint64 {
+	if x != nil {
+		return x.LackingBytes
+	}
+	return 0
 }
 
 // Server is a member of the Raft group.
@@ -1120,10 +1128,11 @@ type NodeVolume struct {
 	Epoch       uint64                 `protobuf:"varint,10,opt,name=epoch,proto3" json:"epoch,omitempty"` // intended for the epoch of the volume's shard table; nodes do not set it
 	// The share of the shards that the volume requests when it first registers. If it is unset, its
 	// capacity is used.
-	Weight        *uint64 `protobuf:"varint,11,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
-	DiskUsed      uint64  `protobuf:"varint,140,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"` // bytes used by all files on the file system, or 0 if not reported
-	Reserve       *uint64 `protobuf:"varint,141,opt,name=reserve,proto3,oneof" json:"reserve,omitempty"`             // the volume refuses writes when fewer bytes are free
-	Format        uint32  `protobuf:"varint,280,opt,name=format,proto3" json:"format,omitempty"`                     // format version in the volume's VOLUME file, or 0 if not reported
+	Weight        *uint64     `protobuf:"varint,11,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
+	DiskUsed      uint64      `protobuf:"varint,140,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"` // bytes used by all files on the file system, or 0 if not reported
+	Reserve       *uint64     `protobuf:"varint,141,opt,name=reserve,proto3,oneof" json:"reserve,omitempty"`             // the volume refuses writes when fewer bytes are free
+	Format        uint32      `protobuf:"varint,280,opt,name=format,proto3" json:"format,omitempty"`                     // format version in the volume's VOLUME file, or 0 if not reported
+	Room          *VolumeRoom `protobuf:"bytes,400,opt,name=room,proto3" json:"room,omitempty"`                          // older releases leave it unset
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1256,6 +1265,205 @@ func (x *NodeVolume) GetFormat() uint32 {
 	return 0
 }
 
+func (x *NodeVolume) GetRoom() *VolumeRoom {
+	if x != nil {
+		return x.Room
+	}
+	return nil
+}
+
+// VolumeRoom tells the leader how much space a volume needs.
+type VolumeRoom struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Bytes           int64                  `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`                                            // what writes can add without waiting; negative while they wait or are refused
+	WaitingBytes    int64                  `protobuf:"varint,2,opt,name=waiting_bytes,json=waitingBytes,proto3" json:"waiting_bytes,omitempty"`          // the size of the waiting writes
+	ReclaimingBytes int64                  `protobuf:"varint,3,opt,name=reclaiming_bytes,json=reclaimingBytes,proto3" json:"reclaiming_bytes,omitempty"` // garbage that the volume is about to free
+	LackingBytes    int64                  `protobuf:"varint,4,opt,name=lacking_bytes,json=lackingBytes,proto3" json:"lacking_bytes,omitempty"`          // what a full volume lacks to accept writes again
+	Prepares        uint64                 `protobuf:"varint,5,opt,name=prepares,proto3" json:"prepares,omitempty"`                                      // the number of blobs that it has stored since its start
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *VolumeRoom) Reset() {
+	*x = VolumeRoom{}
+	mi := &file_coordinator_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeRoom) ProtoMessage() {}
+
+func (x *VolumeRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeRoom.ProtoReflect.Descriptor instead.
+func (*VolumeRoom) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *VolumeRoom) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *VolumeRoom) GetWaitingBytes() int64 {
+	if x != nil {
+		return x.WaitingBytes
+	}
+	return 0
+}
+
+func (x *VolumeRoom) GetReclaimingBytes() int64 {
+	if x != nil {
+		return x.ReclaimingBytes
+	}
+	return 0
+}
+
+func (x *VolumeRoom) GetLackingBytes() int64 {
+	if x != nil {
+		return x.LackingBytes
+	}
+	return 0
+}
+
+func (x *VolumeRoom) GetPrepares() uint64 {
+	if x != nil {
+		return x.Prepares
+	}
+	return 0
+}
+
+// SpaceOutlook tells a node what the leader will do about volumes that lack space.
+type SpaceOutlook struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	FreeingBytes uint64                 `protobuf:"varint,1,opt,name=freeing_bytes,json=freeingBytes,proto3" json:"freeing_bytes,omitempty"` // the bytes of objects that the leader can delete for waiting writes
+	// The volumes that are much fuller than the store as a whole. Writes do not wait for them.
+	Uneven        []uint32 `protobuf:"varint,2,rep,packed,name=uneven,proto3" json:"uneven,omitempty"`
+	Hurry         bool     `protobuf:"varint,3,opt,name=hurry,proto3" json:"hurry,omitempty"` // the leader is freeing space, and needs frequent heartbeats for that
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SpaceOutlook) Reset() {
+	*x = SpaceOutlook{}
+	mi := &file_coordinator_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SpaceOutlook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SpaceOutlook) ProtoMessage() {}
+
+func (x *SpaceOutlook) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SpaceOutlook.ProtoReflect.Descriptor instead.
+func (*SpaceOutlook) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SpaceOutlook) GetFreeingBytes() uint64 {
+	if x != nil {
+		return x.FreeingBytes
+	}
+	return 0
+}
+
+func (x *SpaceOutlook) GetUneven() []uint32 {
+	if x != nil {
+		return x.Uneven
+	}
+	return nil
+}
+
+func (x *SpaceOutlook) GetHurry() bool {
+	if x != nil {
+		return x.Hurry
+	}
+	return false
+}
+
+// OpenReads describes the deleted data that the reads of a gateway may need.
+type OpenReads struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Unread        uint64                 `protobuf:"varint,1,opt,name=unread,proto3" json:"unread,omitempty"` // like NodeInfo.unread, except for the following data
+	Data          [][]byte               `protobuf:"bytes,2,rep,name=data,proto3" json:"data,omitempty"`      // the 16-byte bases of runs, and IDs of bodies
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenReads) Reset() {
+	*x = OpenReads{}
+	mi := &file_coordinator_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenReads) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenReads) ProtoMessage() {}
+
+func (x *OpenReads) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenReads.ProtoReflect.Descriptor instead.
+func (*OpenReads) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *OpenReads) GetUnread() uint64 {
+	if x != nil {
+		return x.Unread
+	}
+	return 0
+}
+
+func (x *OpenReads) GetData() [][]byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 // JoinRequest is the heartbeat that each node sends to the leader every second.
 type JoinRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1276,7 +1484,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_coordinator_proto_msgTypes[16]
+	mi := &file_coordinator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1288,7 +1496,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[16]
+	mi := &file_coordinator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1301,7 +1509,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JoinRequest) GetNode() string {
@@ -1392,6 +1600,7 @@ type NodeInfo struct {
 	// A log index such that no current or future read on the node's gateway needs data that was
 	// deleted at or before it. It is 0 if no such index is known.
 	Unread       uint64         `protobuf:"varint,60,opt,name=unread,proto3" json:"unread,omitempty"`
+	Reads        *OpenReads     `protobuf:"bytes,400,opt,name=reads,proto3" json:"reads,omitempty"` // more exact than unread; older releases leave it unset
 	Certificates []*Certificate `protobuf:"bytes,30,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	Start        []byte         `protobuf:"bytes,70,opt,name=start,proto3" json:"start,omitempty"`                          // 16 random bytes that identify this run of the process
 	ClockMs      int64          `protobuf:"varint,71,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`      // the node's wall clock in Unix ms, or 0 if it is not reported
@@ -1410,7 +1619,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_coordinator_proto_msgTypes[17]
+	mi := &file_coordinator_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1631,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[17]
+	mi := &file_coordinator_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1644,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NodeInfo) GetId() []byte {
@@ -1513,6 +1722,13 @@ func (x *NodeInfo) GetUnread() uint64 {
 		return x.Unread
 	}
 	return 0
+}
+
+func (x *NodeInfo) GetReads() *OpenReads {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
 }
 
 func (x *NodeInfo) GetCertificates() []*Certificate {
@@ -1596,7 +1812,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1824,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1837,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NodeDisk) GetId() string {
@@ -1713,7 +1929,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1941,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1954,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Certificate) GetFile() string {
@@ -1774,7 +1990,7 @@ type Fingerprint struct {
 
 func (x *Fingerprint) Reset() {
 	*x = Fingerprint{}
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +2002,7 @@ func (x *Fingerprint) String() string {
 func (*Fingerprint) ProtoMessage() {}
 
 func (x *Fingerprint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +2015,7 @@ func (x *Fingerprint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fingerprint.ProtoReflect.Descriptor instead.
 func (*Fingerprint) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Fingerprint) GetSetting() string {
@@ -1827,7 +2043,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +2055,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +2068,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Difference) GetSetting() string {
@@ -1878,7 +2094,7 @@ type NodeGroup struct {
 
 func (x *NodeGroup) Reset() {
 	*x = NodeGroup{}
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2106,7 @@ func (x *NodeGroup) String() string {
 func (*NodeGroup) ProtoMessage() {}
 
 func (x *NodeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2119,7 @@ func (x *NodeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeGroup.ProtoReflect.Descriptor instead.
 func (*NodeGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeGroup) GetNodes() []string {
@@ -1921,7 +2137,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1933,7 +2149,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1946,7 +2162,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_proto_rawDescGZIP(), []int{26}
 }
 
 type NodesReply struct {
@@ -1960,7 +2176,7 @@ type NodesReply struct {
 
 func (x *NodesReply) Reset() {
 	*x = NodesReply{}
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2188,7 @@ func (x *NodesReply) String() string {
 func (*NodesReply) ProtoMessage() {}
 
 func (x *NodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2201,7 @@ func (x *NodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesReply.ProtoReflect.Descriptor instead.
 func (*NodesReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodesReply) GetNodes() []*KnownNode {
@@ -2029,7 +2245,7 @@ type KnownNode struct {
 
 func (x *KnownNode) Reset() {
 	*x = KnownNode{}
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2041,7 +2257,7 @@ func (x *KnownNode) String() string {
 func (*KnownNode) ProtoMessage() {}
 
 func (x *KnownNode) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2054,7 +2270,7 @@ func (x *KnownNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownNode.ProtoReflect.Descriptor instead.
 func (*KnownNode) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *KnownNode) GetNode() string {
@@ -2132,7 +2348,7 @@ type Copies struct {
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2360,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2373,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Copies) GetFirst() string {
@@ -2200,18 +2416,19 @@ type JoinReply struct {
 	AheadMs int64 `protobuf:"varint,72,opt,name=ahead_ms,json=aheadMs,proto3" json:"ahead_ms,omitempty"` // how far the node's wall clock is ahead of the median of all nodes
 	// True if the node's clock differs from that of most nodes by more than request signatures
 	// tolerate.
-	Astray        bool     `protobuf:"varint,73,opt,name=astray,proto3" json:"astray,omitempty"`
-	Slow          []uint32 `protobuf:"varint,140,rep,packed,name=slow,proto3" json:"slow,omitempty"`       // slow volumes, which gateways read from last and do not wait for
-	Away          []uint32 `protobuf:"varint,280,rep,packed,name=away,proto3" json:"away,omitempty"`       // volumes that are silent or out, which new stripes avoid
-	Full          []uint32 `protobuf:"varint,281,rep,packed,name=full,proto3" json:"full,omitempty"`       // volumes that refuse writes for lack of space
-	Claimed       []uint32 `protobuf:"varint,330,rep,packed,name=claimed,proto3" json:"claimed,omitempty"` // volumes whose free space a rebuild needs, which new blobs avoid
+	Astray        bool          `protobuf:"varint,73,opt,name=astray,proto3" json:"astray,omitempty"`
+	Slow          []uint32      `protobuf:"varint,140,rep,packed,name=slow,proto3" json:"slow,omitempty"`       // slow volumes, which gateways read from last and do not wait for
+	Away          []uint32      `protobuf:"varint,280,rep,packed,name=away,proto3" json:"away,omitempty"`       // volumes that are silent or out, which new stripes avoid
+	Full          []uint32      `protobuf:"varint,281,rep,packed,name=full,proto3" json:"full,omitempty"`       // volumes that refuse writes for lack of space
+	Claimed       []uint32      `protobuf:"varint,330,rep,packed,name=claimed,proto3" json:"claimed,omitempty"` // volumes whose free space a rebuild needs, which new blobs avoid
+	Outlook       *SpaceOutlook `protobuf:"bytes,400,opt,name=outlook,proto3" json:"outlook,omitempty"`         // set only while space is low
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2440,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2453,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JoinReply) GetCluster() string {
@@ -2365,12 +2582,20 @@ func (x *JoinReply) GetClaimed() []uint32 {
 	return nil
 }
 
+func (x *JoinReply) GetOutlook() *SpaceOutlook {
+	if x != nil {
+		return x.Outlook
+	}
+	return nil
+}
+
 // Reader is a node that may still be reading deleted data, as of its last heartbeat.
 type Reader struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Id            []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`                              // see NodeInfo.id
 	Unread        uint64                 `protobuf:"varint,3,opt,name=unread,proto3" json:"unread,omitempty"`                     // see NodeInfo.unread
+	Reads         *OpenReads             `protobuf:"bytes,5,opt,name=reads,proto3" json:"reads,omitempty"`                        // see NodeInfo.reads; the leader does not pass it on
 	SilentMs      int64                  `protobuf:"varint,4,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"` // time since the node's last heartbeat
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2378,7 +2603,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2615,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2628,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Reader) GetNode() string {
@@ -2427,6 +2652,13 @@ func (x *Reader) GetUnread() uint64 {
 	return 0
 }
 
+func (x *Reader) GetReads() *OpenReads {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
+}
+
 func (x *Reader) GetSilentMs() int64 {
 	if x != nil {
 		return x.SilentMs
@@ -2444,7 +2676,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2688,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2701,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *HeartbeatRequest) GetNode() string {
@@ -2498,7 +2730,7 @@ type HeartbeatReply struct {
 
 func (x *HeartbeatReply) Reset() {
 	*x = HeartbeatReply{}
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2742,7 @@ func (x *HeartbeatReply) String() string {
 func (*HeartbeatReply) ProtoMessage() {}
 
 func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2755,7 @@ func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatReply.ProtoReflect.Descriptor instead.
 func (*HeartbeatReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HeartbeatReply) GetEpoch() uint64 {
@@ -2570,7 +2802,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_coordinator_proto_msgTypes[31]
+	mi := &file_coordinator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2582,7 +2814,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[31]
+	mi := &file_coordinator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2595,7 +2827,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReportRequest) GetSuspects() []*Suspect {
@@ -2638,7 +2870,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_coordinator_proto_msgTypes[32]
+	mi := &file_coordinator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +2882,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[32]
+	mi := &file_coordinator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +2895,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Suspect) GetBlob() []byte {
@@ -2696,7 +2928,7 @@ type ReportReply struct {
 
 func (x *ReportReply) Reset() {
 	*x = ReportReply{}
-	mi := &file_coordinator_proto_msgTypes[33]
+	mi := &file_coordinator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +2940,7 @@ func (x *ReportReply) String() string {
 func (*ReportReply) ProtoMessage() {}
 
 func (x *ReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[33]
+	mi := &file_coordinator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +2953,7 @@ func (x *ReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReply.ProtoReflect.Descriptor instead.
 func (*ReportReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReportReply) GetTaken() uint32 {
@@ -2741,7 +2973,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_coordinator_proto_msgTypes[34]
+	mi := &file_coordinator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2985,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[34]
+	mi := &file_coordinator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2998,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AdminRequest) GetOperation() string {
@@ -2799,7 +3031,7 @@ type AdminReply struct {
 
 func (x *AdminReply) Reset() {
 	*x = AdminReply{}
-	mi := &file_coordinator_proto_msgTypes[35]
+	mi := &file_coordinator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +3043,7 @@ func (x *AdminReply) String() string {
 func (*AdminReply) ProtoMessage() {}
 
 func (x *AdminReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[35]
+	mi := &file_coordinator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +3056,7 @@ func (x *AdminReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminReply.ProtoReflect.Descriptor instead.
 func (*AdminReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AdminReply) GetStep() isAdminReply_Step {
@@ -2955,13 +3187,14 @@ const file_coordinator_proto_rawDesc = "" +
 	"\rrepair_failed\x18y \x01(\bR\frepairFailed\"2\n" +
 	"\x06Digest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xb2\x01\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xd8\x01\n" +
 	"\x04Held\x12#\n" +
 	"\rdeleted_bytes\x18\x01 \x01(\x04R\fdeletedBytes\x12$\n" +
 	"\x0edeleted_due_ms\x18\x02 \x01(\x03R\fdeletedDueMs\x12!\n" +
 	"\fupload_bytes\x18\x03 \x01(\x04R\vuploadBytes\x12(\n" +
 	"\x10upload_oldest_ms\x18\x04 \x01(\x03R\x0euploadOldestMs\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\"}\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\x12$\n" +
+	"\rlacking_bytes\x18\x90\x03 \x01(\x04R\flackingBytes\"}\n" +
 	"\x06Server\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -2970,7 +3203,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x0eConfirmRequest\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"\x0e\n" +
-	"\fConfirmReply\"\x93\x03\n" +
+	"\fConfirmReply\"\xcb\x03\n" +
 	"\n" +
 	"NodeVolume\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\fR\vincarnation\x12\x16\n" +
@@ -2988,10 +3221,25 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06weight\x18\v \x01(\x04H\x00R\x06weight\x88\x01\x01\x12\x1c\n" +
 	"\tdisk_used\x18\x8c\x01 \x01(\x04R\bdiskUsed\x12\x1e\n" +
 	"\areserve\x18\x8d\x01 \x01(\x04H\x01R\areserve\x88\x01\x01\x12\x17\n" +
-	"\x06format\x18\x98\x02 \x01(\rR\x06formatB\t\n" +
+	"\x06format\x18\x98\x02 \x01(\rR\x06format\x126\n" +
+	"\x04room\x18\x90\x03 \x01(\v2!.minikv.coordinator.v1.VolumeRoomR\x04roomB\t\n" +
 	"\a_weightB\n" +
 	"\n" +
-	"\b_reserve\"\xc8\x02\n" +
+	"\b_reserve\"\xb3\x01\n" +
+	"\n" +
+	"VolumeRoom\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12#\n" +
+	"\rwaiting_bytes\x18\x02 \x01(\x03R\fwaitingBytes\x12)\n" +
+	"\x10reclaiming_bytes\x18\x03 \x01(\x03R\x0freclaimingBytes\x12#\n" +
+	"\rlacking_bytes\x18\x04 \x01(\x03R\flackingBytes\x12\x1a\n" +
+	"\bprepares\x18\x05 \x01(\x04R\bprepares\"a\n" +
+	"\fSpaceOutlook\x12#\n" +
+	"\rfreeing_bytes\x18\x01 \x01(\x04R\ffreeingBytes\x12\x16\n" +
+	"\x06uneven\x18\x02 \x03(\rR\x06uneven\x12\x14\n" +
+	"\x05hurry\x18\x03 \x01(\bR\x05hurry\"7\n" +
+	"\tOpenReads\x12\x16\n" +
+	"\x06unread\x18\x01 \x01(\x04R\x06unread\x12\x12\n" +
+	"\x04data\x18\x02 \x03(\fR\x04data\"\xc8\x02\n" +
 	"\vJoinRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +
@@ -3002,7 +3250,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\avolumes\x18\a \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12\x14\n" +
 	"\x05fsync\x18\b \x01(\tR\x05fsync\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x123\n" +
-	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xf4\x04\n" +
+	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xad\x05\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x18\n" +
@@ -3017,7 +3265,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"\bsettings\x18\t \x03(\v2\".minikv.coordinator.v1.FingerprintR\bsettings\x12\x18\n" +
 	"\aleaving\x18\n" +
 	" \x01(\bR\aleaving\x12\x16\n" +
-	"\x06unread\x18< \x01(\x04R\x06unread\x12F\n" +
+	"\x06unread\x18< \x01(\x04R\x06unread\x127\n" +
+	"\x05reads\x18\x90\x03 \x01(\v2 .minikv.coordinator.v1.OpenReadsR\x05reads\x12F\n" +
 	"\fcertificates\x18\x1e \x03(\v2\".minikv.coordinator.v1.CertificateR\fcertificates\x12\x14\n" +
 	"\x05start\x18F \x01(\fR\x05start\x12\x19\n" +
 	"\bclock_ms\x18G \x01(\x03R\aclockMs\x12\x18\n" +
@@ -3071,7 +3320,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\bahead_ms\x18F \x01(\x03R\aaheadMs\"6\n" +
 	"\x06Copies\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x16\n" +
-	"\x06second\x18\x02 \x01(\tR\x06second\"\xd9\x04\n" +
+	"\x06second\x18\x02 \x01(\tR\x06second\"\x99\x05\n" +
 	"\tJoinReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12;\n" +
 	"\avolumes\x18\x02 \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12!\n" +
@@ -3090,11 +3339,13 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x04slow\x18\x8c\x01 \x03(\rR\x04slow\x12\x13\n" +
 	"\x04away\x18\x98\x02 \x03(\rR\x04away\x12\x13\n" +
 	"\x04full\x18\x99\x02 \x03(\rR\x04full\x12\x19\n" +
-	"\aclaimed\x18\xca\x02 \x03(\rR\aclaimed\"a\n" +
+	"\aclaimed\x18\xca\x02 \x03(\rR\aclaimed\x12>\n" +
+	"\aoutlook\x18\x90\x03 \x01(\v2#.minikv.coordinator.v1.SpaceOutlookR\aoutlook\"\x99\x01\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
-	"\x06unread\x18\x03 \x01(\x04R\x06unread\x12\x1b\n" +
+	"\x06unread\x18\x03 \x01(\x04R\x06unread\x126\n" +
+	"\x05reads\x18\x05 \x01(\v2 .minikv.coordinator.v1.OpenReadsR\x05reads\x12\x1b\n" +
 	"\tsilent_ms\x18\x04 \x01(\x03R\bsilentMs\"c\n" +
 	"\x10HeartbeatRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12;\n" +
@@ -3154,7 +3405,7 @@ func file_coordinator_proto_rawDescGZIP() []byte {
 	return file_coordinator_proto_rawDescData
 }
 
-var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_coordinator_proto_goTypes = []any{
 	(*NodeCall)(nil),               // 0: minikv.coordinator.v1.NodeCall
 	(*NodeAnswer)(nil),             // 1: minikv.coordinator.v1.NodeAnswer
@@ -3172,93 +3423,100 @@ var file_coordinator_proto_goTypes = []any{
 	(*ConfirmRequest)(nil),         // 13: minikv.coordinator.v1.ConfirmRequest
 	(*ConfirmReply)(nil),           // 14: minikv.coordinator.v1.ConfirmReply
 	(*NodeVolume)(nil),             // 15: minikv.coordinator.v1.NodeVolume
-	(*JoinRequest)(nil),            // 16: minikv.coordinator.v1.JoinRequest
-	(*NodeInfo)(nil),               // 17: minikv.coordinator.v1.NodeInfo
-	(*NodeDisk)(nil),               // 18: minikv.coordinator.v1.NodeDisk
-	(*Certificate)(nil),            // 19: minikv.coordinator.v1.Certificate
-	(*Fingerprint)(nil),            // 20: minikv.coordinator.v1.Fingerprint
-	(*Difference)(nil),             // 21: minikv.coordinator.v1.Difference
-	(*NodeGroup)(nil),              // 22: minikv.coordinator.v1.NodeGroup
-	(*NodesRequest)(nil),           // 23: minikv.coordinator.v1.NodesRequest
-	(*NodesReply)(nil),             // 24: minikv.coordinator.v1.NodesReply
-	(*KnownNode)(nil),              // 25: minikv.coordinator.v1.KnownNode
-	(*Copies)(nil),                 // 26: minikv.coordinator.v1.Copies
-	(*JoinReply)(nil),              // 27: minikv.coordinator.v1.JoinReply
-	(*Reader)(nil),                 // 28: minikv.coordinator.v1.Reader
-	(*HeartbeatRequest)(nil),       // 29: minikv.coordinator.v1.HeartbeatRequest
-	(*HeartbeatReply)(nil),         // 30: minikv.coordinator.v1.HeartbeatReply
-	(*ReportRequest)(nil),          // 31: minikv.coordinator.v1.ReportRequest
-	(*Suspect)(nil),                // 32: minikv.coordinator.v1.Suspect
-	(*ReportReply)(nil),            // 33: minikv.coordinator.v1.ReportReply
-	(*AdminRequest)(nil),           // 34: minikv.coordinator.v1.AdminRequest
-	(*AdminReply)(nil),             // 35: minikv.coordinator.v1.AdminReply
-	(*metapb.Command)(nil),         // 36: minikv.meta.v1.Command
-	(*metapb.Result)(nil),          // 37: minikv.meta.v1.Result
-	(*metapb.Query)(nil),           // 38: minikv.meta.v1.Query
-	(*metapb.Answer)(nil),          // 39: minikv.meta.v1.Answer
-	(*metapb.RunStatesQuery)(nil),  // 40: minikv.meta.v1.RunStatesQuery
-	(*metapb.RunStatesAnswer)(nil), // 41: minikv.meta.v1.RunStatesAnswer
+	(*VolumeRoom)(nil),             // 16: minikv.coordinator.v1.VolumeRoom
+	(*SpaceOutlook)(nil),           // 17: minikv.coordinator.v1.SpaceOutlook
+	(*OpenReads)(nil),              // 18: minikv.coordinator.v1.OpenReads
+	(*JoinRequest)(nil),            // 19: minikv.coordinator.v1.JoinRequest
+	(*NodeInfo)(nil),               // 20: minikv.coordinator.v1.NodeInfo
+	(*NodeDisk)(nil),               // 21: minikv.coordinator.v1.NodeDisk
+	(*Certificate)(nil),            // 22: minikv.coordinator.v1.Certificate
+	(*Fingerprint)(nil),            // 23: minikv.coordinator.v1.Fingerprint
+	(*Difference)(nil),             // 24: minikv.coordinator.v1.Difference
+	(*NodeGroup)(nil),              // 25: minikv.coordinator.v1.NodeGroup
+	(*NodesRequest)(nil),           // 26: minikv.coordinator.v1.NodesRequest
+	(*NodesReply)(nil),             // 27: minikv.coordinator.v1.NodesReply
+	(*KnownNode)(nil),              // 28: minikv.coordinator.v1.KnownNode
+	(*Copies)(nil),                 // 29: minikv.coordinator.v1.Copies
+	(*JoinReply)(nil),              // 30: minikv.coordinator.v1.JoinReply
+	(*Reader)(nil),                 // 31: minikv.coordinator.v1.Reader
+	(*HeartbeatRequest)(nil),       // 32: minikv.coordinator.v1.HeartbeatRequest
+	(*HeartbeatReply)(nil),         // 33: minikv.coordinator.v1.HeartbeatReply
+	(*ReportRequest)(nil),          // 34: minikv.coordinator.v1.ReportRequest
+	(*Suspect)(nil),                // 35: minikv.coordinator.v1.Suspect
+	(*ReportReply)(nil),            // 36: minikv.coordinator.v1.ReportReply
+	(*AdminRequest)(nil),           // 37: minikv.coordinator.v1.AdminRequest
+	(*AdminReply)(nil),             // 38: minikv.coordinator.v1.AdminReply
+	(*metapb.Command)(nil),         // 39: minikv.meta.v1.Command
+	(*metapb.Result)(nil),          // 40: minikv.meta.v1.Result
+	(*metapb.Query)(nil),           // 41: minikv.meta.v1.Query
+	(*metapb.Answer)(nil),          // 42: minikv.meta.v1.Answer
+	(*metapb.RunStatesQuery)(nil),  // 43: minikv.meta.v1.RunStatesQuery
+	(*metapb.RunStatesAnswer)(nil), // 44: minikv.meta.v1.RunStatesAnswer
 }
 var file_coordinator_proto_depIdxs = []int32{
-	36, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
-	37, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
-	38, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
-	39, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
+	39, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
+	40, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
+	41, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
+	42, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
 	12, // 4: minikv.coordinator.v1.StatusReply.servers:type_name -> minikv.coordinator.v1.Server
 	10, // 5: minikv.coordinator.v1.StatusReply.digests:type_name -> minikv.coordinator.v1.Digest
 	11, // 6: minikv.coordinator.v1.StatusReply.held:type_name -> minikv.coordinator.v1.Held
-	25, // 7: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
-	15, // 8: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	17, // 9: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
-	20, // 10: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
-	19, // 11: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
-	18, // 12: minikv.coordinator.v1.NodeInfo.disks:type_name -> minikv.coordinator.v1.NodeDisk
-	22, // 13: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
-	25, // 14: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
-	21, // 15: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
-	26, // 16: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
-	17, // 17: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
-	15, // 18: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	21, // 19: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
-	11, // 20: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
-	28, // 21: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
-	15, // 22: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	32, // 23: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
-	36, // 24: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
-	4,  // 25: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
-	38, // 26: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
-	6,  // 27: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
-	40, // 28: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
-	8,  // 29: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
-	13, // 30: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
-	16, // 31: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
-	29, // 32: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
-	23, // 33: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
-	31, // 34: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
-	34, // 35: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
-	0,  // 36: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
-	2,  // 37: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
-	1,  // 38: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
-	37, // 39: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
-	5,  // 40: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
-	39, // 41: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
-	7,  // 42: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
-	41, // 43: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
-	9,  // 44: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
-	14, // 45: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
-	27, // 46: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
-	30, // 47: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
-	24, // 48: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
-	33, // 49: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
-	35, // 50: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
-	1,  // 51: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
-	0,  // 52: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
-	3,  // 53: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
-	39, // [39:54] is the sub-list for method output_type
-	24, // [24:39] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	28, // 7: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
+	16, // 8: minikv.coordinator.v1.NodeVolume.room:type_name -> minikv.coordinator.v1.VolumeRoom
+	15, // 9: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	20, // 10: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
+	23, // 11: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
+	18, // 12: minikv.coordinator.v1.NodeInfo.reads:type_name -> minikv.coordinator.v1.OpenReads
+	22, // 13: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
+	21, // 14: minikv.coordinator.v1.NodeInfo.disks:type_name -> minikv.coordinator.v1.NodeDisk
+	25, // 15: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
+	28, // 16: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
+	24, // 17: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
+	29, // 18: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
+	20, // 19: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
+	15, // 20: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	24, // 21: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
+	11, // 22: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
+	31, // 23: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
+	17, // 24: minikv.coordinator.v1.JoinReply.outlook:type_name -> minikv.coordinator.v1.SpaceOutlook
+	18, // 25: minikv.coordinator.v1.Reader.reads:type_name -> minikv.coordinator.v1.OpenReads
+	15, // 26: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	35, // 27: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
+	39, // 28: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
+	4,  // 29: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
+	41, // 30: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
+	6,  // 31: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
+	43, // 32: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
+	8,  // 33: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
+	13, // 34: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
+	19, // 35: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
+	32, // 36: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
+	26, // 37: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
+	34, // 38: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
+	37, // 39: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
+	0,  // 40: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
+	2,  // 41: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
+	1,  // 42: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
+	40, // 43: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
+	5,  // 44: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
+	42, // 45: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
+	7,  // 46: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
+	44, // 47: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
+	9,  // 48: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
+	14, // 49: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
+	30, // 50: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
+	33, // 51: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
+	27, // 52: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
+	36, // 53: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
+	38, // 54: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
+	1,  // 55: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
+	0,  // 56: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
+	3,  // 57: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
+	43, // [43:58] is the sub-list for method output_type
+	28, // [28:43] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_proto_init() }
@@ -3267,7 +3525,7 @@ func file_coordinator_proto_init() {
 		return
 	}
 	file_coordinator_proto_msgTypes[15].OneofWrappers = []any{}
-	file_coordinator_proto_msgTypes[35].OneofWrappers = []any{
+	file_coordinator_proto_msgTypes[38].OneofWrappers = []any{
 		(*AdminReply_Event)(nil),
 		(*AdminReply_Chunk)(nil),
 		(*AdminReply_Result)(nil),
@@ -3278,7 +3536,7 @@ func file_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_proto_rawDesc), len(file_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -20,7 +18,6 @@ import (
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
 	"minikv/internal/telemetry"
-	"minikv/internal/vfs"
 )
 
 // errHelp signals that the help text was requested and has been printed.
@@ -86,7 +83,6 @@ func (p *plan) prepare() error {
 	if all != nil {
 		p.settings["MINIKV_DEFAULT_BUCKETS"] = strings.Join(all, ",")
 	}
-	p.scaleReserves()
 	p.skipBusyConsolePort()
 	// MinIO has no REST port, so a conflict on its default address must not prevent the start.
 	if l, err := net.Listen("tcp", "127.0.0.1:5000"); err != nil {
@@ -95,31 +91,6 @@ func (p *plan) prepare() error {
 		_ = l.Close()
 	}
 	return nil
-}
-
-// On disks below these sizes, the reserve and the ballast are scaled down from minikv's defaults.
-// Helm charts and CI jobs often give MinIO only a gigabyte, and MinIO works with that.
-const (
-	fullReserveFrom = 32 << 30
-	fullBallastFrom = 64 << 30
-	reserveMin      = 16 << 20
-)
-
-func (p *plan) scaleReserves() {
-	path := p.data
-	for !exists(path) && filepath.Dir(path) != path {
-		path = filepath.Dir(path)
-	}
-	u, err := vfs.OS().GetDiskUsage(path)
-	if err != nil || u.TotalBytes == 0 {
-		return
-	}
-	if u.TotalBytes < fullReserveFrom {
-		p.setDefault("MINIKV_VOLUME_RESERVE", strconv.FormatUint(max(reserveMin, u.TotalBytes/32), 10))
-	}
-	if u.TotalBytes < fullBallastFrom {
-		p.setDefault("MINIKV_BALLAST_SIZE", strconv.FormatUint(u.TotalBytes/256, 10))
-	}
 }
 
 // run logs the notes, runs the server until it is stopped, and returns the exit code.

@@ -103,7 +103,7 @@ func spaceNeededText(lacking uint64) string {
 	if lacking == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" until %s more are free", ops.BytesText(lacking))
+	return fmt.Sprintf(" until %s more are free, or volume.reserve is lowered", ops.BytesText(lacking))
 }
 
 // judgeSpace reports how much space will be reclaimed from deleted data, if a disk is full.

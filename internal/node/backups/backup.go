@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -35,7 +36,8 @@ const (
 	// readPasses is the number of passes that try to read a blob before the backup does without it.
 	readPasses     = 3
 	readRetryPause = 2 * time.Second
-	// disturbedMax is the number of passes that may lose their checkpoint or its data.
+	// disturbedMax is the number of passes that may lose their checkpoint or its data without
+	// catching up with the clients.
 	disturbedMax = 20
 	// outagesMax is the number of reads in a row that may find no volume of a shard. The pass then
 	// skips that shard, because each such read can take the whole timeout.
@@ -54,7 +56,8 @@ type job struct {
 	check      int // the percentage of the packs that the next pass reads back
 	passTime   time.Duration
 
-	unreadable, disturbed int // how many passes have ended for these reasons
+	unreadable, disturbed int   // how many passes have ended for these reasons
+	leastBehind           int64 // the fewest bytes that a pass which was outrun had to copy, or 0
 	result                *repo.Manifest
 	dropped               []string
 }
@@ -153,8 +156,12 @@ func (j *job) runPass(ctx context.Context, first bool) error {
 	return j.prepareNextPass(ctx, p, owner, err)
 }
 
-// errRepeat ends a pass that lacks blobs which the next one may read, or may no longer need.
-var errRepeat = errors.New("data was deleted before it was copied, because a disk is full")
+// These errors end a pass that lacks blobs which the next one may read, or will no longer need.
+var (
+	errRepeat = errors.New("some data could not be read")
+	errOutrun = errors.New("data was deleted before it was copied, because a disk is full or nearly full, " +
+		"and clients write faster than the backup copies: raise backup.limit, free some space, or back up at a quieter time")
+)
 
 // prepareNextPass saves the progress of a pass that has ended early, unless cause is a failure.
 func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position, cause error) error {
@@ -163,6 +170,11 @@ func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position,
 		j.passTime = min(2*j.passTime, passTimeMax)
 	case errRepeat, consensus.ErrReleased:
 		j.disturbed++
+	case errOutrun:
+		j.disturbed++
+		if behind := p.wanted.Load(); j.leastBehind == 0 || behind < j.leastBehind-j.leastBehind/8 {
+			j.leastBehind, j.disturbed = behind, 0
+		}
 	default:
 		return cause
 	}
@@ -174,7 +186,7 @@ func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position,
 	if j.disturbed == disturbedMax {
 		return errs.E("", errs.Unavailable, "gave up after %d attempts: %s", disturbedMax, errs.Plain(cause))
 	}
-	if len(p.lost) == 0 {
+	if len(p.lost) == 0 || cause == errOutrun {
 		return nil
 	}
 	return pace.Sleep(ctx, readRetryPause)
@@ -196,6 +208,8 @@ type pass struct {
 	manifest *repo.Manifest
 	lost     []object.BlobID
 	cause    error // why the first of them could not be read
+	needed   neededRuns
+	wanted   atomic.Int64 // the bytes that the pass has tried to read
 
 	mu      sync.Mutex
 	outages map[uint32]int // by shard
@@ -214,9 +228,16 @@ func (p *pass) copy(ctx context.Context, c *coordinator.Checkpoint) error {
 	p.manifest = p.newManifest(c, summary)
 	p.total.Store(int64(summary.Stats.Bytes - summary.Stats.InlineBytes + summary.Stats.KeptBytes))
 	p.step.Store("copying data")
+	if p.leastBehind > 0 {
+		if err := p.holdOnlyNeeded(ctx, c); err != nil {
+			p.manifest = nil // the pass has no catalog
+			return err
+		}
+	}
 	if err := p.copyBlobs(ctx, c); err != nil {
 		return err
 	}
+	c.HoldOnly(func(object.RunBase) bool { return false })
 	if err := p.accountForLost(ctx, c); err != nil {
 		return err
 	}
@@ -244,6 +265,7 @@ func (p *pass) copyBlobs(ctx context.Context, c *coordinator.Checkpoint) error {
 			}
 		},
 		Read:       p.read,
+		Passed:     p.needed.passed,
 		Unreadable: func(b repo.Blob, err error) { p.lost, p.cause = append(p.lost, b.ID), cmp.Or(p.cause, err) },
 	})
 	if err == repo.ErrPaused {
@@ -253,6 +275,7 @@ func (p *pass) copyBlobs(ctx context.Context, c *coordinator.Checkpoint) error {
 }
 
 func (p *pass) read(ctx context.Context, b repo.Blob, dst []byte) error {
+	p.wanted.Add(int64(b.Len))
 	shard := b.ID.Shard(p.Volumes.Layout().Pools[0].Shards)
 	p.mu.Lock()
 	skip := p.outages[shard] >= outagesMax
@@ -272,8 +295,8 @@ func (p *pass) read(ctx context.Context, b repo.Blob, dst []byte) error {
 	return err
 }
 
-// accountForLost returns errRepeat if another pass may do better, and otherwise names the objects
-// that the backup lacks.
+// accountForLost returns errRepeat or errOutrun if another pass may do better, and otherwise names
+// the objects that the backup lacks.
 func (p *pass) accountForLost(ctx context.Context, c *coordinator.Checkpoint) error {
 	if len(p.lost) == 0 {
 		return nil
@@ -286,7 +309,7 @@ func (p *pass) accountForLost(ctx context.Context, c *coordinator.Checkpoint) er
 		}
 		for _, state := range a.States {
 			if object.RunLife(state.State) != object.RunAlive {
-				return errRepeat
+				return errOutrun
 			}
 		}
 	}

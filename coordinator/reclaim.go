@@ -1,0 +1,221 @@
+package coordinator
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+)
+
+// While clients write to a nearly full store, the leader frees space ahead of them, so that they
+// rarely have to wait. It gives up the least valuable data first:
+//
+//  1. Below garbageRoom, the deletion queue loses its delay.
+//  2. Below historyRoom, counting what is already being freed, the oldest history is dropped.
+//  3. A backup loses the deleted data that it has yet to copy.
+
+const (
+	// reclaimAheadEvery is the pause of the trimmer and the collector while they free space.
+	reclaimAheadEvery = 50 * time.Millisecond
+	// busyPeriod is how long the store counts as being written to after a write.
+	busyPeriod = 10 * time.Second
+	// catchUpFactor limits the history that one step drops to this multiple of what was written, so
+	// that a disk which frees space slowly does not cost the whole history.
+	catchUpFactor = 2
+	// pendingRowsMax limits the rows that are read to learn how much is about to be freed.
+	pendingRowsMax = 20_000
+)
+
+// garbageRoom returns the room in bytes that is kept on a disk at the cost of Config.QueueDelay.
+func garbageRoom(disk int64) int64 { return min(disk/10, 4<<30) }
+
+// historyRoom returns the room in bytes that is kept on a disk at the cost of the history: enough
+// for two seconds at a rate in bytes per second, and for small differences between the disks.
+func historyRoom(disk int64, rate float64) int64 {
+	return min(min(disk/128, 256<<20)+int64(2*rate), disk/32)
+}
+
+// reclaimState is what the trimmer shares with the collector and with the replies to heartbeats.
+type reclaimState struct {
+	hurry          atomic.Bool  // clients are writing, and space is getting low
+	skipDelayUntil atomic.Int64 // monotonic time until which the deletion queue has no delay
+	// collected is a log index up to which the collector has deleted all that it can.
+	collected atomic.Uint64
+	// backupYields makes the next collection ignore the hold of a backup.
+	backupYields atomic.Bool
+	untrimmable  atomic.Uint64 // the bytes of history that were left when a trim last freed nothing
+	rooms        atomic.Pointer[roomSurvey]
+}
+
+// writeLoad describes the recent writes of clients.
+type writeLoad struct {
+	at        time.Duration
+	prepares  uint64
+	busyUntil time.Duration
+	rate      float64     // in bytes of objects per second
+	largest   meta.Writer // the bucket with the most writes
+	weight    float64     // the recent writes of largest, less those of others
+}
+
+// update adds the writes of one step. Older ones fade within a few seconds.
+func (w *writeLoad) update(now time.Duration, rooms *roomSurvey, writes meta.Writes) {
+	prepared := w.at > 0 && rooms.prepares != w.prepares
+	if prepared || len(writes) > 0 || rooms.tightest.waiting > 0 {
+		w.busyUntil = now + busyPeriod
+	}
+	fade := math.Exp(-(now - w.at).Seconds())
+	w.at, w.prepares = now, rooms.prepares
+	w.rate = w.rate*fade + float64(totalWrites(writes).Volumes)
+	if len(writes) > 0 {
+		w.weight *= fade
+	}
+	for by, s := range writes {
+		if by == w.largest {
+			w.weight += float64(s.Volumes)
+			continue
+		}
+		w.weight -= float64(s.Volumes)
+		if w.weight < 0 {
+			w.largest, w.weight = by, -w.weight
+		}
+	}
+}
+
+// reclaimAhead does one step of freeing space for writes. If it drops history for them, it clears
+// writes, so that enforceLimit does not trim for them again.
+func (t *trimmer) reclaimAhead(ctx context.Context, rooms *roomSurvey, size meta.Space, writes meta.Writes, paused bool) error {
+	c, now := t.c, t.c.cfg.Clock.Elapsed()
+	t.load.update(now, rooms, writes)
+	busy := now < t.load.busyUntil
+	hurry := busy && rooms.anyBelow(2)
+	c.reclaiming.hurry.Store(hurry)
+	if hurry {
+		t.pause = min(t.pause, reclaimAheadEvery)
+	}
+	v := rooms.tightest
+	// An older backup may need the deleted data of a paused store.
+	if !busy || (paused && v.waiting == 0) {
+		return nil
+	}
+	if rooms.anyBelow(1) {
+		c.reclaiming.skipDelayUntil.Store(int64(now + 2*collectSoon))
+	}
+	written := totalWrites(writes)
+	lacking := meta.Space{Volumes: t.lackingOnVolumes(v, size)}
+	if written.Metadata > written.Volumes { // the objects are mostly inline
+		lacking.Metadata = uint64(max(0, historyRoom(int64(size.Metadata), 0)-c.space.room()))
+	}
+	if lacking == (meta.Space{}) {
+		return nil
+	}
+	if c.yieldBackupHold(v.waiting > 0) {
+		return nil
+	}
+	return t.dropForWrites(ctx, writes, uint64(float64(v.waiting)*v.scale(size)), lacking)
+}
+
+// lackingOnVolumes returns how many more bytes of objects must be deleted to give v its
+// historyRoom.
+func (t *trimmer) lackingOnVolumes(v volumeRoom, size meta.Space) uint64 {
+	scale := v.scale(size)
+	lacking := historyRoom(v.size, t.load.rate/scale) - v.room - v.reclaiming
+	if lacking <= 0 {
+		return 0
+	}
+	return uint64(max(0, float64(lacking)*scale-float64(t.c.pendingDeletes())))
+}
+
+// dropForWrites drops up to most of the history, for the finished writes and for the bytes that are
+// waiting. Volumes do not know whose those are, so the largest recent writer pays for them.
+func (t *trimmer) dropForWrites(ctx context.Context, writes meta.Writes, waiting uint64, most meta.Space) error {
+	if t.keptTotals() == (meta.Space{}) {
+		return nil
+	}
+	debts := meta.Writes{t.load.largest: {Volumes: waiting}}
+	for by, s := range writes {
+		debts.Add(by, meta.Space{Volumes: catchUpFactor * s.Volumes, Metadata: catchUpFactor * s.Metadata})
+		if most.Volumes > 0 {
+			writes[by] = meta.Space{Metadata: s.Metadata}
+		}
+	}
+	wanted := totalWrites(debts).Min(most)
+	freed, err := t.pushOut(ctx, debts, most)
+	if err == nil {
+		t.noteTrimmed(wanted, freed)
+	}
+	return err
+}
+
+// noteTrimmed records whether the remaining history can be dropped. Snapshots may hold it.
+func (t *trimmer) noteTrimmed(wanted, freed meta.Space) {
+	switch {
+	case freed.Volumes > 0:
+		t.c.reclaiming.untrimmable.Store(0)
+	case wanted.Volumes > 0:
+		t.c.reclaiming.untrimmable.Store(t.keptTotals().Volumes)
+	}
+}
+
+// pendingDeletes returns the bytes in the deletion queue that the collector has not reached yet.
+// The rows that it has passed wait for a reader, a backup or a volume.
+func (c *Coordinator) pendingDeletes() uint64 {
+	held, err := c.node.QueuedAfter(c.reclaiming.collected.Load(), pendingRowsMax)
+	if err != nil {
+		return 0
+	}
+	return held.Deleted
+}
+
+// Outlook returns what this leader will do about volumes that lack space.
+func (c *Coordinator) Outlook() *coordpb.SpaceOutlook {
+	kept := c.Counts().GetKeptBytes() // read before the queue, into which these bytes move
+	o := &coordpb.SpaceOutlook{
+		FreeingBytes: kept - min(kept, c.reclaiming.untrimmable.Load()) + c.pendingDeletes(),
+		Hurry:        c.reclaiming.hurry.Load(),
+	}
+	if rooms := c.reclaiming.rooms.Load(); rooms != nil {
+		o.Uneven = rooms.uneven
+	}
+	return o
+}
+
+// outlookFor returns the Outlook for a heartbeat, or nil if the node has no use for it.
+func (c *Coordinator) outlookFor(r *coordpb.JoinRequest, full []uint32) *coordpb.SpaceOutlook {
+	needed := c.reclaiming.hurry.Load() || len(full) > 0
+	for _, v := range r.Volumes {
+		needed = needed || v.Room.GetBytes() < 0
+	}
+	if !needed {
+		return nil
+	}
+	return c.Outlook()
+}
+
+// isFreeing reports whether the volumes are about to free the given number of bytes.
+func (c *Coordinator) isFreeing(bytes uint64) bool {
+	rooms := c.reclaiming.rooms.Load()
+	if rooms == nil || !rooms.anyBelow(1) { // then no volume shares this coordinator's full disk
+		return false
+	}
+	reclaiming := rooms.tightest.reclaiming
+	freeing := c.Outlook().FreeingBytes
+	if c.cfg.VolumeRoom != nil {
+		reclaiming = c.cfg.VolumeRoom().ReclaimingBytes
+	}
+	return freeing+uint64(reclaiming) >= bytes
+}
+
+// surveyRooms measures the room of all volumes, and publishes the result.
+func (c *Coordinator) surveyRooms(ctx context.Context, l *metapb.Layout, size meta.Space) (*roomSurvey, error) {
+	store, err := c.writeRoom(ctx, l, int64(size.Volumes/10))
+	if err != nil {
+		return nil, err
+	}
+	rooms := newRoomSurvey(store, c.volumeRooms(l, store, int64(size.Metadata)))
+	c.reclaiming.rooms.Store(rooms)
+	return rooms, nil
+}

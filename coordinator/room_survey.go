@@ -1,0 +1,86 @@
+package coordinator
+
+import (
+	"slices"
+
+	"minikv/coordinator/meta"
+	"minikv/coordinator/register"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+)
+
+// volumeRoom is the space of one volume, in bytes; see coordpb.VolumeRoom.
+type volumeRoom struct {
+	number                    uint32
+	size                      int64 // of its disk
+	writable                  int64 // before it refuses writes
+	room, waiting, reclaiming int64
+	prepares                  uint64
+}
+
+func newVolumeRoom(number uint32, size, writable int64, r *coordpb.VolumeRoom) volumeRoom {
+	if r == nil { // a volume of an older release makes no write wait
+		r = &coordpb.VolumeRoom{Bytes: writable}
+	}
+	return volumeRoom{
+		number: number, size: size, writable: writable,
+		room: r.Bytes, waiting: r.WaitingBytes, reclaiming: r.ReclaimingBytes, prepares: r.Prepares,
+	}
+}
+
+// scale returns how many bytes of objects the store must delete to free one byte on v.
+func (v volumeRoom) scale(store meta.Space) float64 {
+	if v.size == 0 {
+		return 1
+	}
+	return max(1, float64(store.Volumes)/float64(v.size))
+}
+
+// volumeRooms returns the rooms of the volumes that take writes. store and disk are the room and
+// the size for a single process with one disk.
+func (c *Coordinator) volumeRooms(l *metapb.Layout, store, disk int64) (rooms []volumeRoom) {
+	if c.cfg.VolumeRoom != nil {
+		return []volumeRoom{newVolumeRoom(0, disk, store, c.cfg.VolumeRoom())}
+	}
+	for _, v := range c.volumeStatuses(l, nil) {
+		d := register.DiskOf(v.Last)
+		if v.Health == Up && v.Row.State < meta.VolumeOut && d.Size > 0 {
+			rooms = append(rooms, newVolumeRoom(v.Row.Number, d.Size, d.Free-d.Reserve, v.Last.Room))
+		}
+	}
+	return rooms
+}
+
+// unevenShare tells equal disks from unequal ones. No history is dropped for a volume whose room is
+// more than 1/unevenShare of its disk below that of the store, and writes do not wait for it.
+const unevenShare = 20
+
+// roomSurvey is the space of all volumes at one moment.
+type roomSurvey struct {
+	store    int64 // see Coordinator.writeRoom
+	volumes  []volumeRoom
+	uneven   []uint32
+	tightest volumeRoom // the volume with the least room that is not uneven
+	prepares uint64     // changes when any volume stores a blob
+}
+
+func newRoomSurvey(store int64, volumes []volumeRoom) *roomSurvey {
+	s := &roomSurvey{store: store, volumes: volumes, tightest: volumeRoom{room: roomUnlimited}}
+	for _, v := range volumes {
+		s.prepares += v.prepares
+		switch {
+		case v.writable >= store-v.size/unevenShare:
+			if v.room < s.tightest.room {
+				s.tightest = v
+			}
+		case store != roomUnlimited: // otherwise, some volumes have not reported yet
+			s.uneven = append(s.uneven, v.number)
+		}
+	}
+	return s
+}
+
+// anyBelow reports whether a volume has less than the given multiple of its garbageRoom.
+func (s *roomSurvey) anyBelow(multiple int64) bool {
+	return slices.ContainsFunc(s.volumes, func(v volumeRoom) bool { return v.room < multiple*garbageRoom(v.size) })
+}

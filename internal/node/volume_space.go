@@ -1,0 +1,64 @@
+package node
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"minikv/internal/object"
+	"minikv/proto/coordpb"
+	"minikv/volume/store"
+)
+
+// surroundings connects a volume of this node to what the leader knows about space.
+type surroundings struct {
+	b      *backend
+	number *atomic.Uint32
+}
+
+var _ store.Surroundings = surroundings{}
+
+func (s surroundings) Freeing() int64 { return int64(s.b.outlook().GetFreeingBytes()) }
+
+func (s surroundings) RoomElsewhere() bool {
+	return slices.Contains(s.b.hints.outlook.Load().GetUneven(), s.number.Load())
+}
+
+func (s surroundings) MissingBallast() int64 {
+	if c := s.b.openedCoord.Load(); c != nil {
+		return c.MissingBallast()
+	}
+	return 0
+}
+
+// outlook returns what the leader will do about volumes that lack space. It may wait briefly for
+// the leader.
+func (b *backend) outlook() *coordpb.SpaceOutlook {
+	if c := b.openedCoord.Load(); c != nil && b.oneDisk() {
+		return c.Outlook()
+	}
+	b.member.Refresh()
+	return b.hints.outlook.Load()
+}
+
+// full reports whether new stripes should avoid a volume for lack of space. A volume for which
+// space is being freed decides itself whether they wait.
+func (b *backend) full(volume uint32) bool {
+	if !containsVolume(b.hints.full.Load(), volume) {
+		return false
+	}
+	if slices.Contains(b.hints.outlook.Load().GetUneven(), volume) {
+		return true
+	}
+	freeing := b.outlook().GetFreeingBytes() > 0
+	return !freeing && containsVolume(b.hints.full.Load(), volume)
+}
+
+// allowsHoles reports whether the store's format level is known to allow holes in segments.
+func (b *backend) allowsHoles() bool { return b.Known().GetCluster().GetLevel() >= object.LevelHoles }
+
+// roomOf returns a volume's room for the leader.
+func roomOf(st store.Stats) *coordpb.VolumeRoom {
+	return &coordpb.VolumeRoom{
+		Bytes: st.Room, WaitingBytes: st.Waiting, ReclaimingBytes: st.Reclaiming, LackingBytes: st.Lacking, Prepares: uint64(st.Prepares),
+	}
+}
