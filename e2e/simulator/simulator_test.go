@@ -51,6 +51,7 @@ type result struct {
 func TestSimulator(t *testing.T) {
 	if seed, err := strconv.ParseUint(os.Getenv(childVariable), 10, 64); err == nil {
 		runChild(t, seed)
+		return
 	}
 	var (
 		mu           sync.Mutex
@@ -67,7 +68,8 @@ func TestSimulator(t *testing.T) {
 		_, isFault := p.faults[name]
 		require.True(t, name == "" || isFeature || isFault, "-sim.with: %q is neither a feature nor a fault", name)
 	}
-	next, began, parallelism := seeds(t), time.Now(), runtime.GOMAXPROCS(0)
+	next, began := seeds(t), time.Now()
+	parallelism := runtime.GOMAXPROCS(0)
 	if *realTime {
 		parallelism *= 4 // real-time runs spend most of their time waiting
 	}
@@ -156,10 +158,14 @@ func seeds(t *testing.T) func() (uint64, bool) {
 func runSeed(t *testing.T, seed uint64) (r result) {
 	var out, log bytes.Buffer
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSimulator$", fmt.Sprint("-sim.real-time=", *realTime))
+	if testing.CoverMode() != "" {
+		// The profile of this process includes all counters in that directory.
+		child.Args = append(child.Args, "-test.gocoverdir="+flag.Lookup("test.gocoverdir").Value.String())
+	}
 	child.Env = []string{fmt.Sprint(childVariable, "=", seed), "GOMAXPROCS=" + fmt.Sprint(1+seed%2), "GOGC=300", "GORACE=halt_on_error=1"}
 	child.Stdout, child.Stderr = &out, &log
 	began := time.Now()
-	if err := child.Run(); err != nil || json.Unmarshal(out.Bytes(), &r) != nil {
+	if err := child.Run(); err != nil || json.NewDecoder(bytes.NewReader(out.Bytes())).Decode(&r) != nil {
 		r.Failure = fmt.Sprintf("the process has crashed: %v: %s", err, crashLine(log.String()))
 		log.Write(out.Bytes())
 	}
@@ -206,7 +212,8 @@ func outline(log string) string {
 	return b.String()
 }
 
-// runChild runs one seed, writes its log to standard error, and exits the process.
+// runChild runs one seed, writes its log to standard error, and exits the process. If coverage is
+// measured, it returns instead, so that package testing writes the counters.
 func runChild(t *testing.T, seed uint64) {
 	ended := make(chan result, 1) // created outside the synctest bubble
 	end := func(failure string, counts map[string]int) {
@@ -237,7 +244,9 @@ func runChild(t *testing.T, seed uint64) {
 		_, _ = os.Stderr.WriteString(allStacks()) // the failure is reported even without the stacks
 	}
 	require.NoError(t, json.NewEncoder(os.Stdout).Encode(r))
-	syscall.Exit(0)
+	if testing.CoverMode() == "" {
+		syscall.Exit(0)
+	}
 }
 
 // awaitResult waits for the end of a run. Simulated time advances only while no goroutine runs or
