@@ -88,7 +88,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	}
 	s.count("total: audits")
 	s.excused, s.dataWasDestroyed, s.changesWereLost = excuses{}, false, false
-	s.spaceRanOut.Store(false)
+	s.spaceRanOut.Store(s.plan.has(nearlyFull))
 	s.diskWasFull.Store(false)
 	for _, m := range s.home.all() {
 		m.wiped = false

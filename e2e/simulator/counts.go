@@ -1,6 +1,9 @@
 package simulator
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // recoveries maps each kind of automatic recovery to a substring of the line that a node logs for
 // it.
@@ -79,7 +82,11 @@ func expectedCounts(realTime bool) (names []string) {
 	for _, d := range disasters {
 		names = append(names, "fault: "+d.name)
 	}
-	for _, op := range operations {
+	for _, name := range workMetrics {
+		names = append(names, workInStorms+name)
+	}
+	names = append(names, workInStorms+workPunched, countCutWhileFreeing, countSlowDownload, countCrowdedOverwrite)
+	for _, op := range slices.Concat(operations, churnOperations) {
 		names = append(names, "operation: "+op.name)
 	}
 	names = append(names, "operation: "+retirement)

@@ -64,6 +64,7 @@ func (s *sim) damage(rng *rand.Rand, d *disk) { s.damageFile(rng, d, pickFile(rn
 // it.
 func (s *sim) damageFile(rng *rand.Rand, d *disk, name string) {
 	bad := badSector{disk: d, file: name}
+	d.damagedFiles.Store(name, true)
 	how, err := bad.inflict(rng)
 	if err == nil && bad.content != nil { // the node may have removed the file
 		s.logf("fault", "%s:%s: %s", d.machine.name, bad.file, how)
@@ -73,7 +74,7 @@ func (s *sim) damageFile(rng *rand.Rand, d *disk, name string) {
 
 func (b *badSector) inflict(rng *rand.Rand) (how string, err error) {
 	fs := b.disk.contents()
-	data, err := vfs.ReadFile(fs, b.file, diskBytes)
+	data, err := vfs.ReadFile(fs, b.file, diskBytesMax)
 	if err != nil {
 		return "", err
 	}
@@ -123,7 +124,7 @@ func (s *sim) auditDamage() {
 		s.count("checked: repairs of tables")
 		// The damaged table may be obsolete, in which case Pebble deletes it soon.
 		s.eventually(10*time.Second, func() error {
-			if data, _ := vfs.ReadFile(b.disk.contents(), b.file, diskBytes); len(data) == b.size && bytes.HasPrefix(data[b.at:], b.content) {
+			if data, _ := vfs.ReadFile(b.disk.contents(), b.file, diskBytesMax); len(data) == b.size && bytes.HasPrefix(data[b.at:], b.content) {
 				return fmt.Errorf("verify --deep is sound, but %s:%s is still damaged at %d", b.disk.machine.name, b.file, b.at)
 			}
 			return nil

@@ -10,7 +10,7 @@ import (
 	"minikv/internal/vfs"
 )
 
-const diskBytes = 2 << 30
+const diskBytesMax = 2 << 30
 
 // disk is an in-memory file system with a fixed mount point on a machine.
 type disk struct {
@@ -20,6 +20,9 @@ type disk struct {
 	// Guarded by machine.mu.
 	files     *vfs.Mem // replaced by a copy whenever a process ends
 	unmounted bool
+	limit     int64 // the capacity of files, except while a fault fills the disk
+
+	damagedFiles sync.Map // has the paths of the files that a fault has ever damaged
 
 	dead atomic.Bool // if set, every operation fails permanently
 	// fault is the fault that inject has set, or nil.
@@ -27,8 +30,8 @@ type disk struct {
 }
 
 func newDisk(m *machine, path string) *disk {
-	d := &disk{machine: m, path: path, files: vfs.NewMem()}
-	d.files.SetCapacity(diskBytes)
+	d := &disk{machine: m, path: path, files: vfs.NewMem(), limit: m.plan.diskBytes()}
+	d.files.SetCapacity(d.limit)
 	m.must(vfs.MkdirAll(d.files, path, 0o700), "formatting a disk")
 	return d
 }
@@ -49,7 +52,7 @@ func (d *disk) image() *vfs.Mem { return d.contents().CrashClone(vfs.Survival{Pe
 func (d *disk) putBack(image *vfs.Mem) {
 	d.machine.changeDisk(d, func() {
 		d.files = image.Clone()
-		d.files.SetCapacity(diskBytes)
+		d.files.SetCapacity(d.limit)
 	})
 }
 
@@ -67,11 +70,25 @@ func (d *disk) hasMetadata() bool {
 	return err == nil
 }
 
-// resize sets the capacity that is available to the store's files.
+// resize sets the capacity that is available to the store's files, up to the disk's limit.
 func (d *disk) resize(bytes int64) {
 	d.machine.mu.Lock()
 	defer d.machine.mu.Unlock()
-	d.files.SetCapacity(max(bytes, 1))
+	d.files.SetCapacity(min(max(bytes, 1), d.limit))
+}
+
+// setLimit sets the capacity, and the limit to which it returns after a fault.
+func (d *disk) setLimit(bytes int64) {
+	d.machine.mu.Lock()
+	defer d.machine.mu.Unlock()
+	d.limit = min(bytes, d.machine.plan.diskBytes())
+	d.files.SetCapacity(d.limit)
+}
+
+func (d *disk) used() int64 {
+	u, err := d.contents().GetDiskUsage(d.path)
+	d.machine.must(err, "measuring a disk")
+	return int64(u.UsedBytes)
 }
 
 // inject applies fault to the operations of the disk until undo is called.
@@ -98,13 +115,16 @@ func regularFiles(fs vfs.FS, dir string) (names []string) {
 // at the first element of the path. If no disk is mounted there, it uses a root file system that
 // has only empty mount points.
 type mounts struct {
-	vfs.FS // the root file system
+	vfs.FS    // the root file system
+	diskBytes uint64
 
 	mu    sync.Mutex
 	disks map[string]vfs.FS
 }
 
-func newMounts() *mounts { return &mounts{FS: vfs.NewMem(), disks: map[string]vfs.FS{}} }
+func newMounts(diskBytes int64) *mounts {
+	return &mounts{FS: vfs.NewMem(), diskBytes: uint64(diskBytes), disks: map[string]vfs.FS{}}
+}
 
 // mount mounts fs at path, or unmounts path if fs is nil. Open files remain usable.
 func (m *mounts) mount(path string, fs vfs.FS) {
@@ -160,6 +180,6 @@ func (m *mounts) Stat(name string) (vfs.FileInfo, error) { return m.at(name).Sta
 // lowered looks as if other programs had filled it.
 func (m *mounts) GetDiskUsage(name string) (vfs.DiskUsage, error) {
 	u, err := m.at(name).GetDiskUsage(name)
-	free := min(u.AvailBytes, diskBytes)
-	return vfs.DiskUsage{AvailBytes: free, TotalBytes: diskBytes, UsedBytes: diskBytes - free}, err
+	free := min(u.AvailBytes, m.diskBytes)
+	return vfs.DiskUsage{AvailBytes: free, TotalBytes: m.diskBytes, UsedBytes: m.diskBytes - free}, err
 }

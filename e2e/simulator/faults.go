@@ -53,6 +53,7 @@ var faults = []fault{
 	{"power cut of a site", syncs, (*storm).blackout},
 	{"power cut at a write", syncs, (*storm).cutPowerAtWrite},
 	{"power cut after kill -9", syncs, (*storm).killThenCutPower},
+	{"power cut while space is freed", failsWrites, (*storm).cutPowerWhileFreeing},
 	{"restart", nil, (*storm).restart},
 	{"isolated node", nil, (*storm).isolate},
 	{"isolated leader", inCluster, (*storm).isolateLeader},
@@ -64,12 +65,16 @@ var faults = []fault{
 	{clockJump, nil, (*storm).jumpClock},
 	{"failed write", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpWrite) }},
 	{"failed fsync", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpSync, vfs.OpSyncDir) }},
+	{"failed change of a segment", failsWrites, (*storm).failSegmentChange},
 	{"failing disk", failsWrites, (*storm).failAll},
 	{fullDisk, hitsDisks, (*storm).fill},
 	{"unmounted disk", func(x *storm) bool { return failsWrites(x) && x.plan.disks > 1 }, (*storm).unmount},
 	{hungDisk, hitsDisks, (*storm).hang},
 	{"damaged sector", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return nil }},
 	{"damaged sector and a crash", hasVictim, (*storm).damageAndCrash},
+	{"damaged segments", hasVictim, func(x *storm) func() { return x.damageVolume(".seg") }},
+	{"damaged index", hasVictim, func(x *storm) func() { return x.damageVolume("/INDEX") }},
+	{"lost index", hitsDisks, (*storm).loseIndex},
 	{"deleted file", hasVictim, func(x *storm) func() { x.deleteFile(x.rng, x.victim); return nil }},
 	{"lost disk", hasVictim, func(x *storm) func() { x.lose(x.victim); return nil }},
 	{"rolled-back disk", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 && x.images[x.victim] != nil }, (*storm).rollBack},
@@ -291,7 +296,7 @@ func (x *storm) hang() func() {
 
 // fill takes all or nearly all free space of a disk, as if other programs had used it.
 func (x *storm) fill() func() {
-	free := x.fillDisk(x.pickDisk(), pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
+	free := x.fillDisk(x.pickDisk(), pick(x.rng, []int64{0, 64 << 10, 4 << 20, x.plan.reserve() + 4<<20}))
 	// With replicas on three or more disks, writes continue while one disk is full. In all other cases
 	// they may run out of space.
 	if x.fullDiskMayStopWrites.Load() || x.plan.nodes*x.plan.disks < 3 || x.plan.has(changes) {
@@ -326,12 +331,10 @@ func (x *storm) noteOverlap(f fault, length time.Duration) {
 }
 
 func (s *sim) fillDisk(d *disk, left int64) (free func()) {
-	u, err := d.contents().GetDiskUsage(d.path)
-	s.must(err, "measuring a disk")
 	s.home.disksDisturbed.Store(true)
 	s.diskWasFull.Store(true)
-	d.resize(int64(u.UsedBytes) + left)
-	return func() { d.resize(diskBytes) }
+	d.resize(d.used() + left)
+	return func() { d.resize(diskBytesMax) }
 }
 
 // unmount unmounts a disk, unless no other disk in use is mounted on its machine. A store cannot

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"minikv/coordinator"
 	"minikv/coordinator/kv"
 	"minikv/e2e/internal/inproc"
@@ -80,7 +82,8 @@ type process struct {
 	dead    atomic.Bool
 	exited  atomic.Bool // set by fatal
 	serving atomic.Bool
-	gateway *gateway.Gateway // set before serving
+	gateway *gateway.Gateway    // set before serving
+	metrics prometheus.Gatherer // set before serving
 }
 
 // supervise is the machine's service manager. It starts a process whenever none runs and no hold
@@ -121,7 +124,7 @@ func (m *machine) newProcess() (context.Context, *process, node.Options) {
 		m.powerOn = nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &process{machine: m, began: time.Now(), files: newMounts(), cancel: cancel, ended: make(chan struct{})}
+	p := &process{machine: m, began: time.Now(), files: newMounts(m.plan.diskBytes()), cancel: cancel, ended: make(chan struct{})}
 	m.process = p
 	args := slices.Concat(m.args, m.onceFlags)
 	for _, path := range slices.Sorted(maps.Keys(m.disks)) {
@@ -162,6 +165,7 @@ var clusterSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { re
 // adjustGateway gives a cluster a fixed key for its key ring. Deriving the key from the cluster
 // secret would take most of the CPU time of a start. It gives the home site MinIO's folder.
 func (p *process) adjustGateway(o *gateway.Options) {
+	p.metrics = o.Metrics
 	if p.machine.site.clustered() {
 		o.RingSlots = clusterSlots
 	}
@@ -196,6 +200,7 @@ func (p *process) run(ctx context.Context, opt node.Options) {
 		p.serving.Store(true)
 	}
 	m.mu.Unlock()
+	go p.countWork(ctx)
 	<-ctx.Done()
 	if err := n.Close(); err != nil && !p.dead.Load() {
 		m.logf(m.name, "the shutdown has failed: %v", err)
@@ -254,11 +259,15 @@ func (p *process) mount(d *disk) {
 		p.files.mount(d.path, nil)
 		return
 	}
+	holes := &holeChecker{disk: d, files: d.files, durable: map[string]int64{}}
 	p.files.mount(d.path, vfs.NewInject(d.files, vfs.Hooks{
 		Before: func(op vfs.Op) vfs.Fault {
 			fault := p.faultFor(d, op)
 			time.Sleep(fault.Delay)
 			p.io.RLock()
+			if op.Kind == vfs.OpPunch && isSegment(op.Path) && fault.Err == nil && !p.dead.Load() {
+				holes.check(op)
+			}
 			return vfs.Fault{Err: fault.Err, Short: fault.Short}
 		},
 		After: func(vfs.Op, error) { p.io.RUnlock() },
@@ -276,6 +285,8 @@ func (p *process) faultFor(d *disk, op vfs.Op) vfs.Fault {
 	case p.dead.Load() || op.Kind == vfs.OpClose:
 	case d.dead.Load():
 		return vfs.Fault{Err: syscall.EIO}
+	case op.Kind == vfs.OpPunch && p.machine.plan.has(noHoles):
+		return vfs.Fault{Err: syscall.EOPNOTSUPP}
 	case fault != nil:
 		return (*fault)(op)
 	}
@@ -389,7 +400,7 @@ func (m *machine) diskAt(path string) *disk {
 func (m *machine) offlineFiles() vfs.FS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := &process{machine: m, files: newMounts()}
+	p := &process{machine: m, files: newMounts(m.plan.diskBytes())}
 	for _, d := range m.disks {
 		p.mount(d)
 	}

@@ -39,6 +39,7 @@ func severalVolumes(s *sim) bool { return isCluster(s) || severalDisks(s) }
 var chores = []chore{
 	{"rotate the key ring", maintenance, nil, commandChore("keyring", "rotate")},
 	{"compact", maintenance, nil, commandChore("compact", "--dead", "0.05")},
+	{"erase", churn, nil, commandChore("undo", "purge", "churn1", "--erase", "--yes")},
 	{"verify", maintenance, nil, commandChore("verify")},
 	{"transfer leadership", maintenance, isCluster, commandChore("raft", "transfer")},
 	{"rebalance", changes, severalVolumes, commandChore("rebalance", "start")},

@@ -52,6 +52,9 @@ const (
 	minioFolder  feature = "folder"
 	fewStripes   feature = "high code-min-size"
 	quickRebuild feature = "short out-after"
+	churn        feature = "churn"
+	nearlyFull   feature = "nearly full disks"
+	noHoles      feature = "no hole punching"
 )
 
 var features = []feature{
@@ -107,6 +110,9 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 		p.rounds-- // the copy from the folder has a storm of its own
 	}
 	p.features[fewStripes] = rng.IntN(4) == 0
+	p.features[churn] = rng.IntN(2) == 0
+	p.features[nearlyFull] = rng.IntN(2) == 0 && p.has(churn)
+	p.features[noHoles] = rng.IntN(4) == 0
 	p.faults[hungDisk] = realTime
 	if realTime {
 		p.rounds = 1
@@ -122,6 +128,15 @@ func (p *plan) period() time.Duration {
 		return 2 * time.Minute
 	}
 	return 24 * time.Hour
+}
+
+// diskBytes returns the size of each disk. The margins that a store keeps free grow with it, and
+// must be small for a run's data to crowd a disk.
+func (p *plan) diskBytes() int64 {
+	if p.has(nearlyFull) {
+		return 256 << 20
+	}
+	return diskBytesMax
 }
 
 // syncs reports whether the home site syncs each write before it acknowledges it.
@@ -152,7 +167,7 @@ func (p *plan) settings() []string {
 		return without
 	}
 	return []string{
-		"--shards=8", "--blob.size=512KiB", "--volume.reserve=8MiB", "--ballast.size=1MiB", "--console.address=off",
+		"--shards=8", "--blob.size=512KiB", "--console.address=off",
 		"--epoch.interval=10s", "--epoch.lag=6", "--queue.delay=20s", "--collect.interval=5s", "--compare.interval=1m",
 		"--down-after=10s", "--rebalance.delay=1m", "--lifecycle.day=" + lifecycleDay.String(), "--changes.keep=1d",
 		"--customer-keys-plaintext", "--plaintext-basic",

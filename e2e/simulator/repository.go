@@ -47,7 +47,7 @@ type repository struct {
 }
 
 func (s *sim) newRepository(files *vfs.Mem) *repository {
-	r := &repository{sim: s, mounted: newMounts(), known: map[string]*knownBackup{}}
+	r := &repository{sim: s, mounted: newMounts(diskBytesMax), known: map[string]*knownBackup{}}
 	s.must(vfs.MkdirAll(files, repositoryPath, 0o700), "formatting the disk of the repository")
 	r.mount(files)
 	return r

@@ -46,7 +46,7 @@ type backup struct {
 
 func (s *sim) takeBackup() {
 	s.backup = &backup{[]byte(s.home.mustRun("backup", "-").out), s.saveModels()}
-	s.historyWasCut.Store(false)
+	s.historyWasCut.Store(s.plan.has(nearlyFull))
 }
 
 // restoreBackup restores s.backup, sometimes after restoring a wrong, newer backup first. Only
@@ -63,11 +63,12 @@ func (s *sim) restoreBackup(rng *rand.Rand) {
 	}
 	target.restoreMetadata(s.backup.data)
 	for b, old := range s.backup.models {
+		kept := s.plan.has(softDelete) && !s.plan.has(shortPeriod) && !s.historyWasCut.Load() && !b.churns
 		b.mayBeLost = map[int]bool{}
 		for key, c := range old.keys {
 			for _, v := range c {
-				deleted := !slices.ContainsFunc(b.keys[key], func(kept version) bool { return kept.id == v.id && kept.serial == v.serial })
-				b.mayBeLost[v.serial] = b.mayBeLost[v.serial] || deleted && (!s.plan.has(softDelete) || s.plan.has(shortPeriod) || s.historyWasCut.Load())
+				deleted := !slices.ContainsFunc(b.keys[key], func(now version) bool { return now.id == v.id && now.serial == v.serial })
+				b.mayBeLost[v.serial] = b.mayBeLost[v.serial] || (deleted && !kept)
 			}
 		}
 	}

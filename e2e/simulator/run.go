@@ -51,7 +51,7 @@ type sim struct {
 	changesWereLost  bool
 	diskWasFull      atomic.Bool
 	// spaceRanOut is set if writes may have lacked space, which makes the store discard soft delete
-	// history.
+	// history. It stays set on small disks, where the history also outgrows its limit.
 	spaceRanOut atomic.Bool
 
 	// historyWasCut is set if soft delete history may have been discarded since the last backup.
@@ -74,6 +74,7 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 		plan:    newPlan(rng, realTime), rng: rng, network: new(memnet.Network), images: map[*disk]*vfs.Mem{},
 	}
 	s.lastStormEnd.Store(new(time.Now()))
+	s.spaceRanOut.Store(s.plan.has(nearlyFull))
 	s.logf("plan", "seed %d: %s", seed, &s.plan)
 	s.count(fmt.Sprintf("layout: %d x %d disks, code %s", s.plan.nodes, s.plan.disks, s.plan.code))
 	moved := s.fillFolder()
@@ -82,6 +83,9 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 		s.createPeople()
 	}
 	s.createBuckets()
+	if s.plan.has(churn) {
+		s.createChurnBuckets()
+	}
 	s.noteStages(false)
 	s.auditReports()
 	if moved != nil {
@@ -95,6 +99,9 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 		if s.plan.has(changes) && s.rng.IntN(3) == 0 {
 			s.retireNode()
 		}
+	}
+	if s.plan.has(nearlyFull) {
+		s.auditCrowdedOverwrites()
 	}
 	s.auditLeaks()
 	s.finish("")
@@ -252,6 +259,10 @@ func (s *sim) storm() {
 		x.victim, s.dataWasDestroyed = pick(s.rng, append(s.inUse[:1:1], pick(s.rng, s.inUse))), true
 	}
 	s.logf("storm", "begins, with the victim %v", x.victim)
+	freeDisks := func() {}
+	if s.plan.has(nearlyFull) {
+		freeDisks = s.crowdDisks(pick(s.rng, []int64{2 << 20, 4 << 20, 8 << 20}))
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(20+s.rng.IntN(50))*time.Second)
 	defer cancel()
 	var clients sync.WaitGroup
@@ -270,6 +281,7 @@ func (s *sim) storm() {
 		clients.Go(func() { s.convertObjects(ctx, codes) })
 	}
 	x.run(ctx)
+	freeDisks() // a rebuild needs more room
 	// The backups that were made under load may expire before the audit, so keep an image of them.
 	var image *vfs.Mem
 	if s.plan.has(repoBackups) && s.rng.IntN(2) == 0 {

@@ -36,6 +36,7 @@ type request struct {
 	header         []string // alternating names and values
 	body           []byte
 	creds          credentials // if empty, root's credentials are used
+	beforeBody     func()      // if not nil, it is called before the body of the response is read
 }
 
 // response is the result of a request, as the client sees it.
@@ -98,6 +99,9 @@ func (st *site) send(q request) *response {
 		return &response{err: errors.Unwrap(err)}
 	}
 	defer a.Body.Close()
+	if q.beforeBody != nil {
+		q.beforeBody()
+	}
 	r := &response{status: a.StatusCode, header: a.Header, code: a.Header.Get("x-minio-error-code")}
 	if r.body, r.err = io.ReadAll(a.Body); r.err != nil {
 		r.status = 0

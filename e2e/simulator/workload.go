@@ -35,6 +35,7 @@ type bucket struct {
 	creds credentials
 
 	lockable, hasQuota, expires bool
+	churns                      bool // see churn.go
 	watched, notifies           bool
 	// replicated is set if a replication rule copies the bucket to the other site. paired is set if
 	// the bucket has a standby there.
@@ -74,7 +75,9 @@ type operation struct {
 
 func uses(f feature) func(*bucket) bool { return func(b *bucket) bool { return b.plan.has(f) } }
 
-func keepsPast(b *bucket) bool { return b.plan.has(softDelete) && !b.paired && !b.hasOrigin }
+func keepsPast(b *bucket) bool {
+	return b.plan.has(softDelete) && !b.paired && !b.hasOrigin && !b.churns
+}
 
 func hasVersions(b *bucket) bool { return b.mode != unversioned }
 
@@ -109,7 +112,11 @@ var operations = []operation{
 // work runs random operations until ctx is done or the client is paused.
 func (b *bucket) work(ctx context.Context) {
 	var deck []operation
-	for _, op := range operations {
+	choices := operations
+	if b.churns {
+		choices = churnOperations
+	}
+	for _, op := range choices {
 		deck = append(deck, slices.Repeat([]operation{op}, op.weight)...)
 	}
 	for ctx.Err() == nil && !b.paused {
@@ -137,9 +144,13 @@ func (b *bucket) failf(format string, args ...any) {
 
 func keyNumbered(i int) string { return fmt.Sprintf("%c/%d", 'a'+i%3, i) }
 
-// writableKeys returns keysPerBucket keys that have no write in doubt.
+// writableKeys returns the keys that the client writes, none of which has a write in doubt.
 func (b *bucket) writableKeys() (keys []string) {
-	for i := 0; len(keys) < keysPerBucket; i++ {
+	count := keysPerBucket
+	if b.churns {
+		count = churnKeys
+	}
+	for i := 0; len(keys) < count; i++ {
 		if key := keyNumbered(i); b.inDoubt[key] == nil {
 			keys = append(keys, key)
 		}
@@ -205,7 +216,7 @@ func (b *bucket) creation(kind, key string, v version) effect {
 }
 
 // write sends a request, and records its effects in the model as applied or as in doubt.
-func (b *bucket) write(q request, effects ...effect) {
+func (b *bucket) write(q request, effects ...effect) *response {
 	b.noteStage(effects...)
 	defer b.noteStage()
 	q.creds = b.creds
@@ -234,6 +245,7 @@ func (b *bucket) write(q request, effects ...effect) {
 	default:
 		b.failf("%s %s gets %s", q.method, q.target, r)
 	}
+	return r
 }
 
 // expectRefusal sends a write that must fail according to the model, and checks that it gets the
@@ -267,10 +279,12 @@ func (b *bucket) awaitService() {
 
 func (b *bucket) put() { b.putAt(b.pickKey()) }
 
-func (b *bucket) putAt(key string, header ...string) {
-	c := b.newContent()
+func (b *bucket) putAt(key string, header ...string) { b.putContent(key, b.newContent(), header...) }
+
+func (b *bucket) putContent(key string, c content, header ...string) *response {
 	v, own := b.newVersion(c)
-	b.write(request{method: http.MethodPut, target: b.name + "/" + key, header: append(own, header...), body: c.bytes()}, b.creation("put", key, v))
+	q := request{method: http.MethodPut, target: b.name + "/" + key, header: append(own, header...), body: c.bytes()}
+	return b.write(q, b.creation("put", key, v))
 }
 
 func (b *bucket) putIfAbsent() {
