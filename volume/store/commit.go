@@ -42,8 +42,12 @@ func (l *log) write(g *batch) (durable bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if allocated {
-		defer l.st.checkSpace() // the janitor reports a failure
+	largest := int64(g.used) > max(l.largestGroup.Load(), usualBlob)
+	if largest {
+		l.largestGroup.Store(int64(g.used))
+	}
+	if allocated || largest {
+		_ = l.st.checkSpace() // grows the ballast before the data; the janitor reports a failure
 	}
 	a := l.active
 	g.finish(a.Seed, a.Pos(), a.Synced(), l.st.nextSequence)

@@ -48,11 +48,12 @@ type log struct {
 	wantRecords int
 	nextWake    time.Time // when the committer's timer fires; zero if none is set
 
-	spareNeeded atomic.Bool  // a write is waiting for the spare that is being created
-	capacity    atomic.Int64 // size in bytes of the segment that became active last
-	health      writeHealth
-	wake        chan struct{}
-	stopped     chan struct{}
+	spareNeeded  atomic.Bool  // a write is waiting for the spare that is being created
+	capacity     atomic.Int64 // size in bytes of the segment that became active last
+	largestGroup atomic.Int64 // size in bytes of the largest group above usualBlob, or 0
+	health       writeHealth
+	wake         chan struct{}
+	stopped      chan struct{}
 
 	// Only the goroutine that owns the log uses the following fields.
 	active       *seg

@@ -20,6 +20,7 @@ type diskState struct {
 	space.Shortfall
 	total   int64
 	data    int64 // the size of the live records
+	extent  int64 // the length of all segments, with their reserved space
 	segment int64 // the largest size of a new segment
 	// room is what prepares may still add. It includes the copies of a running compaction, which
 	// gives as much back.
@@ -68,13 +69,17 @@ func (st *Store) indexFileBytes() int64 { return st.index.Len() * indexBytesPerE
 
 const indexBytesPerEntry = 36 // with its share of the filter
 
+// usualBlob is the size of the largest blob for which the smallest ballast is enough.
+const usualBlob = 4 * mib
+
 // ballastFor returns the size that the ballast should have. A start after a crash copies the
 // records that may not have been synced. The caller must hold disk.mu.
 func (st *Store) ballastFor(d *diskState) int64 {
-	unsynced := min(2*d.segment, d.data)
+	unsynced := min(2*d.segment, d.extent)
 	if st.o.Fsync == Always {
 		unsynced = min(unsynced/groupShare, int64(st.o.smallGroup()+st.o.largeGroup()))
 	}
+	unsynced = max(unsynced, st.large.largestGroup.Load()-usualBlob)
 	return space.Ballast(st.o.Ballast, st.disk.ballast.Size(), unsynced+st.indexFileBytes()+d.data/1024)
 }
 
@@ -122,6 +127,7 @@ func (st *Store) measureDisk() (*diskState, error) {
 	d := &diskState{total: boundedSize(u.TotalBytes)}
 	for _, s := range *st.segments.Load() {
 		d.data += s.bytes.Load()
+		d.extent += s.Reserved()
 	}
 	d.Free = boundedSize(u.AvailBytes)
 	d.Reserve = st.reserveFor(d.total, d.data)

@@ -37,7 +37,7 @@ func (h *writeHealth) record(err error) {
 	case !errs.Is(err, errs.StorageFull):
 		h.failures++
 		if h.failures >= failuresInARow {
-			h.failing.Store(&failedWrite{errs.Message(err), time.Now()})
+			h.failing.Store(&failedWrite{errs.Plain(err), time.Now()})
 		}
 	}
 }

@@ -1,0 +1,70 @@
+//go:build e2e
+
+package space
+
+import (
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/vfs"
+)
+
+// smallDisk returns a data directory on a tmpfs of the given size.
+func smallDisk(t *testing.T, size string) string {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, to mount a small file system")
+	}
+	return filepath.Join(harness.SmallDisk(t, size), "data")
+}
+
+func TestSmallStoreTakesLittleSpace(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	n := harness.Start(t, harness.Options{Data: data})
+	fill(t, n, mib, []int{100, 3000, 20_000, 500_000})
+	n.Kill()
+	var used int64
+	require.NoError(t, filepath.Walk(data, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			used += vfs.Allocated(info)
+		}
+		return err
+	}))
+	require.LessOrEqual(t, used, int64(32*mib))
+}
+
+// TestTinyVolume fills a volume of 100 MiB, and checks I11 there.
+func TestTinyVolume(t *testing.T) {
+	for _, size := range []int{30_000, mib, 10 * mib} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			data := smallDisk(t, "100m")
+			n := harness.Start(t, harness.Options{Data: data})
+			c := fill(t, n, 60*mib, []int{size})
+			var refusal error
+			for i := 0; refusal == nil; i++ {
+				refusal = harness.PutKey(t.Context(), c.client, c.bucket, fmt.Sprint("more/", i), noise[:mib])
+			}
+			harness.RequireStatus(t, refusal, http.StatusInsufficientStorage, "InsufficientStorage")
+			require.Regexp(t, `needs [\d.]+ \w+ more free space.*volume\.reserve`, refusal.Error())
+
+			n.Kill()
+			require.Error(t, os.WriteFile(data+".other", make([]byte, 100*mib), 0o600))
+			n.Run()
+			c.check()
+			require.NoError(t, c.eachObject(func(i int) error {
+				_, err := c.client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &c.bucket, Key: new(fmt.Sprint(i))})
+				return err
+			}))
+			require.NoError(t, c.put(0), "the write waits for the deleted space")
+		})
+	}
+}
