@@ -80,12 +80,12 @@ func TestBackupOfBusyFullStore(t *testing.T) {
 	for name, x := range map[string]struct {
 		writeRate int64
 		finishes  bool
-	}{"faster": {20 * mib, true}, "slower": {0, false}} {
+	}{"faster": {40 * mib, true}, "slower": {0, false}} {
 		t.Run(name, func(t *testing.T) {
 			repo, password := t.TempDir(), filepath.Join(t.TempDir(), "password")
 			require.NoError(t, os.WriteFile(password, []byte("a passphrase that is long enough"), 0o600))
 			n := harness.Start(t, harness.Options{Data: smallDisk(t, "600m"), Args: []string{
-				"--backup.to", repo, "--backup.password-file", password, "--backup.every", "off", "--backup.limit", "30MiB",
+				"--backup.to", repo, "--backup.password-file", password, "--backup.every", "off", "--backup.limit", "60MiB",
 			}})
 			require.Zero(t, n.CLI(t, "repo", "init").Code)
 			c := fill(t, n, 500*mib, []int{mib})

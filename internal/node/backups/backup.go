@@ -36,9 +36,11 @@ const (
 	// readPasses is the number of passes that try to read a blob before the backup does without it.
 	readPasses     = 3
 	readRetryPause = 2 * time.Second
-	// disturbedMax is the number of passes that may lose their checkpoint or its data without
-	// catching up with the clients.
+	// disturbedMax is the number of passes that may lose their checkpoint, or fail to read data.
 	disturbedMax = 20
+	// outrunMax is the number of passes in a row that may lose deleted data without catching up with
+	// the clients.
+	outrunMax = 8
 	// outagesMax is the number of reads in a row that may find no volume of a shard. The pass then
 	// skips that shard, because each such read can take the whole timeout.
 	outagesMax = 3
@@ -56,8 +58,8 @@ type job struct {
 	check      int // the percentage of the packs that the next pass reads back
 	passTime   time.Duration
 
-	unreadable, disturbed int   // how many passes have ended for these reasons
-	leastBehind           int64 // the fewest bytes that a pass which was outrun had to copy, or 0
+	unreadable, disturbed int // how many passes have ended for these reasons
+	race                  race
 	result                *repo.Manifest
 	dropped               []string
 }
@@ -168,13 +170,13 @@ func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position,
 	switch cause {
 	case repo.ErrPaused:
 		j.passTime = min(2*j.passTime, passTimeMax)
+		if len(p.lost) > 0 && errors.Is(p.checkDeleted(ctx), errOutrun) {
+			j.race.notePaused(j.Scanned.Load())
+		}
 	case errRepeat, consensus.ErrReleased:
 		j.disturbed++
 	case errOutrun:
-		j.disturbed++
-		if behind := p.wanted.Load(); j.leastBehind == 0 || behind < j.leastBehind-j.leastBehind/8 {
-			j.leastBehind, j.disturbed = behind, 0
-		}
+		j.race.noteFinished(p.wanted.Load())
 	default:
 		return cause
 	}
@@ -182,6 +184,9 @@ func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position,
 		if err := j.committed(p.writer.CommitProgress(ctx, owner)); err != nil {
 			return err
 		}
+	}
+	if j.race.stalled == outrunMax {
+		return errs.E("", errs.Unavailable, "gave up after %d attempts: %v", outrunMax, errOutrun)
 	}
 	if j.disturbed == disturbedMax {
 		return errs.E("", errs.Unavailable, "gave up after %d attempts: %s", disturbedMax, errs.Plain(cause))
@@ -228,7 +233,7 @@ func (p *pass) copy(ctx context.Context, c *coordinator.Checkpoint) error {
 	p.manifest = p.newManifest(c, summary)
 	p.total.Store(int64(summary.Stats.Bytes - summary.Stats.InlineBytes + summary.Stats.KeptBytes))
 	p.step.Store("copying data")
-	if p.leastBehind > 0 {
+	if p.race.outrun {
 		if err := p.holdOnlyNeeded(ctx, c); err != nil {
 			p.manifest = nil // the pass has no catalog
 			return err
@@ -301,6 +306,21 @@ func (p *pass) accountForLost(ctx context.Context, c *coordinator.Checkpoint) er
 	if len(p.lost) == 0 {
 		return nil
 	}
+	if err := p.checkDeleted(ctx); err != nil {
+		return err
+	}
+	if p.unreadable++; p.unreadable < readPasses {
+		return errRepeat
+	}
+	objects, err := database(c.Read).affected(ctx, p.lost, func(name string) error { return p.send(ops.RepoEvent{Lost: name}) })
+	if objects > 0 {
+		p.manifest.Lacks = append(p.manifest.Lacks, fmt.Sprintf("data of %d objects that the store could not read (%s)", objects, errs.Message(p.cause)))
+	}
+	return err
+}
+
+// checkDeleted returns errOutrun if a blob that the pass could not read has been deleted.
+func (p *pass) checkDeleted(ctx context.Context) error {
 	const runsPerQuery = 10_000
 	for runs := range slices.Chunk(runsOf(p.lost), runsPerQuery) {
 		a, err := p.Coordinator.RunStates(ctx, runs)
@@ -313,14 +333,7 @@ func (p *pass) accountForLost(ctx context.Context, c *coordinator.Checkpoint) er
 			}
 		}
 	}
-	if p.unreadable++; p.unreadable < readPasses {
-		return errRepeat
-	}
-	objects, err := database(c.Read).affected(ctx, p.lost, func(name string) error { return p.send(ops.RepoEvent{Lost: name}) })
-	if objects > 0 {
-		p.manifest.Lacks = append(p.manifest.Lacks, fmt.Sprintf("data of %d objects that the store could not read (%s)", objects, errs.Message(p.cause)))
-	}
-	return err
+	return nil
 }
 
 func (p *pass) newManifest(c *coordinator.Checkpoint, s *meta.Summary) *repo.Manifest {

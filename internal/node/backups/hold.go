@@ -12,6 +12,36 @@ import (
 	"minikv/internal/repo"
 )
 
+// race tracks whether a backup catches up with clients whose writes make the leader delete data
+// before it is copied. Its methods are called for the passes that have lost such data.
+type race struct {
+	outrun      bool  // there was such a pass
+	stalled     int   // the number of them since one made progress
+	farthest    int64 // the most bytes of a checkpoint that a paused pass has covered
+	leastCopied int64 // the fewest bytes that a finished pass had to copy, or 0
+}
+
+func (r *race) notePaused(covered int64) {
+	r.note(covered > r.farthest)
+	r.farthest = max(r.farthest, covered)
+}
+
+func (r *race) noteFinished(copied int64) {
+	progress := r.leastCopied == 0 || copied < r.leastCopied-r.leastCopied/8
+	r.note(progress)
+	if progress {
+		r.leastCopied = copied
+	}
+}
+
+func (r *race) note(progress bool) {
+	r.outrun = true
+	r.stalled++
+	if progress {
+		r.stalled = 0
+	}
+}
+
 // neededRunsMax limits the memory for the runs that a pass has yet to copy to 16 MiB.
 const neededRunsMax = 1 << 20
 
