@@ -31,8 +31,8 @@ type memNode struct {
 	dirty  map[int]struct{} // blocks written since the last sync
 	owned  map[int]struct{} // blocks that only this node refers to
 
-	// reserved is the end of the space that was preallocated in an unlimited file system, which creates
-	// no blocks for it.
+	// reserved is the end of the space that was preallocated in an unlimited file system, which
+	// creates no blocks for it.
 	reserved int64
 
 	syncedBlocks [][]byte

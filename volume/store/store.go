@@ -315,8 +315,8 @@ func (st *Store) correctCounts(s *seg, was, found liveTally) {
 	}
 }
 
-// raiseState raises a blob's state in the index to at least to. It returns the previous entry, whose
-// state is 0 if the blob is not in the index.
+// raiseState raises a blob's state in the index to at least to. It returns the previous entry,
+// whose state is 0 if the blob is not in the index.
 func (st *Store) raiseState(id object.BlobID, to index.State) (e index.Entry) {
 	var was index.State
 	_, err := st.index.Update(id, func(x *index.Entry) {
