@@ -43,7 +43,6 @@ func TestScripts(t *testing.T) {
 			e.Setenv("MINIKV_ENDPOINT", "http://"+e.Getenv("REST"))
 			e.Setenv("HOME", filepath.Join(e.WorkDir, "home"))
 			e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "home", "config"))
-			e.Setenv("MINIKV_BALLAST_SIZE", "1MiB")
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){

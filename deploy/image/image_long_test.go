@@ -45,7 +45,7 @@ func TestImageRunsInDocker(t *testing.T) {
 		}
 	})
 	start := []string{"run", "-d", "--name", name, "--network", "host", "-v", name + ":/data", "-e", "MINIKV_DEFAULT_BUCKETS=photos",
-		"-e", "MINIKV_BALLAST_SIZE=0", "-e", "MINIKV_VOLUME_RESERVE=1MiB", "minikv-test:v1", "serve", "--s3", s3, "--rest", rest}
+		"-e", "minikv-test:v1", "serve", "--s3", s3, "--rest", rest}
 	for range 2 { // the second start reuses the volume's data and credentials
 		if out, err := docker(start...); err != nil {
 			t.Fatal(err, out)

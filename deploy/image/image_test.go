@@ -131,7 +131,7 @@ func TestStartsInAnEmptyRoot(t *testing.T) {
 		cmd := exec.CommandContext(ctx, "/usr/bin/"+c.Entrypoint[0], args...)
 		cmd.Err = nil // the path exists only in the image, so ignore a failed lookup
 		cmd.Dir = c.WorkingDir
-		cmd.Env = append(c.Env, "MINIKV_S3="+s3, "MINIKV_REST="+rest, "MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=1MiB", "MINIKV_DEFAULT_BUCKETS=photos")
+		cmd.Env = append(c.Env, "MINIKV_S3="+s3, "MINIKV_REST="+rest, "MINIKV_DEFAULT_BUCKETS=photos")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: user, Gid: user}}
 		return cmd
 	}

@@ -64,7 +64,7 @@ func TestMinIOImageRunsMinIOCommands(t *testing.T) {
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 		cmd.Path, cmd.Err, cmd.Dir = args[0], nil, "/" // the path refers to a file in the image
 		cmd.Env = append(config.Config.Env, "MINIO_ROOT_USER=minio", "MINIO_ROOT_PASSWORD=miniosecret", "MINIO_API_PORT_NUMBER="+port,
-			"MINIKV_REST=127.0.0.1:0", "MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=1MiB")
+			"MINIKV_REST=127.0.0.1:0")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: 1001, Gid: 1001}}
 		return cmd
 	}

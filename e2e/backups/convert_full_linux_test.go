@@ -19,7 +19,7 @@ import (
 //ci:part backups
 func TestNearlyFullStoreConverts(t *testing.T) {
 	t.Parallel()
-	args := []string{"--code=off", "--volume.reserve=4MiB", "--ballast.size=1MiB", "--soft-delete.period=off", "--queue.delay=0s", "--rebalance.auto=false"}
+	args := []string{"--code=off", "--soft-delete.period=off", "--queue.delay=0s", "--rebalance.auto=false"}
 	disks := []string{harness.SmallDisk(t, "400m")}
 	for range 3 {
 		disks = append(disks, harness.SmallDisk(t, "400m"))

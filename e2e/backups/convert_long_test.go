@@ -203,7 +203,7 @@ func TestGrownStoreConvertsBothWays(t *testing.T) {
 //ci:part backups
 func TestConversionContinuesOnAnotherNode(t *testing.T) {
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Nodes: 4, Args: []string{"--ballast.size=1MiB", "--code=2+2", "--soft-delete.period=off", "--queue.delay=0s"}})
+	f := harness.StartFleet(t, harness.Plan{Nodes: 4, Args: []string{"--code=2+2", "--soft-delete.period=off", "--queue.delay=0s"}})
 	nodes := f.Gateways()
 	putMany(t, nodes[0], "busy", 5, busySize)
 	putMany(t, nodes[0], "still", 250, busySize/4)
@@ -230,7 +230,7 @@ func TestConversionContinuesOnAnotherNode(t *testing.T) {
 //ci:part backups
 func TestConversionReportsWhatItDidNotConvert(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Disks: 4, Args: []string{"--ballast.size=1MiB"}})
+	n := harness.Start(t, harness.Options{Disks: 4})
 	putMany(t, n, "busy", 2, busySize)
 	run(t, n, 0, "storage", "set", "--code", "replicas")
 	run(t, n, 0, "convert", "start", "busy", "--no-backup", "--limit", "1KiB")
@@ -251,7 +251,7 @@ func TestConversionReportsWhatItDidNotConvert(t *testing.T) {
 //ci:part backups
 func TestChangedCodeNeedsNewPlan(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Disks: 4, Args: []string{"--ballast.size=1MiB"}})
+	n := harness.Start(t, harness.Options{Disks: 4})
 	putMany(t, n, "busy", 2, busySize)
 	run(t, n, 0, "mb", "other")
 	run(t, n, 0, "storage", "set", "--code", "replicas")

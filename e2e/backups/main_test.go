@@ -47,7 +47,7 @@ func inDirectory(t *testing.T) repository {
 // serveFlags returns the flags of a server that backs up to r only on request.
 func (r repository) serveFlags(more ...string) []string {
 	return append([]string{"--backup.to", r.url, "--backup.password-file", r.passwordFile, "--backup.every", "off",
-		"--customer-keys-plaintext", "--ballast.size", "1MiB"}, more...)
+		"--customer-keys-plaintext"}, more...)
 }
 
 // offline runs a command that reads the repository without a server, and requires an exit code.
@@ -99,7 +99,7 @@ func onServer(t *testing.T, server *harness.Node, objectLock bool) repository {
 
 // startServer starts a minikv without backups.
 func startServer(t *testing.T) *harness.Node {
-	return harness.Start(t, harness.Options{Args: []string{"--ballast.size", "1MiB"}, Env: map[string]string{"MINIKV_REACH_ALLOW": "127.0.0.1"}})
+	return harness.Start(t, harness.Options{Env: map[string]string{"MINIKV_REACH_ALLOW": "127.0.0.1"}})
 }
 
 // serve starts a process that has r in its settings. If data is empty, the store is new.

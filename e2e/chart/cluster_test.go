@@ -28,7 +28,7 @@ import (
 // machine, and rolling updates quick.
 const baseValues = `
 minReadySeconds: 3
-settings: {ballast.size: 0, volume.reserve: 64MiB, shards: 24}
+settings: {shards: 24}
 `
 
 // bucketValues are the chart values that create the bucket to which load writes.

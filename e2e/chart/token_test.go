@@ -31,7 +31,7 @@ func TestServiceAccountTokenReplacesAccessKey(t *testing.T) {
 	} {
 		t.Setenv(name, value)
 	}
-	a.start(binary, "serve", "--data", t.TempDir(), "--rest", rest, "--s3", s3, "--ballast.size=0", "--volume.reserve=64MiB")
+	a.start(binary, "serve", "--data", t.TempDir(), "--rest", rest, "--s3", s3)
 	run := func(script string, env ...string) (string, error) {
 		cmd := exec.Command("sh", "-ec", script)
 		cmd.Dir, cmd.Env = a.dir, append(os.Environ(), env...)

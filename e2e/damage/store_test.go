@@ -33,7 +33,7 @@ type store struct {
 	objects map[string][]byte
 }
 
-var fastArgs = []string{"--ballast.size", "1MiB", "--compare.interval", "2s"}
+var fastArgs = []string{"--compare.interval", "2s"}
 
 func startServer(t *testing.T, disks int) *store {
 	return newStore(t, harness.Start(t, harness.Options{Disks: disks, Args: fastArgs}))

@@ -150,7 +150,7 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 		"GIT_CONFIG_GLOBAL="+os.Getenv("HOME")+"/.gitconfig", // so that make builds the same version despite the new HOME
 		"HOME="+scratch, "SCRATCH="+scratch, "PATH="+scratch+"/bin:"+os.Getenv("PATH"), "DATA="+scratch+"/data",
 		"MINIKV_BIN="+binary, "MINIKV_DATA="+scratch+"/data", "MINIKV_S3="+s3[0], "MINIKV_REST="+rest[0], "MINIKV_ENDPOINT=http://"+rest[0], "MINIKV_S3_ENDPOINT=http://"+s3[0],
-		"MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=64MiB", "AWS_EC2_METADATA_DISABLED=true",
+		"AWS_EC2_METADATA_DISABLED=true",
 		// A dead proxy keeps a command that lacks an endpoint from reaching a real service.
 		"HTTPS_PROXY=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9",
 		"NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1",

@@ -17,7 +17,7 @@ import (
 // write gets 507 while a voter has free space (I11). If no voter has space, the leader stays.
 func TestFullLeaderHandsOver(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, "--shards", "8", "--ballast.size", "1MiB")
+	c := harness.StartCluster(t, 3, nil, "--shards", "8")
 	n1, n2, roomy := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	create := func(bucket string) error {
 		_, err := n1.AWS(harness.Retries).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})

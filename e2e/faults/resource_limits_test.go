@@ -54,7 +54,7 @@ func mountSmall(t *testing.T, bytes int64) string {
 }
 
 // TestFullDisk checks I11 on a small real file system, through the S3 and REST APIs, and with a
-// restart while the disk is full.
+// restart while the disk is full. It sets the reserve and the ballast; e2e/space has the defaults.
 //
 //ci:part limits
 func TestFullDisk(t *testing.T) {
@@ -118,12 +118,12 @@ func TestFirstStartOnFullDisk(t *testing.T) {
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	_ = f.Close() // the error is irrelevant, because the disk is full
 	data := filepath.Join(mnt, "data")
-	out := harness.ServeFails(t, nil, "--data", data, "--s3", "127.0.0.1:0", "--rest", "127.0.0.1:0", "--volume.reserve", "1MiB", "--ballast.size", "32MiB")
-	for _, part := range []string{"no space left on the disk of " + data, "--data", "ballast.size", "32 MiB"} {
+	out := harness.ServeFails(t, nil, "--data", data, "--s3", "127.0.0.1:0", "--rest", "127.0.0.1:0")
+	for _, part := range []string{"no space left on the disk of " + data, "--data", "ballast.size", "8 MiB"} {
 		require.Contains(t, out, part)
 	}
 	require.NoError(t, os.Remove(filler))
-	n := harness.Start(t, harness.Options{Data: data, Args: []string{"--volume.reserve", "1MiB", "--ballast.size", "32MiB"}})
+	n := harness.Start(t, harness.Options{Data: data})
 	require.NoError(t, harness.PutKey(t.Context(), n.AWS(), n.Bucket(t), "k", []byte("v")))
 }
 

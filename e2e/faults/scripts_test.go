@@ -183,7 +183,6 @@ func planOf(t *testing.T, words []string) (p harness.Plan) {
 	p.Change = func(name string, o *harness.Options) {
 		if mnt := disks[name]; mnt != "" {
 			o.Data = filepath.Join(mnt, "data")
-			o.Args = append(o.Args, "--volume.reserve", "32MiB")
 		}
 	}
 	for _, w := range words {

@@ -23,7 +23,7 @@ import (
 //ci:part undo
 func TestSoftDeleteFreesSpaceOnFullDisk(t *testing.T) {
 	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, 640<<20), "data"),
-		Args: []string{"--volume.reserve=64MiB", "--ballast.size=16MiB", "--soft-delete.limit=1GiB"}})
+		Args: []string{"--soft-delete.limit=1GiB"}})
 	c, bucket, body := n.AWS(), n.Bucket(t), harness.Noise(1, 4<<20)
 	put := func(prefix string, i int) error {
 		return harness.PutKey(t.Context(), c, bucket, fmt.Sprintf("%s/%03d", prefix, i), body)
@@ -65,8 +65,7 @@ func TestSoftDeleteFreesSpaceOnFullDisk(t *testing.T) {
 //ci:part undo
 func TestSoftDeleteLimitsItsMetadata(t *testing.T) {
 	const disk, keys = 640 << 20, 500
-	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, disk), "data"),
-		Args: []string{"--volume.reserve=16MiB", "--ballast.size=16MiB"}})
+	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, disk), "data")})
 	puts := make([]string, keys)
 	for i := range puts {
 		puts[i] = fmt.Sprintf(`{"op":"put","key":"%d%s","value":"v"}`, i, strings.Repeat("k", 900))

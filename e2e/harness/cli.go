@@ -77,7 +77,7 @@ func (c *Cluster) Join(name, roles string, args ...string) (n *Node, rpc string)
 		Env:           map[string]string{"MINIKV_CLUSTER_SECRET": ClusterSecret},
 		Args: append([]string{
 			"--node", name, "--join", strings.Join(join, ","), "--roles", roles, "--rpc", rpc, "--raft", freePort(c.t),
-			"--ballast.size", "1MiB", "--shutdown-timeout", "30s",
+			"--shutdown-timeout", "30s",
 		}, args...),
 	}), rpc
 }

@@ -111,7 +111,7 @@ func (c *Cluster) add(data string, more ...string) *Node {
 		Data: data, Release: c.release, ReleaseCommit: c.commit, Disks: c.disks,
 		Env: map[string]string{"MINIKV_CLUSTER_SECRET": ClusterSecret},
 		Args: slices.Concat([]string{
-			"--node", fmt.Sprintf("n%d", len(c.Nodes)+1), "--cluster", c.peers, "--ballast.size", "1MiB", "--shutdown-timeout", "30s",
+			"--node", fmt.Sprintf("n%d", len(c.Nodes)+1), "--cluster", c.peers, "--shutdown-timeout", "30s",
 		}, more, c.args),
 	})
 	c.Nodes = append(c.Nodes, n)

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// diskFlags sets n.Disks, and returns the flags for the data directories after the first. It keeps
-// the ballast small, because each disk has its own.
+// diskFlags sets n.Disks, and returns the flags for the data directories after the first.
 func (n *Node) diskFlags() (flags []string) {
 	if n.opts.Disks < 2 {
 		return nil
@@ -16,7 +15,7 @@ func (n *Node) diskFlags() (flags []string) {
 		n.Disks = append(n.Disks, fmt.Sprintf("%s-%d", n.Data, i))
 		flags = append(flags, "--data", n.Disks[i-1])
 	}
-	return append(flags, "--disks.shared", "--ballast.size", "1MiB")
+	return append(flags, "--disks.shared")
 }
 
 // StartClusterWithDisks is StartCluster with several data directories on each node.

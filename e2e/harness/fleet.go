@@ -101,7 +101,7 @@ func (f *Fleet) addJoining(name, roles string) *Node {
 }
 
 func (f *Fleet) add(name string, args ...string) *Node {
-	args = append([]string{"--node", name, "--ballast.size", "1MiB", "--shutdown-timeout", "30s"}, args...)
+	args = append([]string{"--node", name, "--shutdown-timeout", "30s"}, args...)
 	o := Options{Env: map[string]string{"MINIKV_CLUSTER_SECRET": ClusterSecret}, Args: append(args, f.plan.Args...), Faults: f.plan.Faults}
 	o.Release, o.ReleaseCommit = f.plan.Release, f.plan.ReleaseCommit
 	if f.plan.Change != nil {

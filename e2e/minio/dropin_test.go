@@ -101,7 +101,7 @@ func (r *sandbox) container(ctx context.Context, env, line string) *exec.Cmd {
 	cmd.Dir = r.dir
 	// MINIO_ADDRESS applies only if the command has no --address flag.
 	cmd.Env = []string{"PATH=" + r.dir + "/bin:/usr/bin:/bin", "HOME=" + r.dir + "/home", "MINIO_ADDRESS=" + r.s3,
-		"MINIKV_REST=127.0.0.1:0", "MINIKV_BALLAST_SIZE=0", "MINIKV_VOLUME_RESERVE=64MiB"}
+		"MINIKV_REST=127.0.0.1:0"}
 	for pair := range strings.FieldsSeq(r.rewriter.Replace(env)) {
 		cmd.Env = append(cmd.Env, pair)
 	}

@@ -152,10 +152,8 @@ func (c client) mc(args ...string) {
 	require.NoError(c.t, err, "%s", out)
 }
 
-var smallStore = map[string]string{"MINIKV_BALLAST_SIZE": "0", "MINIKV_VOLUME_RESERVE": "16MiB"}
-
 func startMinikv(t *testing.T) *harness.Node {
-	return harness.Start(t, harness.Options{Env: smallStore})
+	return harness.Start(t, harness.Options{})
 }
 
 // importInto runs `minikv import`. Out of the result has both output streams.
@@ -178,9 +176,6 @@ func requireCode(t *testing.T, want int, r harness.Ran) string {
 func (f folder) asImage(t *testing.T, cmd *exec.Cmd, s3, rest string, env ...string) {
 	cmd.Args = append([]string{"minio", "server", "--address", s3}, f.arguments()...)
 	cmd.Env = append(f.serverEnv(t), "MINIKV_REST="+rest)
-	for name, value := range smallStore {
-		cmd.Env = append(cmd.Env, name+"="+value)
-	}
 	cmd.Env = append(cmd.Env, env...)
 }
 

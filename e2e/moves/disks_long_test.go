@@ -20,7 +20,7 @@ import (
 //ci:part growth
 func TestAStoreGrowsFromOneDisk(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Args: []string{"--disks.shared", "--shards", "16", "--ballast.size", "1MiB"}})
+	n := harness.Start(t, harness.Options{Args: []string{"--disks.shared", "--shards", "16"}})
 	load := newDiskLoad(t, n)
 	load.write(10)
 	second := emptyDir(t, n.Data, "second")
@@ -133,7 +133,7 @@ func TestCodeSettingCreatesDefaultPoolInCluster(t *testing.T) {
 //ci:part growth
 func TestAStoreGrowsFromOneDiskToThree(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Args: []string{"--disks.shared", "--shards", "16", "--ballast.size", "1MiB"}})
+	n := harness.Start(t, harness.Options{Args: []string{"--disks.shared", "--shards", "16"}})
 	load := newDiskLoad(t, n)
 	load.write(5)
 	more := []string{emptyDir(t, n.Data, "second"), emptyDir(t, n.Data, "third")}

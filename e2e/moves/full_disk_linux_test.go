@@ -23,7 +23,7 @@ import (
 //ci:part disks
 func TestFullClusterGetsANewVolume(t *testing.T) {
 	f := harness.StartFleet(t, harness.Plan{
-		Nodes: 3, Args: []string{"--shards", "48", "--volume.reserve", "24MiB", "--rebalance.delay", "20s", "--collect.interval", "1s"},
+		Nodes: 3, Args: []string{"--shards", "48", "--rebalance.delay", "20s", "--collect.interval", "1s"},
 		Change: func(name string, o *harness.Options) {
 			o.Data = harness.SmallDisk(t, map[string]string{"n1": "380m", "n2": "400m", "n3": "400m", "v4": "300m"}[name])
 		},
@@ -78,7 +78,7 @@ func TestFullClusterGetsANewVolume(t *testing.T) {
 //
 //ci:part disks
 func TestAFullDiskIsReplaced(t *testing.T) {
-	args := []string{"--volume.reserve", "8MiB", "--ballast.size", "1MiB", "--rebalance.auto=false"}
+	args := []string{"--rebalance.auto=false"}
 	paths := []string{harness.SmallDisk(t, "400m")}
 	for _, size := range []string{"400m", "400m", "250m"} {
 		paths = append(paths, harness.SmallDisk(t, size))

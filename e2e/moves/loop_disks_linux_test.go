@@ -149,7 +149,7 @@ func TestEachLoopDiskFails(t *testing.T) {
 		return
 	}
 	disks, paths := newLoopDisks(t, 4)
-	args := []string{"--code", "2+2", "--shards", "32", "--disks.timeout", "6s", "--volume.reserve", "64MiB", "--ballast.size", "16MiB"}
+	args := []string{"--code", "2+2", "--shards", "32", "--disks.timeout", "6s"}
 	for _, path := range paths[1:] {
 		args = append(args, "--data", path)
 	}

@@ -107,7 +107,7 @@ func requireLost(t *testing.T, n *harness.Node, blobs int64) (a ops.VerifyAnswer
 // some objects. It returns the server, its load, and the path of a metadata backup.
 func startWithBackup(t *testing.T, disks int, args ...string) (*harness.Node, *diskLoad, string) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Disks: disks, Args: slices.Concat(fastCollectionArgs, []string{"--disks.shared", "--ballast.size", "1MiB"}, args)})
+	n := harness.Start(t, harness.Options{Disks: disks, Args: slices.Concat(fastCollectionArgs, []string{"--disks.shared"}, args)})
 	load := newDiskLoad(t, n)
 	load.write(40)
 	return n, load, takeBackup(t, n)

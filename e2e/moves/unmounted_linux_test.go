@@ -32,7 +32,7 @@ func TestAnUnmountedDiskIsNotFormatted(t *testing.T) {
 	}
 	disks, paths := newLoopDisks(t, 3)
 	first := filepath.Join(paths[0], "data")
-	n := harness.Start(t, harness.Options{Data: first, Args: []string{"--ballast.size", "1MiB"}})
+	n := harness.Start(t, harness.Options{Data: first})
 	for _, path := range paths[1:] {
 		require.Zero(t, n.CLI(t, "disk", "add", path).Code)
 	}
@@ -85,7 +85,7 @@ func TestBtrfs(t *testing.T) {
 	require.Contains(t, harness.ServeFails(t, nil, "--s3", harness.FreePort(t), "--rest", harness.FreePort(t),
 		"--data", paths[0]+"/one", "--data", paths[0]+"/other"), "on the same file system")
 
-	n := harness.Start(t, harness.Options{Data: paths[0] + "/one", Args: []string{"--data", paths[1] + "/one", "--ballast.size", "16MiB", "--volume.reserve", "8MiB"}})
+	n := harness.Start(t, harness.Options{Data: paths[0] + "/one", Args: []string{"--data", paths[1] + "/one"}})
 	load := newDiskLoad(t, n)
 	load.write(3)
 	require.NoError(t, n.Stop())

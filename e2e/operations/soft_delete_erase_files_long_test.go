@@ -60,7 +60,7 @@ func TestEraseNamesAMissingDisk(t *testing.T) {
 //ci:part undo
 func TestEraseInACluster(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
+	c := harness.StartCluster(t, 3, nil)
 	s := writeMarkedObjects(t, c.Nodes[0])
 	deletePeople(t, c.Nodes[0])
 	s.requireErased(t, c.Nodes...)
@@ -69,7 +69,7 @@ func TestEraseInACluster(t *testing.T) {
 //ci:part undo
 func TestEraseNamesARemovedCoordinator(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
+	c := harness.StartCluster(t, 3, nil)
 	leader, followers := c.Roles()
 	writeMarkedObjects(t, leader)
 	removed, _ := harness.StatusOf(t, followers[0])
@@ -113,7 +113,7 @@ func TestEraseWithSeparateRoles(t *testing.T) {
 //ci:part undo
 func TestEraseNamesAnOlderRelease(t *testing.T) {
 	t.Parallel()
-	c := harness.StartClusterOfRelease(t, harness.ThirdRelease, 3, "--ballast.size=1MiB")
+	c := harness.StartClusterOfRelease(t, harness.ThirdRelease, 3)
 	upgrade := func(n *harness.Node) {
 		require.NoError(t, n.Stop())
 		n.SetRelease(false)

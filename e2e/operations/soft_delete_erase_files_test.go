@@ -196,7 +196,7 @@ func startSingleProcess(t *testing.T, opts harness.Options) *harness.Node {
 	if harness.Tiers() {
 		t.Skip("looks into the data directory of a single process")
 	}
-	opts.Args = append(opts.Args, "--ballast.size=1MiB")
+	opts.Args = append(opts.Args)
 	return harness.Start(t, opts)
 }
 
@@ -232,7 +232,7 @@ func TestEraseNamesVersionsBehindADeleteMarker(t *testing.T) {
 // The erasure must report that node, and must succeed after comeBack.
 func testEraseWithAbsentNode(t *testing.T, leave, comeBack func(*harness.Node)) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
+	c := harness.StartCluster(t, 3, nil)
 	_, followers := c.Roles()
 	n, down := followers[0], followers[1]
 	s := writeMarkedObjects(t, n)

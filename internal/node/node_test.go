@@ -67,7 +67,7 @@ func testConfig(t *testing.T) *config.Config {
 	c := config.Default()
 	c.Data, c.S3, c.REST = filepath.Join(t.TempDir(), "data"), "127.0.0.1:0", "127.0.0.1:0"
 	c.RootUser, c.RootPassword = testUser, testSecret
-	c.Ballast, c.ShutdownTimeout = 1<<20, time.Minute
+	c.ShutdownTimeout = time.Minute
 	return c
 }
 

@@ -41,7 +41,7 @@ func LoadConfig(args, env []string) (*config.Config, error) {
 	}
 	return config.Load(flags, append([]string{
 		"MINIKV_DATA=/data", "MINIKV_ROOT_USER=" + RootKey, "MINIKV_ROOT_PASSWORD=" + RootSecret,
-		"MINIKV_SHARDS=16", "MINIKV_BALLAST_SIZE=0", "MINIKV_REACH_ALLOW=127.0.0.0/8",
+		"MINIKV_SHARDS=16", "MINIKV_REACH_ALLOW=127.0.0.0/8",
 	}, env...))
 }
 
