@@ -19,6 +19,8 @@ type Batch struct {
 	db *DB
 	b  *pebble.Batch
 
+	deleted int64 // the number of calls of Delete
+
 	// seeks makes Get use Seek, which can save a disk read for an absent key; see DB.lookupOptions. It
 	// is not set while all rows fit in the cache, because Pebble's own Get, which stops at the newest
 	// value, is then faster.
@@ -49,7 +51,10 @@ func (d *DB) NewScratch() *Batch { return &Batch{db: d, b: d.p.NewIndexedBatch()
 func (b *Batch) Set(key, value []byte) error { return errs.Wrap("kv.Set", b.b.Set(key, value, nil)) }
 
 // Delete removes key. It is not an error if key does not exist.
-func (b *Batch) Delete(key []byte) error { return errs.Wrap("kv.Delete", b.b.Delete(key, nil)) }
+func (b *Batch) Delete(key []byte) error {
+	b.deleted++
+	return errs.Wrap("kv.Delete", b.b.Delete(key, nil))
+}
 
 // DeleteRange removes all keys with lower <= key < upper.
 func (b *Batch) DeleteRange(lower, upper []byte) error {
@@ -83,7 +88,7 @@ func (b *Batch) Seek(dst, key []byte) (value []byte, found bool, err error) {
 
 // Iter returns an iterator over lower <= key < upper. The iterator does not see changes that are
 // made after the call.
-func (b *Batch) Iter(lower, upper []byte) (*Iter, error) { return newIter(nil, b.b, lower, upper) }
+func (b *Batch) Iter(lower, upper []byte) (*Iter, error) { return newIter(b.db, b.b, lower, upper) }
 
 // pebbleGet appends the value of key to dst, using Pebble's own Get instead of an iterator.
 func pebbleGet(r pebble.Reader, dst, key []byte) ([]byte, bool, error) {
@@ -121,7 +126,7 @@ func (b *Batch) Count() uint32 { return b.b.Count() }
 func (b *Batch) Commit() error {
 	err := b.closeIter()
 	if err == nil {
-		b.db.rowsSinceTidy.Add(int64(b.b.Count()))
+		b.db.noteWrites(int64(b.b.Count()), b.deleted)
 		err = b.b.Commit(pebble.NoSync)
 	}
 	err = cmp.Or(err, b.b.Close())

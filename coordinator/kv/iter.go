@@ -12,7 +12,11 @@ import (
 // moves. An Iter is not safe for concurrent use.
 type Iter struct {
 	it *pebble.Iterator
-	db *DB // if not nil, Close may flush this store's memtable; see DB.tidy
+	db *DB
+
+	lower, upper []byte
+	inBatch      bool // Close must not start a flush, which would delay the writer
+	backward     bool // the iterator was positioned by Last or SeekLT
 }
 
 func newIter(db *DB, r pebble.Reader, lower, upper []byte) (*Iter, error) {
@@ -20,7 +24,8 @@ func newIter(db *DB, r pebble.Reader, lower, upper []byte) (*Iter, error) {
 	if err != nil {
 		return nil, errs.Wrap("kv.Iter", err)
 	}
-	return &Iter{it, db}, nil
+	_, inBatch := r.(*pebble.Batch)
+	return &Iter{it: it, db: db, lower: lower, upper: upper, inBatch: inBatch}, nil
 }
 
 // First moves to the first row. Like all positioning methods, it reports whether there is such a
@@ -28,7 +33,10 @@ func newIter(db *DB, r pebble.Reader, lower, upper []byte) (*Iter, error) {
 func (i *Iter) First() bool { return i.it.First() }
 
 // Last moves to the last row.
-func (i *Iter) Last() bool { return i.it.Last() }
+func (i *Iter) Last() bool {
+	i.backward = true
+	return i.it.Last()
+}
 
 // Next moves to the next row.
 func (i *Iter) Next() bool { return i.it.Next() }
@@ -40,7 +48,10 @@ func (i *Iter) Prev() bool { return i.it.Prev() }
 func (i *Iter) SeekGE(key []byte) bool { return i.it.SeekGE(key) }
 
 // SeekLT moves to the last row before key.
-func (i *Iter) SeekLT(key []byte) bool { return i.it.SeekLT(key) }
+func (i *Iter) SeekLT(key []byte) bool {
+	i.backward = true
+	return i.it.SeekLT(key)
+}
 
 // Valid reports whether the iterator is positioned at a row.
 func (i *Iter) Valid() bool { return i.it.Valid() }
@@ -60,9 +71,35 @@ func (i *Iter) Err() error { return errs.Wrap("kv.Iter", i.it.Error()) }
 // Close releases the iterator, and returns the first error of the iteration.
 func (i *Iter) Close() error {
 	if i.db != nil && !i.db.readOnly {
-		i.db.tidy(i.it.Stats())
+		i.reportDeadRows()
 	}
 	return errs.Wrap("kv.Iter", i.it.Close())
+}
+
+func (i *Iter) reportDeadRows() {
+	s := i.it.Stats()
+	steps := func(k pebble.IteratorStatsKind) int64 { return int64(s.ForwardStepCount[k] + s.ReverseStepCount[k]) }
+	skipped := steps(pebble.InternalIterCall) - steps(pebble.InterfaceCall)
+	i.db.sweeper.noteSkipped(i, skipped, steps(pebble.InterfaceCall))
+	if !i.inBatch {
+		i.db.tidy(skipped, int64(s.InternalStats.BlockBytes))
+	}
+}
+
+// covered returns the range from the bound at which the iteration began to its position.
+func (i *Iter) covered() keyRange {
+	r := keyRange{i.lower, i.upper}
+	if i.upper == nil {
+		r.last = allKeys.last
+	}
+	switch {
+	case !i.Valid():
+	case i.backward:
+		r.first = i.Key()
+	default:
+		r.last = i.Key()
+	}
+	return keyRange{append([]byte{}, r.first...), append([]byte{}, r.last...)}
 }
 
 // skippedRowsMax is how many overwritten or deleted values an iteration may skip before the
@@ -87,19 +124,25 @@ const (
 )
 
 // tidy starts a flush if an iteration has skipped many dead rows that may be in the memtable.
-func (d *DB) tidy(s pebble.IteratorStats) {
-	steps := func(k pebble.IteratorStatsKind) int { return s.ForwardStepCount[k] + s.ReverseStepCount[k] }
-	skipped := int64(steps(pebble.InternalIterCall) - steps(pebble.InterfaceCall))
-	inTables := min(int64(s.InternalStats.BlockBytes)/tableRowBytesMin, skippedInTablesMax)
-	if skipped < max(skippedRowsMax, inTables) || !d.tidyMu.TryLock() {
+func (d *DB) tidy(skipped, tableBytesRead int64) {
+	inTables := min(tableBytesRead/tableRowBytesMin, skippedInTablesMax)
+	if skipped < max(skippedRowsMax, inTables) {
+		return
+	}
+	if d.rowsSinceTidy.Load() < skipped {
+		// Too few rows were written since the last flush, so the skipped rows must be in tables, where
+		// only a compaction removes them; see sweeper.
+		return
+	}
+	d.flushEarly()
+}
+
+// flushEarly starts a flush of a memtable that is not full, unless that could delay writes.
+func (d *DB) flushEarly() {
+	if !d.tidyMu.TryLock() {
 		return
 	}
 	defer d.tidyMu.Unlock()
-	if d.rowsSinceTidy.Load() < skipped {
-		// Too few rows were written since the last flush, so the skipped rows must be in tables, where
-		// only a compaction removes them.
-		return
-	}
 	if time.Since(d.tidiedAt) < tidyIntervalMin {
 		return
 	}
