@@ -34,7 +34,6 @@ const (
 	outAfterDefault      = 10 * time.Minute
 	collectEveryMax      = time.Minute
 	collectSoon          = time.Second
-	pruneEvery           = time.Hour
 )
 
 // Pool configures how a new cluster stores blobs. It is used only when the cluster is founded.
@@ -131,8 +130,8 @@ type Config struct {
 	// Care sends repair requests, to fetch or check blobs, to volumes. If it is nil, nothing is
 	// repaired.
 	Care repair.Volumes
-	// RepairRate limits the copying of repairs, in bytes per second. The default is 64 MiB, and a
-	// negative value means no limit.
+	// RepairRate limits the copying of repairs, in bytes per second. The default is 64 MiB, or
+	// upkeep.IdleRate while clients are idle. A negative value means no limit.
 	RepairRate int64
 	// CompareEvery is the time between two comparisons of all replicas. The default is 1 hour.
 	CompareEvery time.Duration
@@ -146,6 +145,8 @@ type Config struct {
 
 	// ScrubRegularly makes the coordinator verify and repair its files in the background.
 	ScrubRegularly bool
+	// ScrubInterval is the time between the starts of two regular scrubs. The default is 30 days.
+	ScrubInterval time.Duration
 	// Copies is the same file system as FS if that keeps copies on several disks. It is nil otherwise.
 	Copies Copies
 	// ScrubFiles, if not nil, verifies the node's files outside Dir during a scrub.
@@ -196,7 +197,7 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.ChangesKeep, changesKeepDefault)
 	setDefault(&c.ChangesUnsent, changesUnsentDefault)
 	setDefault(&c.Day, 24*time.Hour)
-	setDefault(&c.RepairRate, repair.RateDefault)
+	setDefault(&c.ScrubInterval, scrubIntervalDefault)
 	setDefault(&c.CompareEvery, repair.CompareEveryDefault)
 	c.QueueDelay = max(c.QueueDelay, 0)
 	setDefault(&c.DownAfter, downAfterDefault)

@@ -48,6 +48,8 @@ type Coordinator struct {
 	handover    handover
 	scrubber    scrubber
 
+	restoreStarted chan struct{} // has capacity 1; wakes the duty that runs restore jobs
+
 	held           heldCache
 	entryAges      entryAges
 	epochAge       epochAge
@@ -89,15 +91,17 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 		return nil, errs.Wrap(op, err)
 	}
 	c := &Coordinator{cfg: cfg, levelLock: make(chan struct{}, 1), meteredLock: make(chan struct{}, 1), limitCheckLock: make(chan struct{}, 1)}
+	c.restoreStarted = make(chan struct{}, 1)
 	c.scrubber.lock = make(chan struct{}, 1)
 	c.space = newSpaceMonitor(&c.cfg)
 	c.entryAges.delay = cfg.QueueDelay
 	c.collectAt = cfg.Clock.Elapsed() + collectPause(cfg.QueueDelay, upkeep.Collected{}, false)
 	c.epochAge.fs, c.epochAge.name = cfg.FS, cfg.FS.PathJoin(cfg.Dir, tickFileName)
+	c.epochAge.savesAfterWrites = cfg.Raft.Transport == nil
 	c.clock.started, c.clock.startedAt = cfg.Clock.Now().Round(0), cfg.Clock.Elapsed()
 	c.locator = c.newLocator()
 	c.repair, c.comparer = c.newRepair(), c.newComparer()
-	c.Topology = &Topology{cfg: &c.cfg, meta: c, heartbeats: &c.registry.Volumes, replaced: c.replacedVolumes}
+	c.Topology = &Topology{cfg: &c.cfg, meta: c, heartbeats: &c.registry.Volumes, replaced: c.replacedVolumes, idle: c.clientsAreIdle}
 	if cfg.LevelOf != nil {
 		c.Topology.checkUpgraded = func(ctx context.Context) error {
 			return c.checkCoordinatorsSupport(ctx, "coordinator.Rebalance", object.LevelWorkers)
@@ -116,12 +120,16 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.measureMetadata()
 	c.readClock() // records the initial trusted time
+	isNew := c.node.Status().LastIndex <= entriesOfNewLog
 	c.wg.Go(c.leaderLoop)
 	c.wg.Go(func() { c.watchTrustedTime(c.ctx) })
 	c.wg.Go(func() { c.watchEntryAges(c.ctx) })
 	c.wg.Go(func() { c.reclaim(c.ctx) })
+	if c.epochAge.savesAfterWrites {
+		c.wg.Go(func() { c.saveEpochAgeAfterWrites(c.ctx) })
+	}
 	if cfg.ScrubRegularly {
-		c.wg.Go(func() { c.scrubRegularly(c.ctx) })
+		c.wg.Go(func() { c.scrubRegularly(c.ctx, isNew) })
 	}
 	return c, nil
 }
@@ -160,6 +168,9 @@ func (c *Coordinator) proposeAllowed(ctx context.Context, cmd *metapb.Command) (
 		return nil, errs.WrapKind("coordinator.Propose", errs.NotProposed, err)
 	}
 	defer done()
+	if cmd.GetStartRestore() != nil {
+		defer c.wakeRestoreDuty()
+	}
 	return c.node.Propose(ctx, cmd)
 }
 

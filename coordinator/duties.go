@@ -42,10 +42,6 @@ func (c *Coordinator) duties() []upkeep.Duty {
 		{Name: "collect", Next: c.untilCollect, Step: func(ctx context.Context, _ time.Time) error {
 			return c.CollectIfDue(ctx)
 		}},
-		{Name: "forget completed uploads", Next: upkeep.Every(pruneEvery), Step: func(ctx context.Context, _ time.Time) error {
-			_, err := upkeep.PruneCompleted(ctx, c, c.expiryTime().Add(-c.cfg.CompletedKeep))
-			return err
-		}},
 		{Name: "hand over leadership on a full disk", Next: upkeep.Every(spaceEvery), Step: c.handOverIfFull},
 		{Name: "count buckets", Next: upkeep.Every(countEvery), Step: c.countBuckets},
 		{Name: "replace disks", Next: upkeep.Every(watchEvery), Step: c.retireVolumes},
@@ -57,14 +53,23 @@ func (c *Coordinator) duties() []upkeep.Duty {
 	return append(duties, c.expiryDuties()...)
 }
 
-// untilTick returns the time until the next check of the epoch's age, which is at most a tenth of
-// the epoch interval. Each check also saves the age, so little of it is lost if the process is
-// killed.
-func (c *Coordinator) untilTick(time.Time) time.Duration {
+// epochCheckEvery returns how often the epoch's age is checked and saved, so that little of it is
+// lost if the process is killed.
+func (c *Coordinator) epochCheckEvery() time.Duration {
 	return max(min(c.cfg.EpochInterval/10, time.Minute), time.Millisecond)
 }
 
-// TickIfDue increments the epoch if it has lasted for Config.EpochInterval.
+// untilTick returns the time until the next check of the epoch's age.
+func (c *Coordinator) untilTick(time.Time) time.Duration {
+	left := c.cfg.EpochInterval - c.epochAge.current(c.cfg.Clock.Elapsed())
+	if left <= 0 { // the last attempt has failed, or came a moment too early
+		return min(time.Second, c.epochCheckEvery())
+	}
+	return min(left, c.epochCheckEvery())
+}
+
+// TickIfDue increments the epoch if it has lasted for Config.EpochInterval. It forgets old
+// completed uploads at the same time, so that idle disks wake up only once for both.
 func (c *Coordinator) TickIfDue(ctx context.Context) error {
 	l, err := c.layout(ctx)
 	if err != nil || len(l.GetCluster().GetId()) == 0 {
@@ -73,7 +78,11 @@ func (c *Coordinator) TickIfDue(ctx context.Context) error {
 	if c.epochAge.observe(l.Cluster.Epoch, c.cfg.Clock.Elapsed()) < c.cfg.EpochInterval {
 		return nil
 	}
-	return c.TickOnce(ctx)
+	if err := c.TickOnce(ctx); err != nil {
+		return err
+	}
+	_, err = upkeep.PruneCompleted(ctx, c, c.expiryTime().Add(-c.cfg.CompletedKeep))
+	return err
 }
 
 // TickOnce increments the epoch immediately.

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"encoding/binary"
 	"sync"
 	"time"
@@ -18,6 +19,8 @@ import (
 type epochAge struct {
 	fs   vfs.FS
 	name string
+	// savesAfterWrites leaves the saving to saveEpochAgeAfterWrites, so that idle disks can sleep.
+	savesAfterWrites bool
 
 	mu          sync.Mutex // guards the following fields
 	epoch       uint64
@@ -38,7 +41,9 @@ func (a *epochAge) observe(epoch uint64, now time.Duration) time.Duration {
 		a.carriedOver = a.load(epoch)
 	}
 	age := a.carriedOver + now - a.since
-	a.save(age)
+	if !a.savesAfterWrites {
+		a.save(age)
+	}
 	return age
 }
 
@@ -52,12 +57,33 @@ func (a *epochAge) current(now time.Duration) time.Duration {
 	return a.carriedOver + now - a.since
 }
 
-// persist saves the epoch's age before the process exits.
+// persist saves the epoch's age.
 func (a *epochAge) persist(now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.known {
 		a.save(a.carriedOver + now - a.since)
+	}
+}
+
+// saveEpochAgeAfterWrites saves the epoch's age while the log grows, until ctx ends. If the process
+// is killed, the idle time since the last write counts as downtime. That is less than one epoch.
+func (c *Coordinator) saveEpochAgeAfterWrites(ctx context.Context) {
+	every := c.epochCheckEvery()
+	applied := c.node.Applied()
+	var next time.Duration
+	for {
+		select {
+		case <-c.cfg.Clock.After(min(every, time.Second)):
+		case <-ctx.Done():
+			return
+		}
+		before := applied
+		applied = c.node.Applied()
+		if now := c.cfg.Clock.Elapsed(); applied != before && now >= next {
+			c.epochAge.persist(now)
+			next = now + every
+		}
 	}
 }
 

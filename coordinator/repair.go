@@ -20,10 +20,16 @@ func (c *Coordinator) newRepair() *repair.Queue {
 	if c.cfg.Care == nil {
 		return nil
 	}
-	return repair.NewQueue(repair.Config{
+	cfg := repair.Config{
 		Metadata: c.metadataAfterSearch(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
-	})
+	}
+	if cfg.Rate == 0 {
+		cfg.Rate, cfg.Idle = repair.RateDefault, c.clientsAreIdle
+	}
+	return repair.NewQueue(cfg)
 }
+
+func (c *Coordinator) clientsAreIdle() bool { return c.registry.Nodes.Idle(c.cfg.Clock.Now()) }
 
 // newComparer returns the Comparer, which finds replicas that lack blobs without having a missing
 // row. It returns nil if Config.Care is nil.

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	restoreEvery    = 250 * time.Millisecond // interval at which the leader checks for restore jobs
+	restoreEvery    = 250 * time.Millisecond // interval at which the leader checks running restore jobs
+	restoreIdle     = time.Second            // the same while there are none
 	restoreSteps    = 16                     // steps of one job before the next job gets its turn
 	restoreRetry    = 3 * time.Second        // retry interval of a job that a quota or a full disk blocks
 	restoreErrorMax = 1024                   // maximum length of a job's error text, in bytes
@@ -25,6 +26,7 @@ func (c *Coordinator) restoreDuty() upkeep.Duty {
 	step := func(ctx context.Context, _ time.Time) error {
 		pause = restoreEvery
 		if c.Counts().GetRestoring() == 0 {
+			pause = restoreIdle
 			return nil
 		}
 		a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Restores{Restores: &metapb.RestoresQuery{}}})
@@ -48,7 +50,14 @@ func (c *Coordinator) restoreDuty() upkeep.Duty {
 		}
 		return failed
 	}
-	return upkeep.Duty{Name: "run restore jobs", Next: func(time.Time) time.Duration { return pause }, Step: step}
+	return upkeep.Duty{Name: "run restore jobs", Next: func(time.Time) time.Duration { return pause }, Step: step, Wake: c.restoreStarted}
+}
+
+func (c *Coordinator) wakeRestoreDuty() {
+	select {
+	case c.restoreStarted <- struct{}{}:
+	default:
+	}
 }
 
 // restoreStep plans and proposes one step of a restore job, and reports whether the next step can

@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -15,15 +14,9 @@ import (
 	"minikv/coordinator/consensus"
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
-	"minikv/internal/pace"
 )
 
 const (
-	// scrubFirst is the time from a start to the first scrub. It is also the shortest pause between
-	// two attempts to repair the same damage.
-	scrubFirst = time.Minute
-	scrubEvery = 24 * time.Hour
-	scrubRate  = 32 << 20 // in bytes per second, for each copy of the metadata
 	// repairRounds limits the repair attempts of one scrub. Several may be needed, because new entries
 	// can keep a damaged log segment in use.
 	repairRounds = 3
@@ -82,6 +75,9 @@ func (c *Coordinator) Scrub(ctx context.Context, rate int64, repair bool) ([]int
 			c.cfg.Log.Error("a file of the metadata is damaged", zap.Stringer("damage", f), zap.NamedError("repair", failure))
 		}
 	}
+	if len(unrepaired(found)) > 0 {
+		c.forgetLastScrub()
+	}
 	before := c.Damage()
 	c.scrubber.last.Store(&Damage{Findings: unrepaired(found), RepairFailed: repair || before.RepairFailed && len(before.Findings) > 0})
 	return found, nil
@@ -125,38 +121,5 @@ func (c *Coordinator) fetchState() consensus.Fetch {
 		err = errors.Join(err, r.Close())
 		<-sent
 		return err
-	}
-}
-
-// scrubRegularly scrubs the metadata soon after the start, once a day, and whenever damage is
-// suspected. It retries a failed repair with exponential backoff.
-func (c *Coordinator) scrubRegularly(ctx context.Context) {
-	var ofCopies <-chan struct{}
-	if c.cfg.Copies != nil {
-		ofCopies = c.cfg.Copies.Suspect()
-	}
-	backoff, failures := pace.Backoff{First: scrubFirst, Max: time.Hour}, 0
-	for wait := scrubFirst; ; {
-		select {
-		case <-c.cfg.Clock.After(wait):
-		case <-c.node.Suspect():
-		case <-ofCopies:
-		case <-ctx.Done():
-			return
-		}
-		found, err := c.Scrub(ctx, scrubRate, true)
-		if err == nil && len(unrepaired(found)) == 0 {
-			wait, failures = scrubEvery, 0
-			continue
-		}
-		if err != nil && ctx.Err() == nil {
-			c.cfg.Log.Warn("cannot scrub the metadata", zap.Error(err))
-		}
-		wait, failures = 0, failures+1
-		select { // ignore Suspect for now, since it keeps reporting the same damage
-		case <-c.cfg.Clock.After(backoff.After(failures)):
-		case <-ctx.Done():
-			return
-		}
 	}
 }

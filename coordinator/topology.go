@@ -22,6 +22,7 @@ type Topology struct {
 	// checkUpgraded returns nil if all coordinators support the format level of automatic rebalancing.
 	checkUpgraded func(context.Context) error
 	replaced      func() []uint32                  // see rebalance.Config.Replaced
+	idle          func() bool                      // see rebalance.Config.Idle
 	lastCopies    atomic.Pointer[map[uint32]int64] // see LastCopies
 	mover         atomic.Pointer[rebalance.Mover]  // set only while this coordinator is the leader
 }

@@ -14,10 +14,10 @@ import (
 
 // These are the timeouts and limits of Raft.
 const (
-	electionTimeout       = time.Second
-	electionTimeoutSingle = 50 * time.Millisecond
-	leaseTimeout          = 500 * time.Millisecond // a leader steps down after this long without contact to a majority
-	appendEntriesMax      = 16
+	electionTimeout  = time.Second
+	standAgainAfter  = 50 * time.Millisecond  // until a single voter that has stepped down elects itself
+	leaseTimeout     = 500 * time.Millisecond // a leader steps down after this long without contact to a majority
+	appendEntriesMax = 16
 	// snapshotEveryEntries is Raft's own snapshot threshold, which it checks every few minutes. Under
 	// load, the limit of logSizes is reached first.
 	snapshotEveryEntries = 65536
@@ -57,7 +57,7 @@ type Options struct {
 	SegmentBytes       int              // size of a log segment; by default 1 to 16 MiB
 	LogCacheBytes      int              // default 8 MiB
 	AppendHangMax      time.Duration    // default 5 s, or 1 min for a single voter
-	ElectionTimeout    time.Duration    // default 1 s, or 50 ms for a single voter
+	ElectionTimeout    time.Duration    // default 1 s
 	// TrailingEntries is the number of entries that stay in the log after a snapshot. By default,
 	// 1.5 to 64 MiB of entries stay. These defaults grow with the store and its disk.
 	TrailingEntries uint64
@@ -78,7 +78,6 @@ func (o *Options) setDefaults() error {
 		o.Witness = nopWitness{}
 	}
 	if o.Transport == nil {
-		setDefault(&o.ElectionTimeout, electionTimeoutSingle)
 		setDefault(&o.AppendHangMax, appendHangMaxSingle)
 	}
 	setDefault(&o.ElectionTimeout, electionTimeout)
@@ -99,6 +98,9 @@ func (n *Node) raftConfig() *raft.Config {
 	c.LocalID = n.id
 	c.HeartbeatTimeout, c.ElectionTimeout = n.opts.ElectionTimeout, n.opts.ElectionTimeout
 	c.LeaderLeaseTimeout = min(leaseTimeout, c.HeartbeatTimeout)
+	if n.opts.Transport == nil { // Raft wakes up to check the lease, which a single voter cannot lose
+		c.LeaderLeaseTimeout = c.HeartbeatTimeout
+	}
 	c.MaxAppendEntries = appendEntriesMax
 	c.BatchApplyCh = true
 	c.ShutdownOnRemove = true

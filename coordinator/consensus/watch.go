@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/internal/errs"
+	"minikv/internal/pace"
 )
 
 // broadcast wakes all goroutines that wait for a change.
@@ -45,12 +46,20 @@ func (n *Node) Changed() <-chan struct{} { return n.leadership.changed() }
 func (n *Node) watchLeadership() {
 	var barriers sync.WaitGroup
 	defer barriers.Wait()
+	var standAgain <-chan time.Time
 	for {
 		select {
+		case <-standAgain:
+			if n.raft.State() == raft.Follower {
+				barriers.Go(n.Stand)
+			}
 		case leads := <-n.notify:
 			if !leads {
 				n.reads.setReady(0)
 				n.leadership.notify()
+				if n.opts.Transport == nil {
+					standAgain = time.After(standAgainAfter)
+				}
 				continue
 			}
 			barriers.Go(n.barrier)
@@ -117,15 +126,8 @@ func (n *Node) barrier() {
 // including entries from before a restart. It also limits the size of the trailing entries that
 // stay in the log.
 func (n *Node) watchLogSize() {
-	t := time.NewTicker(watchEvery)
-	defer t.Stop()
 	inherited, lastBytes, lastIndex := n.log.bytesAtOpen, uint64(0), n.newestSnapshot()
-	for {
-		select {
-		case <-t.C:
-		case <-n.stop:
-			return
-		}
+	for n.awaitLogGrowth() {
 		bytes := inherited + n.log.appended.Load() - lastBytes
 		if bytes < n.log.sizes.snapshotBytes() {
 			continue
@@ -138,6 +140,22 @@ func (n *Node) watchLogSize() {
 		n.measureStore()
 		// The count is reset after a failure too, so that the next attempt is not immediate.
 		inherited, lastBytes, lastIndex = 0, lastBytes+bytes-inherited, index
+	}
+}
+
+// awaitLogGrowth waits for an append, and a little longer, so that a busy log does not wake the
+// caller for each one. It returns false if the node stops first.
+func (n *Node) awaitLogGrowth() bool {
+	select {
+	case <-n.log.grown:
+	case <-n.stop:
+		return false
+	}
+	select {
+	case <-time.After(watchEvery / 4):
+		return true
+	case <-n.stop:
+		return false
 	}
 }
 
@@ -224,7 +242,7 @@ func (n *Node) Announce() { n.leadership.notify() }
 
 // syncMark syncs the file SYNCED once a second.
 func (n *Node) syncMark() {
-	t := time.NewTicker(saveEvery)
+	t := pace.NewTicker(saveEvery)
 	defer t.Stop()
 	for {
 		select {

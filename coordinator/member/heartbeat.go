@@ -52,7 +52,7 @@ func (n *Node) sendHeartbeats() {
 			pause = min(pause, hurriedHeartbeatEvery)
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(n.alignIfAlone(pause)):
 		case requested = <-n.heartbeatRequests:
 		case <-n.ctx.Done():
 			return

@@ -173,7 +173,16 @@ func (n *Node) pause(ctx context.Context, d time.Duration) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(n.ctx, cancel)()
-	return pace.Sleep(ctx, d) == nil
+	return pace.Sleep(ctx, n.alignIfAlone(d)) == nil
+}
+
+// alignIfAlone aligns the pauses of a single process. The nodes of a cluster should not all call
+// the leader at the same moment.
+func (n *Node) alignIfAlone(d time.Duration) time.Duration {
+	if n.Others != nil {
+		return d
+	}
+	return pace.Align(d)
 }
 
 func (n *Node) awaitLayout(ctx context.Context) (*metapb.Layout, error) {

@@ -70,6 +70,9 @@ type Config struct {
 	Upgraded func(context.Context) error
 	// Replaced, if not nil, returns the volumes for which an operator has added a replacement.
 	Replaced func() []uint32
+	// Idle, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces
+	// BytesPerSecondDefault.
+	Idle func() bool
 	// MovesMax is the most shards that move concurrently. Zero means 8.
 	MovesMax int
 }
@@ -215,11 +218,20 @@ func limitOf(r *metapb.RebalanceRow) int64 {
 	return int64(min(cmp.Or(r.GetBytesPerSecond(), BytesPerSecondDefault), math.MaxInt64))
 }
 
+// currentLimit is like limitOf, but raises the default while clients are idle.
+func (m *Mover) currentLimit(r *metapb.RebalanceRow) int64 {
+	if r.GetBytesPerSecond() == 0 && m.cfg.Idle != nil && m.cfg.Idle() {
+		return upkeep.IdleRate
+	}
+	return limitOf(r)
+}
+
 // applySettings applies the operator's rate limit and pause setting.
 func (m *Mover) applySettings(r *metapb.RebalanceRow) {
-	m.pace.Set(limitOf(r))
+	limit := m.currentLimit(r)
+	m.pace.Set(limit)
 	m.mu.Lock()
-	m.paused, m.limit = r.GetPaused(), limitOf(r)
+	m.paused, m.limit = r.GetPaused(), limit
 	for _, p := range m.rebuilds {
 		p.Set(m.limit)
 	}

@@ -91,7 +91,7 @@ func (m *Mover) ProgressOf(l *metapb.Layout) Progress {
 	idle := p.Planned+p.Moving+p.Blocked == 0
 	p.setPlan(due)
 	p.Planning = l.GetRebalance().GetRunning() && p.started != l.GetRebalance().GetStartedMs() || idle && p.Planned+p.Moving+p.Blocked > 0
-	m.limit = limitOf(l.GetRebalance())
+	m.limit = m.currentLimit(l.GetRebalance())
 	return m.fillProgress(p)
 }
 

@@ -43,6 +43,8 @@ type Config struct {
 	Clock    Clock
 	Log      *zap.Logger
 	Rate     int64 // in bytes per second; 0 or less means no limit
+	// Idle, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces Rate.
+	Idle func() bool
 }
 
 // Queue works through the missing rows, and has each volume fetch the blobs that it lacks. Its
@@ -112,6 +114,14 @@ func NewQueue(cfg Config) *Queue {
 		away: map[uint32]*backoffState{}, busy: map[uint32]bool{}, stuck: map[replica]time.Time{},
 		denied: map[replica]refusal{},
 	}
+}
+
+// rate returns the current limit in bytes per second.
+func (q *Queue) rate() int64 {
+	if q.cfg.Idle != nil && q.cfg.Idle() {
+		return upkeep.IdleRate
+	}
+	return q.cfg.Rate
 }
 
 // Stats returns the current counters and state. It does no I/O.

@@ -173,6 +173,7 @@ func (q *Queue) fetchBatch(ctx context.Context, t *topology, to *metapb.VolumeRo
 	case <-ctx.Done():
 		return false
 	}
+	q.pace.Set(q.rate())
 	if q.pace.Wait(ctx, bytes, nil) != nil {
 		return false
 	}

@@ -34,12 +34,18 @@ var processStart = time.Now()
 // After returns time.After(d).
 func (RealClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
+// IdleRate replaces the default rate limits of repairs and moves while clients are idle. In bytes
+// per second, it is more than several spinning disks can write.
+const IdleRate = 1 << 30
+
 // Duty is a periodic background task of the leader.
 type Duty struct {
 	Name string
 	// Next returns how long to wait before the next step. It is called before each step.
 	Next func(now time.Time) time.Duration
 	Step func(ctx context.Context, now time.Time) error
+	// Wake, if not nil, ends a wait early.
+	Wake <-chan struct{}
 }
 
 // Run repeats the duty's step until ctx ends. It logs errors and continues.
@@ -47,6 +53,7 @@ func (d Duty) Run(ctx context.Context, clock Clock, log *zap.Logger) {
 	for {
 		select {
 		case <-clock.After(d.Next(clock.Now())):
+		case <-d.Wake:
 		case <-ctx.Done():
 			return
 		}

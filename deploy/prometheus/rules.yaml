@@ -123,10 +123,10 @@ groups:
           summary: Corrupt replicas are not being repaired.
           remedy: Run "minikv repair", and check the disk.
       - alert: MinikvScrubOverdue
-        # Two rounds. A round reads the volume at 4 MiB/s, then pauses for an hour.
+        # A round starts once in an interval, and takes up to half of it on a busy disk.
         expr: |
           time() - (minikv_volume_scrub_last_round_timestamp_seconds{job=~".*minikv.*"} > 0)
-          > 2 * (minikv_volume_segment_bytes{job=~".*minikv.*"} / 4194304 + 3600)
+          > 2 * minikv_volume_scrub_interval_seconds{job=~".*minikv.*"}
         labels: {severity: warning}
         annotations:
           summary: A volume is not being checked for bit rot.

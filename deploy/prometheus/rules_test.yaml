@@ -241,10 +241,10 @@ tests:
         values: 1x200
       - series: 'minikv_volume_scrub_last_round_timestamp_seconds{job="minikv-healthy",instance="n1"}'
         values: 9000x200
-      - series: 'minikv_volume_segment_bytes{job="minikv",instance="n1"}'
-        values: 4194304x200
-      - series: 'minikv_volume_segment_bytes{job="minikv-healthy",instance="n1"}'
-        values: 4194304x200
+      - series: 'minikv_volume_scrub_interval_seconds{job="minikv",instance="n1"}'
+        values: 3600x200
+      - series: 'minikv_volume_scrub_interval_seconds{job="minikv-healthy",instance="n1"}'
+        values: 3600x200
     alert_rule_test:
       - eval_time: 3h
         alertname: MinikvScrubOverdue

@@ -106,7 +106,7 @@ type Config struct {
 	OutAfter        time.Duration
 	CompareInterval time.Duration
 	LifecycleDay    time.Duration
-	RepairRate      int64 // in bytes per second; 0 means no limit
+	RepairRate      int64 // in bytes per second; 0 means auto, and -1 no limit
 	RebalanceAuto   bool  // whether the leader rebalances shards automatically
 
 	RebalanceLoad       bool // whether shards move off overloaded volumes
@@ -157,6 +157,7 @@ type Config struct {
 	ChangesUnsent   time.Duration
 	ChangesLimit    int64 // 0 means a tenth of the coordinator's disk
 	Shards          int
+	ScrubInterval   time.Duration
 	EpochInterval   time.Duration
 	HorizonLag      int // in epochs
 	QueueDelay      time.Duration

@@ -183,7 +183,7 @@ var settings = []*setting{
 		set:   fieldSetter(func(c *Config) *int64 { return &c.VolumeReserve }, sizeIn(1<<20, 1<<50, true))},
 	{key: "ballast.size", typ: "size", def: "auto", group: groupStore, allowed: "auto (grows with the data, from 6MiB to 256MiB) or a size from 0 to 16GiB",
 		usage: "disk space that the coordinator and the volume each preallocate, so that deletes work on a full disk",
-		set:   fieldSetter(func(c *Config) *int64 { return &c.Ballast }, parseBallast)},
+		set:   fieldSetter(func(c *Config) *int64 { return &c.Ballast }, sizeAutoOrOff(16<<30))},
 
 	{key: "encrypt", typ: "bool", def: "false", group: groupEncryption, allowed: allowedBool,
 		usage: "encrypt objects at rest: apply SSE-S3 unless the request or the bucket sets encryption",
@@ -287,6 +287,9 @@ var settings = []*setting{
 	{key: "shards", typ: "int", def: "256", group: groupAdvanced, allowed: "a number from 1 to 65536",
 		usage: "number of shards that blobs are distributed over; fixed when the store is created",
 		set:   fieldSetter(func(c *Config) *int { return &c.Shards }, intIn(1, 65536))},
+	{key: "scrub.interval", typ: "duration", def: "30d", group: groupAdvanced, allowed: "a duration from 1s to 365d",
+		usage: "time between the starts of two scrubs, which read all data and metadata to find bit rot",
+		set:   fieldSetter(func(c *Config) *time.Duration { return &c.ScrubInterval }, durationIn(time.Second, 365*24*time.Hour))},
 	{key: "epoch.interval", typ: "duration", def: "1h", group: groupAdvanced, allowed: "a duration from 10ms to 24h",
 		usage: "length of an epoch, the unit of time for garbage collection",
 		set:   fieldSetter(func(c *Config) *time.Duration { return &c.EpochInterval }, durationIn(10*time.Millisecond, 24*time.Hour))},

@@ -117,13 +117,15 @@ func sizeIn(lo, hi int64, auto bool) func(string) (int64, error) {
 	}
 }
 
-// parseBallast returns the value of Config.Ballast.
-func parseBallast(s string) (int64, error) {
-	n, err := sizeIn(0, 16<<30, true)(s)
-	if n == 0 && !strings.EqualFold(s, "auto") {
-		return -1, err
+// sizeAutoOrOff returns a parser for a size of up to hi bytes. It parses "auto" as 0, and 0 as -1.
+func sizeAutoOrOff(hi int64) func(string) (int64, error) {
+	return func(s string) (int64, error) {
+		n, err := sizeIn(0, hi, true)(s)
+		if n == 0 && !strings.EqualFold(s, "auto") {
+			return -1, err
+		}
+		return n, err
 	}
-	return n, err
 }
 
 // smallSizeIn is like sizeIn for a setting of type int.

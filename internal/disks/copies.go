@@ -11,6 +11,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
+	"minikv/internal/pace"
 	"minikv/internal/vfs"
 )
 
@@ -50,6 +51,9 @@ func (s *Set) Mirror(copies int) (*Mirror, error) {
 	s.wanted = max(copies, len(current)) // SetCopiesWanted can change this later.
 	s.mu.Unlock()
 	m := &Mirror{lag: min(s.opt.Timeout/3, lagMax), logf: s.opt.Logf, files: map[*mirrorFile]struct{}{}, record: s.recordCopies}
+	if s.opt.MaySleep {
+		m.spinUp = s.opt.Timeout
+	}
 	var replicas []*replica
 	for _, d := range current {
 		replicas = append(replicas, &replica{disk: d})
@@ -362,7 +366,7 @@ func (s *Set) postpone(d *Disk) {
 
 // maintainCopies adds and drops copies of the metadata as needed, until the Set is closed.
 func (s *Set) maintainCopies() {
-	t := time.NewTicker(s.opt.probeEvery())
+	t := pace.NewTicker(s.opt.probeEvery())
 	defer t.Stop()
 	for {
 		for s.ctx.Err() == nil && s.improveCopies() {

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"golang.org/x/sync/singleflight"
+
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
 	"minikv/internal/vfs"
@@ -43,6 +45,9 @@ type Disk struct {
 	mirrorCalls atomic.Int64               // the number of the Mirror's operations in flight on this disk
 	synced      atomic.Pointer[Generation] // the generation of the last record written to this disk
 
+	probeWanted chan struct{}      // has capacity 1; see Set.ProbeSoon
+	probes      singleflight.Group // shares one probe among concurrent calls of Set.Probe
+
 	// writing is a semaphore that is held while DISKS is written. A mutex would stop simulated time in
 	// tests.
 	writing chan struct{}
@@ -63,6 +68,7 @@ func newID(bytes int) string {
 // inspect reads a data directory without changing it. An error is stored in the Disk's readErr.
 func (o *Options) inspect(path string) *Disk {
 	d := &Disk{Path: path, FS: newGuard(o.FS, path, o.Timeout), writing: make(chan struct{}, 1), ballast: o.Ballast}
+	d.probeWanted = make(chan struct{}, 1)
 	d.readErr = d.read(o)
 	d.location, _ = guarded(d.FS, func() (location, error) { return o.mounts().locationOf(path), nil }) // The location of a failed disk stays unknown.
 	return d
@@ -285,12 +291,4 @@ func (d *Disk) overwrite(name string, b []byte, off int64) error {
 		err = f.SyncData()
 	}
 	return errors.Join(err, f.Close())
-}
-
-// probe checks that the disk is mounted and can sync a write. A full disk passes.
-func (d *Disk) probe() error {
-	if err := d.overwrite(idPrefix+d.ID, []byte(d.ID+"\n"), 0); !isExhausted(err) {
-		return err
-	}
-	return nil
 }

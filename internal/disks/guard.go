@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"minikv/internal/pace"
 	"minikv/internal/vfs"
 )
 
@@ -77,7 +78,7 @@ func newGuard(fs vfs.FS, path string, timeout time.Duration) *Guard {
 
 // watch is the watchdog. It fails the disk when an operation exceeds the timeout.
 func (g *Guard) watch(every time.Duration) {
-	t := time.NewTicker(every)
+	t := pace.NewTicker(every)
 	defer t.Stop()
 	for {
 		select {

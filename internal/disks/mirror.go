@@ -30,6 +30,10 @@ func (r *replica) name(name string) string { return r.disk.FS.PathJoin(r.disk.Pa
 // names are relative to the data directories, and lie below MetadataDir.
 type Mirror struct {
 	lag time.Duration // how much longer than the fastest copy another copy may take
+	// spinUp, if not zero, replaces lag while the disks may be asleep. That depends on syncedAt, the
+	// end of the last sync.
+	spinUp   time.Duration
+	syncedAt atomic.Pointer[time.Time]
 	// record makes a new list of current copies durable.
 	record func(current []*replica) error
 	logf   func(format string, args ...any)
@@ -122,8 +126,19 @@ func (m *Mirror) detach(r *replica) {
 // process uses up only one tick.
 const lagSteps = 10
 
+// sleepAfter is the time without a sync after which a disk may have spun down.
+const sleepAfter = time.Minute
+
+// patience returns how long an operation waits for a slow copy.
+func (m *Mirror) patience() time.Duration {
+	if last := m.syncedAt.Load(); last != nil && time.Since(*last) > sleepAfter {
+		return max(m.lag, m.spinUp)
+	}
+	return m.lag
+}
+
 func (m *Mirror) errLagging() error {
-	return fmt.Errorf("it is more than %v slower than another copy", m.lag.Round(100*time.Millisecond))
+	return fmt.Errorf("it is more than %v slower than another copy", m.patience().Round(100*time.Millisecond))
 }
 
 // runOnCopies runs op for all copies concurrently, and returns the outcomes. Once one copy has
@@ -151,7 +166,7 @@ func runOnCopies[T any](m *Mirror, copies []*replica, op func(i int) (T, error),
 		case a := <-answers:
 			out[a.i], got[a.i] = a.outcome, true
 			if left--; ticks == nil && left > 0 && (a.err == nil || isBenign(a.err)) {
-				t := time.NewTicker(m.lag / lagSteps)
+				t := time.NewTicker(m.patience() / lagSteps)
 				defer t.Stop()
 				ticks = t.C
 			}

@@ -168,8 +168,14 @@ func (f *mirrorFile) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func (f *mirrorFile) Sync() error     { return f.change(false, vfs.File.Sync) }
-func (f *mirrorFile) SyncData() error { return f.change(false, vfs.File.SyncData) }
+func (f *mirrorFile) Sync() error     { return f.sync(vfs.File.Sync) }
+func (f *mirrorFile) SyncData() error { return f.sync(vfs.File.SyncData) }
+
+func (f *mirrorFile) sync(op func(vfs.File) error) error {
+	err := f.change(false, op)
+	f.m.syncedAt.Store(new(time.Now()))
+	return err
+}
 
 func (f *mirrorFile) SyncTo(int64) (bool, error) { return true, f.SyncData() }
 
@@ -214,7 +220,7 @@ func (m *Mirror) readWithinLag(file vfs.File, b []byte, off int64) (n int, finis
 		n, err := file.ReadAt(b, off)
 		done <- outcome[int]{n, err}
 	}()
-	t := time.NewTicker(m.lag / lagSteps)
+	t := time.NewTicker(m.patience() / lagSteps)
 	defer t.Stop()
 	for range lagSteps {
 		select {

@@ -28,6 +28,8 @@ type Options struct {
 	// MetadataOptional allows a start without any copy of the metadata, because other coordinators or
 	// a backup have it.
 	MetadataOptional bool
+	// MaySleep lets idle disks spin down: they are probed only by Set.Probe and Set.ProbeSoon.
+	MaySleep bool
 	// Inspect verifies a copy of the metadata.
 	Inspect integrity.Inspector
 	// Combine, if not nil, repairs a file that is damaged in every copy.

@@ -51,30 +51,11 @@ func (s *Set) Watch() error {
 		s.wg.Go(func() { s.watchDisk(d) })
 	}
 	s.wg.Go(func() {
-		for pace.Sleep(s.ctx, s.opt.probeEvery()) == nil {
+		for pace.Sleep(s.ctx, pace.Align(s.opt.probeEvery())) == nil {
 			s.lookForDisks()
 		}
 	})
 	return nil
-}
-
-// watchDisk probes a disk until it fails.
-func (s *Set) watchDisk(d *Disk) {
-	t := time.NewTicker(s.opt.probeEvery())
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-			if err := d.probe(); err != nil {
-				d.FS.Fail(err)
-			}
-		case <-d.FS.failed:
-			s.retire(d)
-			return
-		case <-s.ctx.Done():
-			return
-		}
-	}
 }
 
 // dropCopy stops using the copy of the metadata on a disk, if it has one.

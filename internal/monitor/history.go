@@ -51,6 +51,10 @@ func (t *tier) add(s sample) {
 // History holds the metric samples of one node, for the graphs of recent activity. It is safe for
 // concurrent use.
 type History struct {
+	// QuietWhenIdle keeps samples without requests in memory until the next request or the shutdown,
+	// so that the disk can sleep. It must be set before Record is called.
+	QuietWhenIdle bool
+
 	mu           sync.Mutex
 	fine, coarse tier
 
@@ -98,6 +102,11 @@ func (h *History) Record(ctx context.Context, requests *Requests, measure func(s
 			cpuBefore = cpu
 		}
 		h.add(s)
+		idle := s.latency == [classCount]histogram{}
+		if h.QuietWhenIdle && idle && ctx.Err() == nil {
+			h.file.postpone(s.pack())
+			continue
+		}
 		h.file.save(h, s.pack())
 	}
 }

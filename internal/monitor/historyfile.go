@@ -36,6 +36,7 @@ type historyFile struct {
 	// file.
 	limit   int64
 	failing bool
+	unsaved []byte // the records that the next save appends; they fit below limit
 }
 
 func appendRecord(b []byte, kind byte, p packed) []byte {
@@ -77,12 +78,22 @@ func (f *historyFile) load(h *History) {
 	f.log.Info("the end of the metrics history is incomplete and was ignored", zap.String("file", f.path), zap.Int("bytes", len(b)))
 }
 
+// postpone leaves a sample that was just added to the history to the next save.
+func (f *historyFile) postpone(p packed) {
+	f.unsaved = appendRecord(f.unsaved, recordNew, p)
+	if f.size+int64(len(f.unsaved)) > f.limit {
+		f.unsaved, f.limit = nil, 0
+	}
+}
+
 // save stores a sample that was just added to h. After a failure, as on a full disk, the samples
 // stay in memory and the next call writes all of them.
 func (f *historyFile) save(h *History, p packed) {
 	var err error
-	if record := appendRecord(nil, recordNew, p); f.size+int64(len(record)) <= f.limit {
-		err = f.append(record)
+	f.postpone(p)
+	if f.limit > 0 {
+		err = f.append(f.unsaved)
+		f.unsaved = nil
 	} else {
 		err = f.replace(h)
 	}

@@ -25,6 +25,7 @@ type Requests struct {
 
 	counters [counterCount]atomic.Uint64
 	latency  [classCount][latencyBuckets]atomic.Uint64
+	idle     idleMeter
 
 	runningMu sync.Mutex
 	running   Running // sentinel of the circular list of running requests, oldest first
@@ -127,6 +128,7 @@ func classOf(operation string) int {
 }
 
 func (r *Requests) count(e *Ended) {
+	r.idle.busy.Add(int64(e.Took))
 	r.latency[classOf(e.Operation)][bucketOf(e.Took)].Add(1)
 	if e.Status >= http.StatusInternalServerError {
 		r.counters[serverErrors].Add(1)

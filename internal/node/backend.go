@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -168,6 +169,9 @@ func (b *backend) watchDisks() error {
 		b.tasks.Go(b.followDisks)
 		b.tasks.Go(b.settleDisks)
 	}
+	if err == nil && b.alone() {
+		b.tasks.Go(b.probeAfterWrites)
+	}
 	return err
 }
 
@@ -243,7 +247,9 @@ func (b *backend) enter(ctx context.Context) error {
 		}
 	}
 	mc := metaclient.Config{Log: b.log.Named("meta"), RenewEvery: b.cfg.EpochInterval / 2}
-	if !b.alone() {
+	if b.alone() {
+		mc.RenewEvery = math.MaxInt64 // a renewal would wake the disks, and the next write replaces an expired session
+	} else {
 		mc.MajorityUp = b.remote.MajorityUp
 	}
 	m, err := metaclient.New(ctx, b.leader, mc)
@@ -276,6 +282,7 @@ func (b *backend) heartbeatInfo() *coordpb.NodeInfo {
 	if b.coord != nil {
 		i.Coordinator = b.coord.ID()
 	}
+	i.Idle = b.info.monitor.Requests.Idle()
 	i.Unresolved, i.Unread = uint64(b.unresolved()), b.hints.unread(b.cfg.Has(config.RoleGateway))
 	i.Reads = b.hints.openReads()
 	if e := b.hints.newest.Load(); e != nil {

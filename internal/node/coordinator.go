@@ -19,7 +19,7 @@ func (b *backend) baseCoordinatorConfig() coordinator.Config {
 		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: disabledIfZero(cfg.QueueDelay),
 		BallastBytes: cfg.Ballast, SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
 		ChangesKeep: cfg.ChangesKeep, ChangesUnsent: cfg.ChangesUnsent, ChangesLimit: uint64(cfg.ChangesLimit),
-		ScrubRegularly: true, ScrubFiles: b.dir.ScrubFiles,
+		ScrubRegularly: true, ScrubInterval: cfg.ScrubInterval, ScrubFiles: b.dir.ScrubFiles,
 	}
 	caches := process.CachesForLimit()
 	cc.KV.MemTableBytes, cc.KV.CacheBytes, cc.Raft.LogCacheBytes = uint64(caches.MemTable), caches.Blocks, int(caches.Log)
@@ -44,7 +44,7 @@ func disabledIfZero[T ~int64](v T) T {
 func (b *backend) coordinatorConfig() coordinator.Config {
 	cc := b.baseCoordinatorConfig()
 	cc.DownAfter, cc.OutAfter = b.cfg.DownAfter, b.cfg.OutAfter
-	cc.Blobs, cc.Moves, cc.Care, cc.RepairRate, cc.CompareEvery = b.volumes, b.volumes, b.repairVolumes(), disabledIfZero(b.cfg.RepairRate), b.cfg.CompareInterval
+	cc.Blobs, cc.Moves, cc.Care, cc.RepairRate, cc.CompareEvery = b.volumes, b.volumes, b.repairVolumes(), b.cfg.RepairRate, b.cfg.CompareInterval
 	cc.Spread, cc.Probe = b.cfg.RebalanceAuto, b.VolumeStats
 	cc.Balance = rebalance.Policy{
 		Delay: b.cfg.RebalanceDelay, SlowWindow: b.cfg.RebalanceSlowWindow, LoadWindow: b.cfg.RebalanceLoadWindow, Load: b.cfg.RebalanceLoad,

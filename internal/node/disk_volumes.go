@@ -89,8 +89,6 @@ func (b *backend) followDisks() {
 	}
 	opened := make(chan opening, 1)
 	busy := map[*disks.Disk]bool{}
-	t := time.NewTicker(b.opt.Intervals.Disks)
-	defer t.Stop()
 	for {
 		select {
 		case o := <-opened:
@@ -98,7 +96,7 @@ func (b *backend) followDisks() {
 			if o.volume != nil {
 				b.addVolume(o.volume)
 			}
-		case <-t.C:
+		case <-time.After(b.diskCheckPause()):
 		case <-b.ctx.Done():
 			for range busy {
 				if o := <-opened; o.volume != nil {
@@ -120,6 +118,42 @@ func (b *backend) followDisks() {
 	}
 }
 
+// diskCheckPause returns the time until the next check of the disks, which is longer while all of
+// them are in use.
+func (b *backend) diskCheckPause() time.Duration {
+	all := b.diskSet.Record().Disks
+	adding := slices.ContainsFunc(all, func(e disks.Entry) bool { return e.Added })
+	if adding || len(b.own()) != len(all) {
+		return b.opt.Intervals.Disks
+	}
+	return pace.Align(4 * b.opt.Intervals.Disks)
+}
+
+// probeAfterWrites probes the disks of a single process whenever its metadata has changed, until
+// the node closes.
+func (b *backend) probeAfterWrites() {
+	var probedAt uint64
+	for pace.Sleep(b.ctx, b.diskCheckPause()) == nil {
+		if applied := b.coord.Status().AppliedIndex; applied != probedAt {
+			probedAt = applied
+			b.diskSet.ProbeSoon()
+		}
+	}
+}
+
+// diskProbeWait is how long a status waits for the probes. Spinning up can take longer.
+const diskProbeWait = 2 * time.Second
+
+// ProbeDisks implements admin.DiskProber. The nodes of a cluster probe their disks all the time.
+func (b *backend) ProbeDisks(ctx context.Context) (unanswered []string) {
+	if !b.alone() || b.oneDisk() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, diskProbeWait)
+	defer cancel()
+	return b.diskSet.Probe(ctx)
+}
+
 func (b *backend) dropFailedVolumes() {
 	for _, v := range b.own() {
 		if v.failed() {
@@ -133,7 +167,7 @@ func (b *backend) dropFailedVolumes() {
 // settleDisks applies the cluster layout to the disk set until the node closes. It updates the
 // number and the preferred disks of the metadata copies, and finishes adding new disks.
 func (b *backend) settleDisks() {
-	for pace.Sleep(b.ctx, b.opt.Intervals.Disks) == nil {
+	for pace.Sleep(b.ctx, b.diskCheckPause()) == nil {
 		l := b.Known()
 		if b.coord != nil && l != nil {
 			b.diskSet.SetCopiesWanted(b.copiesWanted(l))

@@ -30,7 +30,7 @@ func (n *Node) openDataDirectories() (err error) {
 	}
 	n.dir, err = datadir.OpenDisks(n.cfg.DataPaths(), disks.Options{
 		FS: n.opt.files(), Mounts: mounts, Timeout: set.Timeout, Shared: set.Shared, Lost: set.Lost, MetadataOptional: n.cfg.Clustered(),
-		Logf: n.log.Named("disks").Sugar().Warnf, Fatal: n.fatal, CheckNew: n.checkCode,
+		Logf: n.log.Named("disks").Sugar().Warnf, Fatal: n.fatal, CheckNew: n.checkCode, MaySleep: !n.cfg.Clustered(),
 	})
 	if err != nil {
 		return err

@@ -34,6 +34,7 @@ func (n *Node) startMonitor() {
 		others = b.peers
 		n.background("the list of nodes", b.peers.maintain)
 	}
+	n.monitor.History.QuietWhenIdle = b.alone()
 	n.background("the metrics history", func(ctx context.Context) {
 		n.monitor.History.Record(ctx, n.monitor.Requests, func(set func(monitor.Gauge, uint64)) {
 			if n.s3L != nil {

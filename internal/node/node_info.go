@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"minikv/coordinator/repair"
 	"minikv/gateway/iam"
 	"minikv/gateway/keyring"
 	"minikv/internal/buildinfo"
@@ -97,7 +99,7 @@ func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret,
 	}
 	add("down-after", cfg.DownAfter.String())
 	add("out-after", cfg.OutAfter.String())
-	add("repair.rate", fmt.Sprint(cfg.RepairRate))
+	add("repair.rate", fmt.Sprint(max(cmp.Or(cfg.RepairRate, repair.RateDefault), 0))) // as older releases report it
 	add("compare.interval", cfg.CompareInterval.String())
 	if _, founds := cfg.Founding(); founds && !founded {
 		add("replication", fmt.Sprint(cfg.Replication))

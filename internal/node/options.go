@@ -14,6 +14,7 @@ import (
 	"minikv/gateway"
 	"minikv/internal/config"
 	"minikv/internal/node/backups"
+	"minikv/internal/pace"
 	"minikv/internal/reach"
 	"minikv/internal/vfs"
 	"minikv/volume"
@@ -75,7 +76,7 @@ type MinIO struct {
 // Intervals are the periods of background work that cannot be changed through settings. A zero
 // value selects the default.
 type Intervals struct {
-	// Election is Raft's election timeout. The default is 1 s, or 50 ms without other nodes.
+	// Election is Raft's election timeout. The default is 1 s.
 	Election time.Duration
 	// Heartbeat is the time between a node's heartbeats to the leader. The default is 1 s.
 	Heartbeat time.Duration
@@ -83,7 +84,8 @@ type Intervals struct {
 	Workers time.Duration
 	// Reports is how often a volume checks for damage to report to the leader. The default is 2 s.
 	Reports time.Duration
-	// Disks is how often the node checks for failed and added disks. The default is 250 ms.
+	// Disks is how often the node checks its disks while one is absent or being added. The default is
+	// 250 ms.
 	Disks time.Duration
 }
 
@@ -123,3 +125,6 @@ type nodeClock struct {
 }
 
 func (c nodeClock) Now() time.Time { return c.opt.Now() }
+
+// After aligns the periodic tasks of the coordinator with the other ones of the process.
+func (nodeClock) After(d time.Duration) <-chan time.Time { return time.After(pace.Align(d)) }

@@ -11,6 +11,7 @@ import (
 	"minikv/coordinator/member"
 	"minikv/internal/metaclient"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/proto/coordpb"
 )
 
@@ -49,7 +50,7 @@ type volumeReporter struct {
 }
 
 func (o *volumeReporter) run(ctx context.Context, every time.Duration) {
-	t := time.NewTicker(every)
+	t := pace.NewTicker(every)
 	defer t.Stop()
 	for {
 		if number := o.v.number.Load(); number != 0 && !o.v.failed() {

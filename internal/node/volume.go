@@ -54,7 +54,7 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolu
 	v := &localVolume{fs: fs, dir: dir, started: make(chan struct{}, 1)}
 	settings := volume.Config{
 		Store: store.Options{
-			OwnIDs: true, Volumes: len(cfg.DataPaths()),
+			OwnIDs: true, Volumes: len(cfg.DataPaths()), ScrubInterval: cfg.ScrubInterval,
 			FS: fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: cfg.Ballast,
 			Space: surroundings{b, &v.number}, Holes: b.allowsHoles,
 			Logf: func(format string, args ...any) {

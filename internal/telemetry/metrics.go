@@ -469,9 +469,11 @@ var (
 // Metrics of the volumes' scrub.
 var (
 	scrubMetrics = newGroup("Scrub",
-		"Exported by volumes. The scrub detects bit rot: it reads and verifies all data at 4 "+
-			"MiB/s, then pauses for an hour.")
+		"Exported by volumes. The scrub detects bit rot: it reads and verifies all data once in "+
+			"each `scrub.interval`.")
 
+	VolumeScrubInterval = scrubMetrics.add(Gauge, "minikv_volume_scrub_interval_seconds",
+		"Time between the starts of two scrub rounds.", "volume")
 	VolumeScrubRunning = scrubMetrics.add(Gauge, "minikv_volume_scrub_running",
 		"1 while a scrub round is running, 0 between rounds.", "volume")
 	VolumeScrubSegment = scrubMetrics.add(Gauge, "minikv_volume_scrub_segment",

@@ -1613,8 +1613,10 @@ type NodeInfo struct {
 	// The number of copies of the metadata that the node should have on its disks. It is 0 for a node
 	// with one disk, or without a coordinator.
 	MetadataCopiesWanted uint32 `protobuf:"varint,271,opt,name=metadata_copies_wanted,json=metadataCopiesWanted,proto3" json:"metadata_copies_wanted,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The node serves hardly any requests of clients. Older releases never set it.
+	Idle          bool `protobuf:"varint,272,opt,name=idle,proto3" json:"idle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeInfo) Reset() {
@@ -1785,6 +1787,13 @@ func (x *NodeInfo) GetMetadataCopiesWanted() uint32 {
 		return x.MetadataCopiesWanted
 	}
 	return 0
+}
+
+func (x *NodeInfo) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
 }
 
 // NodeDisk is a data directory of a node.
@@ -3250,7 +3259,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\avolumes\x18\a \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12\x14\n" +
 	"\x05fsync\x18\b \x01(\tR\x05fsync\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x123\n" +
-	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xad\x05\n" +
+	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xc2\x05\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x18\n" +
@@ -3275,7 +3284,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"decided_in\x18I \x01(\tR\tdecidedIn\x12\x12\n" +
 	"\x04ring\x18J \x01(\tR\x04ring\x126\n" +
 	"\x05disks\x18\x8e\x02 \x03(\v2\x1f.minikv.coordinator.v1.NodeDiskR\x05disks\x125\n" +
-	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\"\xa2\x02\n" +
+	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\x12\x13\n" +
+	"\x04idle\x18\x90\x02 \x01(\bR\x04idle\"\xa2\x02\n" +
 	"\bNodeDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +

@@ -65,6 +65,8 @@ type Node struct {
 	ClockOffset atomic.Int64
 	// FoundLevel is the format level of a new store that the node founds. Zero means the newest level.
 	FoundLevel uint32
+	// Adjust, if not nil, changes the options of each start.
+	Adjust func(*node.Options)
 
 	t   testing.TB
 	log syncBuffer
@@ -137,6 +139,9 @@ func (n *Node) Open() error {
 				n.t.Errorf("%s: fatal: %v", n.Name, err)
 			}
 		},
+	}
+	if n.Adjust != nil {
+		n.Adjust(&opt)
 	}
 	n.Node, err = node.Open(ctx, opt)
 	return err

@@ -17,6 +17,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/memlimit"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/proto/metapb"
 )
 
@@ -167,7 +168,7 @@ func (d *Delivery) run(ctx context.Context) error {
 // unavailable.
 func (d *Delivery) serve(ctx context.Context, changed <-chan struct{}) error {
 	every := d.hub.cfg.Every
-	tick := time.NewTicker(every)
+	tick := pace.NewTicker(every)
 	defer tick.Stop()
 	for due, behind := true, false; ; {
 		if limit := d.pageLimit(); due || behind && limit > 0 {

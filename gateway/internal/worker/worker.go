@@ -99,7 +99,7 @@ type workerState struct {
 func Run(ctx context.Context, cfg Config) {
 	cfg.Every = cmp.Or(cfg.Every, time.Second)
 	r := &runner{Config: cfg, workers: map[string]*workerState{}}
-	tick := time.NewTicker(r.Every)
+	tick := pace.NewTicker(r.Every)
 	defer tick.Stop()
 	for {
 		select {

@@ -24,6 +24,25 @@ type Disks interface {
 	RemoveDisk(ctx context.Context, node, id string) error
 }
 
+// DiskProber is an optional interface of a View whose disks are not probed while they are idle.
+type DiskProber interface {
+	// ProbeDisks probes the disks, and returns the paths of those that have not responded in time.
+	ProbeDisks(ctx context.Context) (unanswered []string)
+}
+
+// probeDisks brings the health of the disks up to date, and returns a note for each disk whose
+// health is still unknown.
+func probeDisks(ctx context.Context, v View) (notes []string) {
+	prober, ok := v.(DiskProber)
+	if !ok {
+		return nil
+	}
+	for _, path := range prober.ProbeDisks(ctx) {
+		notes = append(notes, "the disk "+path+" has not finished a test write yet, and may be spinning up: run minikv status again")
+	}
+	return notes
+}
+
 // diskSettleMax is how long an operation waits for the heartbeats that show its change to a disk.
 const diskSettleMax = 15 * time.Second
 
@@ -38,6 +57,7 @@ func diskOps(v View, disks Disks, leader ops.Caller, moves func(context.Context)
 	d := diskOperator{v, disks, leader, moves}
 	return []ops.Handler{
 		ops.DiskList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.DiskListAnswer, error) {
+			probeDisks(ctx, v)
 			return d.list(ctx)
 		}),
 		ops.DiskAdd.Handle(d.add), ops.DiskDrain.Handle(d.drain), ops.DiskRemove.Handle(d.remove),

@@ -51,7 +51,9 @@ func statusOp(p Parts, d *ops.Dispatcher, moves func(context.Context) *ops.Rebal
 	return ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
 		backups := make(chan *ops.RepoStatusAnswer, 1)
 		go func() { backups <- askBackups(ctx, d, p.Config) }()
+		unprobed := probeDisks(ctx, p.View)
 		a := collectStatus(ctx, p.View, p.Config, moves)
+		a.Notes = append(a.Notes, unprobed...)
 		describeBackups(a, <-backups)
 		if p.Notes != nil {
 			p.Notes.AddStatusNotes(ctx, a)

@@ -29,7 +29,7 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func (s *Service) lead(ctx context.Context) {
-	for ; ctx.Err() == nil; _ = pace.Sleep(ctx, tickEvery) {
+	for ; ctx.Err() == nil; _ = pace.Sleep(ctx, s.untilCheck()) {
 		k, running := s.snapshot()
 		next, scheduled := s.next(&k)
 		switch {
@@ -41,6 +41,17 @@ func (s *Service) lead(ctx context.Context) {
 			_, _ = s.backup(ctx, new(ops.RepoBackupRequest), func(any) error { return nil })
 		}
 	}
+}
+
+// untilCheck returns the time until the leader next checks the schedule.
+func (s *Service) untilCheck() time.Duration {
+	k, _ := s.snapshot()
+	next, scheduled := s.next(&k)
+	dueSoon := scheduled && next.Sub(s.Now()) < time.Second
+	if !k.read || dueSoon {
+		return tickEvery
+	}
+	return pace.Align(time.Second)
 }
 
 // next returns when the next backup is due, and reports whether there is a schedule.

@@ -15,6 +15,7 @@ func maintenanceSamples(st *store.Stats, label string) []telemetry.Sample {
 		last = float64(s.LastRound.Unix())
 	}
 	return []telemetry.Sample{
+		telemetry.VolumeScrubInterval.Sample(s.Interval.Seconds(), label),
 		telemetry.VolumeScrubRunning.Sample(boolValue(s.Running), label),
 		telemetry.VolumeScrubSegment.Sample(float64(s.Segment), label),
 		telemetry.VolumeScrubDoneBytes.Sample(float64(s.Done), label),
