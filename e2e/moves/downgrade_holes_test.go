@@ -14,6 +14,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
+	"minikv/internal/vfs"
 )
 
 // TestTheLastReleaseVerifiesAStoreWithDeletedObjects checks that an upgraded store gets no holes
@@ -50,15 +51,15 @@ func TestTheLastReleaseVerifiesAStoreWithDeletedObjects(t *testing.T) {
 		})
 		mustRun(t, n, "compact", "--dead", "0.9")
 	}
-	verifyWithRelease := func() ([]byte, error) {
-		require.NoError(t, n.Stop())
-		return exec.Command(harness.ReleaseBinary(t), "volume", "verify", filepath.Join(n.Data, "volume-1")).CombinedOutput()
+	verifyWith := func(binary string) ([]byte, error) {
+		return exec.Command(binary, "volume", "verify", filepath.Join(n.Data, "volume-1")).CombinedOutput()
 	}
 
 	deleteAndCollect(0, deleteEvery)
 	n.Kill() // the recovery of a segment frees its unused end
 	n.Run()
-	out, err := verifyWithRelease()
+	require.NoError(t, n.Stop())
+	out, err := verifyWith(harness.ReleaseBinary(t))
 	require.NoError(t, err, "%s", out)
 	n.SetRelease(true)
 	n.Run()
@@ -67,4 +68,17 @@ func TestTheLastReleaseVerifiesAStoreWithDeletedObjects(t *testing.T) {
 		require.True(t, bytes.Equal(body, harness.Get(t, client, bucket, key)), key)
 	}
 	awaitHealthy(t, n)
+
+	// The same steps leave holes at the new level, so the checks above could have failed.
+	switchNodes(t, false, n)
+	mustRun(t, n, "format", "raise")
+	deleteAndCollect(1, 2*deleteEvery)
+	mustRun(t, n, "verify", "--deep")
+	require.NoError(t, n.Stop())
+	out, err = verifyWith(harness.Binary(t))
+	require.NoError(t, err, "%s", out)
+	if punches, _ := vfs.CanPunch(vfs.OS(), n.Data); punches {
+		out, err = verifyWith(harness.ReleaseBinary(t))
+		require.Error(t, err, "%s", out)
+	}
 }
