@@ -133,6 +133,22 @@ func TestDefaultBallastSufficesAtEverySize(t *testing.T) {
 	}
 }
 
+func TestEmptiedVolumeShrinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st, _, mem := openOnDisk(t, 100*gib, true)
+		ids := make([]object.BlobID, 1000)
+		for n := range ids {
+			put(t, st, n, 60_000)
+			ids[n] = testID(n)
+		}
+		must(t, st.Delete(ctx, ids[10:]...))
+		time.Sleep(time.Minute)
+		u, err := mem.GetDiskUsage("/")
+		must(t, err)
+		require.Less(t, int64(u.UsedBytes), 20*mib)
+	})
+}
+
 func TestSegmentsOfLargeDiskAreFew(t *testing.T) {
 	st, _, _ := openOnDisk(t, 0, true)
 	d, files := &diskState{total: 20e12}, 0

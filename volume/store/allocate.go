@@ -48,7 +48,7 @@ func (l *log) nextCapacity() int64 {
 	o, d := &l.st.o, l.st.lastDisk()
 	usual := o.LargeSegment
 	if l.kind == segment.Small { // it may be filled with zeros, and then takes its whole capacity
-		usual = min(max(4*d.data/mib*mib, o.FirstSegment), o.SmallSegment)
+		usual = min(max(d.data/mib*mib, o.FirstSegment), o.SmallSegment)
 	}
 	return min(max(usual, d.grownSegment()), d.segment)
 }
@@ -121,6 +121,25 @@ func (l *log) makeRoom(group int64) (allocated bool, err error) {
 	}
 	l.st.dropBallast()
 	return true, a.Reserve(needed)
+}
+
+// oversized reports whether an active or spare segment with the given live bytes takes much more
+// space than the data of the volume calls for, as after most of that was deleted.
+func (st *Store) oversized(f *segment.File, live int64) bool {
+	return f.Reserved()-live > max(st.o.FirstSegment, 8*mib)+2*st.lastDisk().data
+}
+
+// dropOversizedSpare removes the log's spare segment if it is oversized.
+func (l *log) dropOversizedSpare() error {
+	l.mu.Lock()
+	f := l.spare
+	if f == nil || !l.st.oversized(f, 0) {
+		l.mu.Unlock()
+		return nil
+	}
+	l.spare = nil
+	l.mu.Unlock()
+	return l.st.discard(f)
 }
 
 // packedShare sets the size below which a crowded volume stores blobs in small segments, as a

@@ -225,8 +225,11 @@ func (st *Store) tidy(ctx context.Context) error {
 	st.probeHoles()
 	st.findUnlinked(false)
 	st.retryFailingLogs(ctx)
-	// Only sealed segments are compacted and get holes.
-	failed = cmp.Or(failed, st.sealActive(func(s *seg) bool { return s.damaged || st.worthSealing(s) }))
+	failed = cmp.Or(failed, st.small.dropOversizedSpare(), st.large.dropOversizedSpare())
+	// Only sealed segments are compacted, trimmed and punched.
+	failed = cmp.Or(failed, st.sealActive(func(s *seg) bool {
+		return s.damaged || st.worthSealing(s) || st.oversized(s.File, s.bytes.Load())
+	}))
 	failed = cmp.Or(failed, st.freeGarbage(ctx))
 	if err := ctx.Err(); err != nil {
 		return err
