@@ -65,7 +65,9 @@ func (c *Coordinator) openReads() object.OpenReads {
 		return object.OpenReads{Unread: c.safeDeleteIndex()}
 	}
 	now := c.cfg.Clock.Now()
-	return c.registry.Readers.OpenReads(now, c.registry.Volumes.Age(now))
+	rooms := c.reclaiming.rooms.Load()
+	writesWait := rooms != nil && rooms.tightest.waiting > 0
+	return c.registry.Readers.OpenReads(now, c.registry.Volumes.Age(now), writesWait)
 }
 
 // Held returns the space that deleted data and open uploads occupy, from a recent count. It returns

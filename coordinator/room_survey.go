@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"math"
 	"slices"
 
 	"minikv/coordinator/meta"
@@ -66,15 +67,17 @@ type roomSurvey struct {
 
 func newRoomSurvey(store int64, volumes []volumeRoom) *roomSurvey {
 	s := &roomSurvey{store: store, volumes: volumes, tightest: volumeRoom{room: roomUnlimited}}
+	// The room of the store is unlimited while too many volumes have not reported.
+	usual := int64(math.MinInt64)
+	for _, v := range volumes {
+		usual = max(usual, min(v.writable, store))
+	}
 	for _, v := range volumes {
 		s.prepares += v.prepares
-		switch {
-		case v.writable >= store-v.size/unevenShare:
-			if v.room < s.tightest.room {
-				s.tightest = v
-			}
-		case store != roomUnlimited: // otherwise, some volumes have not reported yet
+		if v.writable < usual-v.size/unevenShare {
 			s.uneven = append(s.uneven, v.number)
+		} else if v.room < s.tightest.room {
+			s.tightest = v
 		}
 	}
 	return s

@@ -64,8 +64,14 @@ func (r *Readers) Tell(now time.Time) (all []*coordpb.Reader) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.forget(now)
+	namesLeft := object.OpenReadsMax // bounds the size of the reply
 	for _, x := range r.all {
-		all = append(all, &coordpb.Reader{Node: x.Node, Id: x.Id, Unread: x.Unread, SilentMs: now.Sub(x.at).Milliseconds()})
+		told := &coordpb.Reader{Node: x.Node, Id: x.Id, Unread: x.Unread, SilentMs: now.Sub(x.at).Milliseconds()}
+		if names := len(x.Reads.GetData()); names <= namesLeft {
+			told.Reads = x.Reads
+			namesLeft -= names
+		}
+		all = append(all, told)
 	}
 	return all
 }
@@ -104,8 +110,10 @@ func (r *Readers) Unread(now time.Time, age time.Duration) uint64 {
 	return least
 }
 
-// OpenReads is like Unread, but names the data of downloads instead of waiting for them.
-func (r *Readers) OpenReads(now time.Time, age time.Duration) object.OpenReads {
+// OpenReads is like Unread, but names the data of downloads instead of waiting for them. If
+// writesWait is set, a silent node holds only the data that it has named, so that the loss of one
+// node does not stop the writes to a nearly full cluster.
+func (r *Readers) OpenReads(now time.Time, age time.Duration, writesWait bool) object.OpenReads {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.isComplete(now, age) {
@@ -113,7 +121,10 @@ func (r *Readers) OpenReads(now time.Time, age time.Duration) object.OpenReads {
 	}
 	reads := object.OpenReads{Unread: math.MaxUint64, Data: map[object.DataID]bool{}}
 	for _, x := range r.all {
-		reads.Unread = min(reads.Unread, max(x.Unread, x.Reads.GetUnread()))
+		onlyNamed := writesWait && x.Reads != nil && now.Sub(x.at) > nodeSilent
+		if !onlyNamed {
+			reads.Unread = min(reads.Unread, max(x.Unread, x.Reads.GetUnread()))
+		}
 		for _, id := range x.Reads.GetData() {
 			reads.Data[object.DataIDOf(nil, id)] = true
 		}

@@ -25,12 +25,12 @@
 // minutes so that reads in flight can finish. When all replicas have confirmed, a command removes
 // the run's row. An unreachable volume delays only the runs of which it has blobs.
 //
-// On a full disk, the delay ends as soon as no reader needs the data. Every second, each gateway
-// reports the log index up to which none of its reads can need deleted data, and the leader frees
-// everything up to the lowest such index. The last report of a silent gateway counts for 10
-// minutes, also under the next leader. Correctness does not depend on the delay. A reader whose
-// blob is gone reads the object's row again and starts over, or breaks the connection if it is in
-// the middle of the body.
+// When space is low, the delay ends as soon as no reader needs the data. Each gateway reports the
+// data that it is sending, and the log index up to which its other reads cannot need deleted data.
+// The leader frees all else up to the lowest such index. The last report of a silent gateway counts
+// for 10 minutes, also under the next leader; its index counts only until writes wait for space.
+// Correctness does not depend on the delay. A reader whose blob is gone reads the object's row
+// again and starts over, or breaks the connection if it is in the middle of the body.
 //
 // While a restored store is paused, the rows that were queued before its backup stay, unless a disk
 // is full. The restore of an older backup would make their runs alive again.

@@ -84,11 +84,11 @@ func TestBackupOfBusyFullStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			repo, password := t.TempDir(), filepath.Join(t.TempDir(), "password")
 			require.NoError(t, os.WriteFile(password, []byte("a passphrase that is long enough"), 0o600))
-			n := harness.Start(t, harness.Options{Data: smallDisk(t, "600m"), Args: []string{
+			n := harness.Start(t, harness.Options{Data: smallDisk(t, "300m"), Args: []string{
 				"--backup.to", repo, "--backup.password-file", password, "--backup.every", "off", "--backup.limit", "60MiB",
 			}})
 			require.Zero(t, n.CLI(t, "repo", "init").Code)
-			c := fill(t, n, 500*mib, []int{mib})
+			c := fill(t, n, 230*mib, []int{mib})
 			c.rate = x.writeRate
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
@@ -106,4 +106,22 @@ func TestBackupOfBusyFullStore(t *testing.T) {
 			require.Zero(t, ran.Code, "%s%s", ran.Out, ran.Err)
 		})
 	}
+}
+
+// TestFullClusterLosesItsLeader checks that the other nodes go on freeing space, although the dead
+// node neither reports its reads nor confirms deletes.
+//
+//ci:part space
+func TestFullClusterLosesItsLeader(t *testing.T) {
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Change: func(_ string, o *harness.Options) { o.Data = smallDisk(t, "600m") }})
+	leader, survivor := f.Leader(), f.Nodes["n1"]
+	if survivor == leader {
+		survivor = f.Nodes["n2"]
+	}
+	c := fill(t, survivor, 480*mib, []int{mib})
+	leader.Kill()
+	c.client = survivor.AWS(singleAttempt, harness.Retries) // a 503 is retried, but not a 507
+	require.NoError(t, c.overwrite(t.Context(), 600*mib))
+	leader.Run()
+	c.check()
 }

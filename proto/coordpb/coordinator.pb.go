@@ -2604,7 +2604,7 @@ type Reader struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Id            []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`                              // see NodeInfo.id
 	Unread        uint64                 `protobuf:"varint,3,opt,name=unread,proto3" json:"unread,omitempty"`                     // see NodeInfo.unread
-	Reads         *OpenReads             `protobuf:"bytes,5,opt,name=reads,proto3" json:"reads,omitempty"`                        // see NodeInfo.reads; the leader does not pass it on
+	Reads         *OpenReads             `protobuf:"bytes,5,opt,name=reads,proto3" json:"reads,omitempty"`                        // see NodeInfo.reads; unset if the reply would get too large
 	SilentMs      int64                  `protobuf:"varint,4,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"` // time since the node's last heartbeat
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
