@@ -58,13 +58,15 @@ func (s *Server) collect(ctx context.Context, runs Runs, stopped chan<- struct{}
 	t := time.NewTimer(s.cfg.CollectEvery)
 	defer t.Stop()
 	failing := false
+	schedule := sweepSchedule{usedAt: time.Now()}
+	pages := func(horizon uint64) int { return schedule.pagesDue(s.Load(), horizon, time.Now()) }
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		_, err := s.Collect(ctx, runs)
+		_, err := s.collectRound(ctx, runs, pages)
 		if fails := err != nil && ctx.Err() == nil; fails != failing {
 			failing = fails
 			if logf := s.cfg.Store.Logf; logf != nil && fails {
@@ -79,13 +81,18 @@ func (s *Server) collect(ctx context.Context, runs Runs, stopped chan<- struct{}
 // that is below the horizon or at least Config.RelearnAfter epochs old, and about one page of
 // committed blobs.
 func (s *Server) Collect(ctx context.Context, runs Runs) (done Collected, err error) {
+	return s.collectRound(ctx, runs, func(uint64) int { return 1 })
+}
+
+// collectRound is like Collect, and calls pages for the number of pages of committed blobs.
+func (s *Server) collectRound(ctx context.Context, runs Runs, pages func(horizon uint64) int) (done Collected, err error) {
 	const op = "volume.Collect"
 	_, horizon, err := runs.RunStates(ctx, nil)
 	if err != nil {
 		return done, errs.Wrap(op, err)
 	}
 	s.SetHorizon(horizon)
-	if done, err = s.sweepCommitted(ctx, runs, horizon); err != nil {
+	if done, err = s.sweepPages(ctx, runs, horizon, pages(horizon)); err != nil {
 		return done, errs.Wrap(op, err)
 	}
 	below := max(horizon, s.NewestEpoch()+1-min(s.cfg.RelearnAfter, s.NewestEpoch()+1))
@@ -99,9 +106,7 @@ func (s *Server) Collect(ctx context.Context, runs Runs) (done Collected, err er
 		if len(page) > 0 {
 			after = page[len(page)-1].ID
 			some, err := s.resolve(ctx, runs, page, &doubt)
-			done.Asked += some.Asked
-			done.Dropped += some.Dropped
-			done.Relearned += some.Relearned
+			done.add(some)
 			if err != nil {
 				return done, errs.Wrap(op, err)
 			}
@@ -113,12 +118,30 @@ func (s *Server) Collect(ctx context.Context, runs Runs) (done Collected, err er
 	}
 }
 
-// sweepCommitted takes the next page of all blobs, and checks those that are committed and below
-// the horizon with the leader. If a prepare and its commit hint arrive after the run was deleted,
-// they leave a committed blob that nothing else would ever delete.
-func (s *Server) sweepCommitted(ctx context.Context, runs Runs, horizon uint64) (done Collected, err error) {
+func (c *Collected) add(more Collected) {
+	c.Asked += more.Asked
+	c.Dropped += more.Dropped
+	c.Relearned += more.Relearned
+}
+
+// sweepPages calls sweepCommitted for several pages, but not beyond the last blob.
+func (s *Server) sweepPages(ctx context.Context, runs Runs, horizon uint64, pages int) (done Collected, err error) {
 	s.sweepMu.Lock()
 	defer s.sweepMu.Unlock()
+	for range pages {
+		some, err := s.sweepCommitted(ctx, runs, horizon)
+		done.add(some)
+		if err != nil || s.sweepCursor == (object.BlobID{}) {
+			return done, err
+		}
+	}
+	return done, nil
+}
+
+// sweepCommitted takes the next page of all blobs, and checks those that are committed and below
+// the horizon with the leader. If a prepare and its commit hint arrive after the run was deleted,
+// they leave a committed blob that nothing else would ever delete. The caller must hold sweepMu.
+func (s *Server) sweepCommitted(ctx context.Context, runs Runs, horizon uint64) (done Collected, err error) {
 	page, err := s.List(s.sweepCursor, pageBlobs)
 	if err != nil {
 		return done, err
