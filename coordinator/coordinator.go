@@ -50,6 +50,9 @@ type Coordinator struct {
 
 	restoreStarted chan struct{} // has capacity 1; wakes the duty that runs restore jobs
 
+	lastLayout atomic.Pointer[metapb.Answer] // see layout
+	lastCounts atomic.Pointer[metapb.Answer] // see Counts
+
 	held           heldCache
 	entryAges      entryAges
 	epochAge       epochAge
@@ -101,7 +104,8 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	c.clock.started, c.clock.startedAt = cfg.Clock.Now().Round(0), cfg.Clock.Elapsed()
 	c.locator = c.newLocator()
 	c.repair, c.comparer = c.newRepair(), c.newComparer()
-	c.Topology = &Topology{cfg: &c.cfg, meta: c, heartbeats: &c.registry.Volumes, replaced: c.replacedVolumes, idle: c.clientsAreIdle}
+	c.Topology = &Topology{cfg: &c.cfg, meta: c, heartbeats: &c.registry.Volumes, replaced: c.replacedVolumes}
+	c.Topology.idle = c.clientsAreIdle
 	if cfg.LevelOf != nil {
 		c.Topology.checkUpgraded = func(ctx context.Context) error {
 			return c.checkCoordinatorsSupport(ctx, "coordinator.Rebalance", object.LevelWorkers)
@@ -116,6 +120,9 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	var err error
 	if c.node, err = consensus.Open(o); err != nil {
 		return nil, errs.Wrap(op, err)
+	}
+	if o.Transport == nil {
+		c.Topology.applied = c.node.Applied
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.measureMetadata()
@@ -278,11 +285,6 @@ func (c *Coordinator) Close() error {
 		c.closeErr = c.node.Close()
 	})
 	return c.closeErr
-}
-
-func (c *Coordinator) layout(ctx context.Context) (*metapb.Layout, error) {
-	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
-	return a.GetLayout(), err
 }
 
 // leaderLoop calls leadTerm for each term in which this coordinator is the leader, until Close.

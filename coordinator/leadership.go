@@ -66,10 +66,16 @@ func (c *Coordinator) LastLayout() *metapb.Layout {
 // Counts returns the store's counters from this coordinator's own rows, which may be stale, for
 // metrics and the watchdog. It returns nil if they cannot be read, for example while a snapshot is
 // being restored.
+//
+// Callers share the result, and must not modify it.
 func (c *Coordinator) Counts() *metapb.StatsAnswer {
+	if last := c.lastCounts.Load(); c.isCurrent(last) {
+		return last.GetStats()
+	}
 	a, err := c.node.Glance(&metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
 	if err != nil {
 		return nil
 	}
+	c.lastCounts.Store(a)
 	return a.GetStats()
 }

@@ -23,6 +23,7 @@ type Topology struct {
 	checkUpgraded func(context.Context) error
 	replaced      func() []uint32                  // see rebalance.Config.Replaced
 	idle          func() bool                      // see rebalance.Config.Idle
+	applied       func() uint64                    // see rebalance.Config.Applied; nil in a cluster
 	lastCopies    atomic.Pointer[map[uint32]int64] // see LastCopies
 	mover         atomic.Pointer[rebalance.Mover]  // set only while this coordinator is the leader
 }

@@ -73,6 +73,9 @@ type Config struct {
 	// Idle, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces
 	// BytesPerSecondDefault.
 	Idle func() bool
+	// Applied, if not nil, returns the index of the newest applied log entry. While that stays the
+	// same and nothing is left to move, Run takes fewer steps.
+	Applied func() uint64
 	// MovesMax is the most shards that move concurrently. Zero means 8.
 	MovesMax int
 }
@@ -159,12 +162,16 @@ func (m *Mover) Run(ctx context.Context) {
 	if m.cfg.Probe != nil {
 		m.wg.Go(func() { m.watchLoad(ctx) })
 	}
+	var r rest
 	for {
-		if err := m.Step(ctx); err != nil && ctx.Err() == nil {
-			m.cfg.Log.Debug("cannot move shards now", zap.Error(err))
+		if !m.skipsStep(&r) {
+			if err := m.Step(ctx); err != nil && ctx.Err() == nil {
+				m.cfg.Log.Debug("cannot move shards now", zap.Error(err))
+			}
 		}
 		select {
 		case <-m.wake:
+			r = rest{}
 		case <-m.cfg.Clock.After(stepEvery):
 		case <-ctx.Done():
 			return

@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -300,4 +301,22 @@ func TestReport(t *testing.T) {
 	require.Equal(t, 1, n)
 	_, err = Report(t.Context(), c, []*metapb.MissingRow{{Blob: []byte{1}}})
 	require.Error(t, err)
+}
+
+func TestQueueSpeedsUpWhileClientsAreIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(3, 3)
+		for i := range 1000 {
+			id := c.put(i, 1<<10).Blob(2)
+			c.lose(id, c.members(id)[0], object.Missing, true)
+		}
+		var idle atomic.Bool
+		q := NewQueue(Config{Metadata: c, Volumes: c, Clock: realClock{}, Log: zap.NewNop(), Rate: 16 << 10, Idle: idle.Load})
+		go q.Run(t.Context())
+		time.Sleep(10 * time.Second)
+		require.Greater(t, c.rows(), 700)
+		idle.Store(true)
+		time.Sleep(10 * time.Second)
+		require.Zero(t, c.rows())
+	})
 }
