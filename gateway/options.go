@@ -100,6 +100,8 @@ type Options struct {
 	// WorkerInterval is how often the gateway checks whether the workers have anything to do. The
 	// default is one second.
 	WorkerInterval time.Duration
+	// Alone declares that the store has no other gateway, so idle workers need no heartbeats.
+	Alone bool
 
 	// ReachAllow lists the private networks that the gateway may connect to, for example for origins
 	// and OIDC issuers.

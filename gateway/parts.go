@@ -47,7 +47,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.openObjects(meta, backend)
 	g.openNotify(meta)
 	g.storeID.Store(g.notify.DeploymentID())
-	g.feed = feed.NewHub(feed.Config{Meta: meta, Node: opt.Node, Every: opt.WorkerInterval, Log: g.log.Named("feed")})
+	g.feed = feed.NewHub(feed.Config{Meta: meta, Node: opt.Node, Alone: opt.Alone, Every: opt.WorkerInterval, Log: g.log.Named("feed")})
 	g.s3Watches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.S3))
 	g.restWatches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.REST))
 

@@ -24,6 +24,7 @@ var threeDisks = append([]string{"--data=/d3"}, twoDisks...)
 // idleServer is a single server in simulated time whose disk operations are recorded.
 type idleServer struct {
 	*site
+	network *memnet.Network
 
 	mu       sync.Mutex
 	accesses []diskAccess
@@ -41,6 +42,7 @@ func withIdleServer(t *testing.T, args []string, test func(*testing.T, *idleServ
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)))
 		network, s := new(memnet.Network), new(idleServer)
+		s.network = network
 		n := inproc.NewNode(t, network, "n1", args...)
 		n.Adjust = func(o *node.Options) {
 			o.FS = vfs.NewInject(o.FS, vfs.Hooks{Before: s.record})
@@ -59,7 +61,9 @@ func withIdleServer(t *testing.T, args []string, test func(*testing.T, *idleServ
 func (s *idleServer) record(op vfs.Op) vfs.Fault {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if op.Kind.Changes() || op.Kind == vfs.OpRead {
+	// The key file is checked every minute, which keeps it in the page cache.
+	reads := op.Kind == vfs.OpRead && path.Base(op.Path) != "ring.key"
+	if op.Kind.Changes() || reads {
 		s.accesses = append(s.accesses, diskAccess{time.Now(), op.Kind, op.Path})
 	}
 	if s.fault == nil {
@@ -169,5 +173,32 @@ func TestDiskThatSpinsUpKeepsItsMetadata(t *testing.T) {
 		put(t, s.s3, "bucket", "key", []byte("small"))
 		require.NotContains(t, s.node.Log(), "slower than another copy")
 		require.True(t, healthy(do(t, s.site, ops.Status, nil)))
+	})
+}
+
+func TestIdleStandbyWritesNothingAndStillFollowsItsPrimary(t *testing.T) {
+	withIdleServer(t, nil, func(t *testing.T, s *idleServer) {
+		const bucket = "paired"
+		home := siteAt(inproc.StartNode(t, s.network, "home"), s.network.NewHost().Client())
+		createBucket(t, home.s3, bucket)
+		do(t, s.site, ops.ReplicateStandby, home.asRemote(bucket))
+		do(t, home, ops.ReplicatePrimary, &ops.PrimaryRequest{RemoteAddRequest: *s.asRemote(bucket), EnableVersioning: true})
+		completeUpTo := func() time.Time {
+			return time.UnixMilli(only(t, do(t, s.site, ops.Status, nil).BucketWorkers).Pair.CompleteMs)
+		}
+		time.Sleep(time.Minute)
+		require.Empty(t, s.rest(time.Minute))
+
+		written, objects := time.Now(), numbered("key", 1)
+		home.putAll(t, bucket, objects)
+		time.Sleep(10 * time.Second)
+		s.requireContents(t, bucket, objects)
+		require.WithinRange(t, completeUpTo(), written, time.Now())
+
+		time.Sleep(2 * time.Minute)
+		stopped := time.Now()
+		require.NoError(t, home.node.Stop())
+		time.Sleep(15 * time.Second)
+		require.WithinDuration(t, stopped, completeUpTo(), 3*time.Second)
 	})
 }

@@ -57,8 +57,8 @@ func (n *Node) gatewayOptions() gateway.Options {
 	c := n.cfg
 	compression, _ := object.ParseCompression(c.Compression)
 	opt := gateway.Options{
-		Accounts: n.accounts,
-		S3:       n.s3L, REST: n.restL, TLS: n.tlsc, IdleTimeout: c.IdleTimeout, TrustedProxies: c.TrustedProxies,
+		Accounts: n.accounts, Alone: !c.Clustered(),
+		S3: n.s3L, REST: n.restL, TLS: n.tlsc, IdleTimeout: c.IdleTimeout, TrustedProxies: c.TrustedProxies,
 		Region: c.Region, RequiredRegion: c.RequiredRegion(), Domains: c.Domains, Websites: c.WebsiteDomains, CORS: c.CORS,
 
 		RESTBucket: c.RESTBucket, RESTBucketOnDemand: c.RESTBucketOnDemand, RESTAnonymousRoot: c.Dev,

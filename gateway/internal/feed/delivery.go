@@ -61,6 +61,8 @@ type Delivery struct {
 	bucket              atomic.Pointer[Bucket]
 	row                 atomic.Pointer[metapb.WorkerRow]
 	checkpointRequested atomic.Bool
+	resting             atomic.Bool
+	rowRead             chan struct{} // signaled when row has been read again
 	shrunk              chan struct{} // signaled when the window has shrunk
 	running             sync.WaitGroup
 
@@ -90,7 +92,7 @@ func newDelivery(h *Hub, k Kind, counts *attemptCounts, t *worker.Turn) *Deliver
 	row := t.Row()
 	d := &Delivery{
 		hub: h, kind: k, counts: counts, bucketID: row.BucketId, name: row.Name, turnID: row.Turn, turn: t,
-		shrunk: make(chan struct{}, 1), recovered: make(chan struct{}), okAt: time.Now(),
+		rowRead: make(chan struct{}, 1), shrunk: make(chan struct{}, 1), recovered: make(chan struct{}), okAt: time.Now(),
 	}
 	if row.Error != "" {
 		d.inheritedErr = errs.E("", errs.Kind(row.ErrorKind), "%s", row.Error)
@@ -116,6 +118,14 @@ func (d *Delivery) Worker() *metapb.WorkerRow { return d.row.Load() }
 
 // Checkpoint requests a checkpoint at the next opportunity, even if the position has not moved.
 func (d *Delivery) Checkpoint() { d.checkpointRequested.Store(true) }
+
+// RowRead returns a channel that receives a value when the result of Worker may have changed. Only
+// one goroutine may use it.
+func (d *Delivery) RowRead() <-chan struct{} { return d.rowRead }
+
+// SetResting declares whether the work that Kind.HasWork reports has no progress to store. The only
+// gateway of a store then sends no heartbeats for it, each of which is a write to the disks.
+func (d *Delivery) SetResting(resting bool) { d.resting.Store(resting) }
 
 // Report sets the error that the worker's row shows while no Send is failing. A nil err clears it.
 func (d *Delivery) Report(err error) {
@@ -254,6 +264,7 @@ func (d *Delivery) readPage(ctx context.Context, limit uint32) (*metapb.ChangesA
 	}
 	d.readAt, d.lastRead = time.Now(), max(d.lastRead, object.PositionNumber(a.Worker.Position))
 	d.skipTo(a.Worker.Position)
+	signal(d.rowRead)
 	return a, nil
 }
 
@@ -368,7 +379,8 @@ func (d *Delivery) checkpoint(ctx context.Context) (proposed bool, err error) {
 // holder whose deliveries have failed for giveUpAfter gives the worker up, unless the next holder
 // would have to repeat changes that were already delivered.
 func (d *Delivery) needsHeartbeat(row *metapb.WorkerRow) bool {
-	if d.kind.HasWork != nil && d.kind.HasWork(row) {
+	silent := d.hub.cfg.Alone && d.resting.Load()
+	if !silent && d.kind.HasWork != nil && d.kind.HasWork(row) {
 		return true
 	}
 	d.mu.Lock()

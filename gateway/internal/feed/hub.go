@@ -30,8 +30,9 @@ const pollEvery = 100 * time.Millisecond
 
 // Config is the configuration of a Hub.
 type Config struct {
-	Meta metadata.Store
-	Node string // names this gateway as the holder of workers
+	Meta  metadata.Store
+	Node  string // names this gateway as the holder of workers
+	Alone bool   // no other gateway could take a worker over
 	// Every is the polling interval of workers, as in worker.Config. Zero means one second.
 	Every time.Duration
 	Log   *zap.Logger // may be nil

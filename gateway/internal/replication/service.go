@@ -24,6 +24,7 @@ import (
 	"crypto/x509"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/internal/feed"
@@ -66,6 +67,7 @@ type Service struct {
 	// timedOutAt maps the endpoint of a pair's other site to the time at which the last exchange of
 	// states timed out. Any other outcome removes the entry.
 	timedOutAt sync.Map
+	pairs      atomic.Int64 // the number of pairs whose workers this gateway runs
 
 	mu          sync.Mutex
 	clients     map[string]*http.Client  // keyed by the CA certificates that the client trusts

@@ -10,9 +10,7 @@ import (
 	"minikv/gateway/documents"
 	"minikv/gateway/internal/sites"
 	"minikv/gateway/internal/sites/standbypb"
-	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/pace"
 	"minikv/internal/pairing"
 	"minikv/internal/s3client"
 	"minikv/proto/metapb"
@@ -183,41 +181,6 @@ func (s *standby) check(context.Context) error { return errPeerInRule(s.bucket, 
 
 func errPeerInRule(b *metapb.BucketRow, r *remote) error {
 	return invalid("%s is the other site of the bucket %s and gets all of it; a rule cannot name it", r.url(), b.Name)
-}
-
-// meetEvery is how often each site of a pair starts an exchange of states with the other site.
-const meetEvery = 2 * time.Second
-
-// watchPeer periodically exchanges states with the other site of a pair, and shows failures in the
-// worker's row. It ignores a single failure, unless this site has diverged.
-func (w *worker) watchPeer(ctx context.Context) error {
-	var met time.Time
-	for failures := 0; pace.Sleep(ctx, pollEvery) == nil; {
-		s, paired := w.current.Load().destination.(*standby)
-		if !paired || pairing.Unbound(s.bucket.Pair.State) {
-			continue
-		}
-		if walked := failures == 0 && pairing.Walked(s.bucket.Pair, w.delivery.Worker()); !walked && time.Since(met) < meetEvery {
-			continue
-		}
-		primary, err := s.exchangeAndRecord(ctx)
-		stopped := errors.Is(err, errDiverged)
-		if err != nil {
-			err = fmt.Errorf("%s: %s", s.remote.url(), errorText(err))
-		} else if primary.GetError() != "" {
-			err = errors.New(primaryErrorPrefix + errorText(errors.New(primary.Error)))
-		}
-		switch met = time.Now(); {
-		case err != nil && ctx.Err() == nil:
-			if failures++; failures > 1 || stopped {
-				w.delivery.Report(errs.E("replication", errs.Unavailable, "%s", err))
-			}
-		case failures > 0:
-			failures = 0
-			w.delivery.Report(nil)
-		}
-	}
-	return nil
 }
 
 // pairStatus returns the x-amz-replication-status REPLICA for a version that was written at the

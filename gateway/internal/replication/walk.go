@@ -17,8 +17,7 @@ import (
 )
 
 const (
-	// walkPollEvery is how often a worker checks whether a walk is requested. It reads the feed's
-	// cached copy of the worker's row, which costs no query.
+	// walkPollEvery is how often a worker checks its cached row while that requests a walk.
 	walkPollEvery = 250 * time.Millisecond
 	// keyConcurrency limits the keys that a walk or a verification processes concurrently. It is below
 	// feed.Lanes, so that new changes still get through.
@@ -31,7 +30,7 @@ func (w *worker) runWalks(ctx context.Context) error {
 	// These variables keep work from being repeated, because the cached row may be older than this
 	// worker's own progress.
 	var done, missed uint64
-	for pace.Sleep(ctx, walkPollEvery) == nil {
+	for w.awaitWalkRequest(ctx) {
 		row := w.delivery.Worker()
 		switch walk := row.GetReplication().GetWalk(); {
 		case object.NeedsWalk(row) && row.LostTotal+row.Skipped > missed:
@@ -46,6 +45,21 @@ func (w *worker) runWalks(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitWalkRequest waits until the worker's row shows a walk or the need for one. It returns false
+// if ctx ends first.
+func (w *worker) awaitWalkRequest(ctx context.Context) bool {
+	for {
+		if row := w.delivery.Worker(); object.NeedsWalk(row) || object.Walking(row) {
+			return pace.Sleep(ctx, walkPollEvery) == nil
+		}
+		select {
+		case <-w.delivery.RowRead():
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // walk continues a walk from its cursor until the walk has ended or a newer walk has replaced it.
