@@ -2,8 +2,8 @@
 // bench". It prints Markdown tables of their CPU time per operation and their throughput.
 // docs/benchmarks.md describes the method.
 //
-//	go run ./e2e/bench -old bin/minikv-599c349                      # everything
-//	go run ./e2e/bench -old bin/minikv-599c349 -rows get-1k,head    # some rows
+//	go run ./e2e/bench -old bin/minikv-e603bd8                      # everything
+//	go run ./e2e/bench -old bin/minikv-e603bd8 -rows get-1k,head    # some rows
 //	go run ./e2e/bench -rows put-1m -store 'a|bin/minikv' -store 'b|bin/minikv|--encrypt|GOGC=400'
 //
 // A row is a workload (rows.go), a store is a running server (store.go), and a turn is one short
@@ -46,12 +46,15 @@ type options struct {
 	backup, folder bool
 	peak, features bool
 	profiles       string
+	aged           bool
+	agedDisk       string
+	agedSize       string
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin/minikv", "the binary to measure")
-	flag.StringVar(&o.old, "old", "bin/minikv-599c349", "the release to compare with")
+	flag.StringVar(&o.old, "old", "bin/minikv-e603bd8", "the release to compare with")
 	flag.StringVar(&o.dir, "dir", ".", "where to create the temporary data directory, on the disk to measure")
 	flag.StringVar(&o.rows, "rows", "", "what to measure (default all): "+rowNames()+", or OPERATION:SIZE:CLIENTS:NODES")
 	flag.StringVar(&o.peers, "peers", "", "other servers, found in PATH: minio, minio4, seaweedfs, garage, or none (default all; with -store, none)")
@@ -70,6 +73,9 @@ func main() {
 	flag.DurationVar(&o.replicationFor, "replication-for", 20*time.Second, "how long clients write with -replication")
 	flag.BoolVar(&o.backup, "backup", false, "only measure backups and restores, beside restic from PATH")
 	flag.BoolVar(&o.folder, "minio-folder", false, "only measure the import of MinIO's data folder and the start on it, with minio from PATH")
+	flag.BoolVar(&o.aged, "aged", false, "only measure old stores, 50 % and 90 % full, beside minio from PATH; needs root")
+	flag.StringVar(&o.agedDisk, "aged-disk", "4GiB", "size of the disk of an old store")
+	flag.StringVar(&o.agedSize, "aged-size", "1MiB", "size of the objects of an old store")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -171,7 +177,7 @@ func (o *options) run(ctx context.Context) error {
 	own := o.stores
 	if own == nil {
 		own = []spec{{name: newStore, bin: o.bin}}
-		if o.grow == "" {
+		if o.grow == "" && !o.aged {
 			own = []spec{{name: oldStore, bin: o.old}, own[0], {name: controlStore, bin: o.bin}}
 		}
 	}
@@ -185,6 +191,10 @@ func (o *options) run(ctx context.Context) error {
 		return errors.New("-grow fills one store: pass -store at most once")
 	case o.peak && o.grow+o.rows != "":
 		return errors.New("-peak has a load of its own: it takes no -grow or -rows")
+	case o.aged && (o.peak || o.grow+o.rows != ""):
+		return errors.New("-aged has a load of its own: it takes no -peak, -grow or -rows")
+	case o.aged:
+		return o.compareAged(ctx, own)
 	case o.peak:
 		return o.comparePeaks(ctx, own)
 	case o.grow != "":
@@ -192,7 +202,17 @@ func (o *options) run(ctx context.Context) error {
 	}
 	defer startWebhooks(own)()
 	stopCollector := startCollector(own)
-	return errors.Join(o.compare(ctx, own), stopCollector())
+	err = errors.Join(o.compare(ctx, own), stopCollector())
+	everything := o.rows == "" && o.stores == nil
+	if !everything || ctx.Err() != nil {
+		return err
+	}
+	if os.Getuid() != 0 {
+		fmt.Println("\nNot measured: old stores, which need root.")
+		return err
+	}
+	current := slices.DeleteFunc(slices.Clone(own), func(s spec) bool { return s.name != newStore })
+	return errors.Join(err, o.compareAged(ctx, current))
 }
 
 // compare measures the rows and prints the tables.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -57,6 +58,7 @@ type spec struct {
 type store struct {
 	spec
 	dir       string
+	logDir    string // where its logs go; dir if empty
 	processes []*exec.Cmd
 	s3, rest  []string // base URLs of each node; only minikv has rest
 	sockets   []string // files outside dir that its processes leave behind
@@ -135,7 +137,7 @@ func (s *store) startMinikv(nodes int) error {
 	for i, member := range members {
 		name, rpc, _ := strings.Cut(member, "=")
 		s3, rest := strings.TrimPrefix(s.s3[i], "http://"), strings.TrimPrefix(s.rest[i], "http://")
-		args := []string{"serve", "--s3", s3, "--rest", rest, "--ballast.size", "1MiB", "--pprof"}
+		args := []string{"serve", "--s3", s3, "--rest", rest, "--pprof"}
 		if s.disks == 0 {
 			args = append(args, "--data", filepath.Join(s.dir, name))
 		}
@@ -158,7 +160,7 @@ func (s *store) startMinikv(nodes int) error {
 }
 
 func (s *store) logFile(process int) string {
-	return filepath.Join(s.dir, fmt.Sprintf("%d.log", process+1))
+	return filepath.Join(cmp.Or(s.logDir, s.dir), fmt.Sprintf("%d.log", process+1))
 }
 
 // spawn starts a process of the store. The process inherits no environment, so that only its

@@ -56,6 +56,13 @@ func (s *Session) Overwrite() {
 	}
 }
 
+// Create undoes Overwrite.
+func (s *Session) Create() {
+	for _, c := range s.store.clients {
+		c.overwrite = false
+	}
+}
+
 // Close closes the connections.
 func (s *Session) Close() {
 	for _, c := range s.store.clients {
