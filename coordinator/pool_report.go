@@ -70,10 +70,12 @@ func (c *Coordinator) poolReports(l *metapb.Layout, missing *metapb.Answer) (out
 	for _, n := range missing.GetMissingCounts().GetCounts() {
 		lacking[member{n.Shard, n.Volume}] = true
 	}
+	leaderFull, _ := c.space.state()
+	onlyVolumeFull := c.cfg.VolumeFull != nil && c.cfg.VolumeFull()
 	for _, v := range c.volumeStatuses(l, nil) {
 		number := v.Row.Number
 		up[number] = v.Health == Up && v.Row.State != meta.VolumeRemoved
-		if d := register.DiskOf(v.Last); d.Full {
+		if d := register.DiskOf(v.Last); d.Full || leaderFull || onlyVolumeFull {
 			free[number] = 0
 		} else if d.Size > 0 && up[number] {
 			free[number] = d.Free - d.Reserve

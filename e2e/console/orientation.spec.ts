@@ -120,6 +120,9 @@ test("capacity is usable space, and the navigation fits", async ({ page, startSt
   };
   const planned = await fill("Rebalancing", "volume 1");
   await expect.poll(() => fill("Disks and pools", "disk 1")).toBeCloseTo(planned, 1);
+  await store.s3("PUT", "shop", "large", { body: "x".repeat(8 << 20) });
+  const onDisk = page.getByRole("table", { name: "Space on disk" });
+  await expect(onDisk.getByRole("row", { name: /^Objects/ })).toContainText(/16(\.\d+)? MiB/);
   expect(await page.getByRole("navigation", { name: "Main" }).evaluate((e) => e.scrollHeight - e.clientHeight)).toBe(0);
 
   await page.setViewportSize({ width: 390, height: 800 });

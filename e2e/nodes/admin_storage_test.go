@@ -49,8 +49,8 @@ func (x *adminSuite) format(t *testing.T) {
 
 // These are the number and the size of the objects in the bucket "compacted". They are written
 // before a node is killed, because compaction skips the segment that a volume is writing to, and a
-// restart begins a new segment.
-const compactedObjects, compactedSize = 32, 64 << 10
+// restart begins a new segment. Larger objects would be freed by punching holes.
+const compactedObjects, compactedSize = 32, 32 << 10
 
 func (s *site) fillForCompaction(t *testing.T) {
 	createBucket(t, s.s3, "compacted")
@@ -61,13 +61,7 @@ func (s *site) fillForCompaction(t *testing.T) {
 
 func (x *adminSuite) compaction(t *testing.T) {
 	const bucket = "compacted"
-	used := func() (sum uint64) {
-		for _, v := range do(t, x.site, ops.Status, nil).Volumes {
-			sum += v.Used
-		}
-		return sum
-	}
-	before, freed := used(), int64(0)
+	var copied, segments int64
 	do(t, x.site, ops.UndoSet, &ops.UndoSetRequest{Bucket: bucket, Period: "off"})
 	// One deleted object is too little to trigger automatic compaction.
 	x.remove(t, bucket, "0")
@@ -75,11 +69,12 @@ func (x *adminSuite) compaction(t *testing.T) {
 		require.Len(t, a.Volumes, 6)
 		for _, v := range a.Volumes {
 			require.Empty(t, v.Error)
-			freed += v.FreedBytes - v.CopiedBytes
+			copied += v.CopiedBytes
+			segments += v.Segments
 		}
-		return freed >= compactedSize
+		// The net gain may be 0, because the new segments preallocate more than one object takes.
+		return segments > 0 && copied >= compactedSize
 	})
-	require.Less(t, used(), before)
 	require.Equal(t, &ops.ContentsAnswer{Buckets: 1, Objects: compactedObjects - 1, Bytes: (compactedObjects - 1) * compactedSize},
 		do(t, x.site, ops.VerifyContents, &ops.ContentsRequest{Bucket: bucket}))
 }

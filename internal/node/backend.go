@@ -73,6 +73,8 @@ type backend struct {
 	info     *nodeInfo
 	awaiting member.Waiting
 	member   *member.Node
+
+	diskUse diskUseMeter
 }
 
 var (
@@ -217,6 +219,7 @@ func (b *backend) serve() (err error) {
 	}
 	b.openOperations()
 	self := rpc.LocalNode{Name: b.cfg.Node, Handler: b.eraser().wrapHandler(b.wrapScrubHandler(b.wrapProbeHandler(b.info.disks.wrapHandler(b.info.monitor.Answer))))}
+	self.Handler = b.wrapDiskUseHandler(self.Handler)
 	if b.coord != nil {
 		self.Relay = b.relay
 		rpc.RegisterCoordinator(b.server, rpc.LocalCoordinator{

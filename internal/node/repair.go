@@ -125,8 +125,13 @@ func (v *localRepairVolume) Digests(_ context.Context, shards uint32) ([]object.
 
 // Compact rewrites the segments in which at least the fraction dead of the bytes is garbage.
 func (v *localRepairVolume) Compact(ctx context.Context, dead float64) (object.Compacted, error) {
+	before := v.Space()
 	r, err := v.CompactNow(ctx, dead, nil)
-	return object.Compacted{Segments: int64(r.Segments), CopiedBytes: r.Copied, FreedBytes: r.Returned}, err
+	after := v.Space()
+	// The segments for the copies preallocate space, which the file system has not gained.
+	net := before.Reclaimable + before.Preallocated - after.Reclaimable - after.Preallocated
+	freed := max(0, min(r.Freed, net))
+	return object.Compacted{Segments: int64(r.Segments), CopiedBytes: r.Copied, FreedBytes: freed}, err
 }
 
 // List returns a page of a volume's blobs.

@@ -117,6 +117,9 @@ var (
 		"A volume does not answer.", "Start its node. If it is permanently lost, run `minikv node remove --force`. If no data depends on the volume, the remedy is `minikv node remove`.")
 	ProblemVolumeFull = newProblem("volume-full", Degraded,
 		"A volume accepts no new blobs, because its disk is full.", "Free space, delete objects, or add a node.")
+	ProblemVolumeWritesFailing = newProblem("volume-writes-failing", Degraded,
+		"A volume's writes keep failing, for another reason than space.",
+		"Check its disk and file system for the error in the message. The volume retries, and the report ends when a write succeeds.")
 	ProblemVolumeDamaged = newProblem("volume-damaged", Degraded,
 		"Parts of a volume's files cannot be read.",
 		"The remedy, `minikv verify --deep --repair`, finds out what they held. Repeat it when that is repaired, to [end the report](../guides/recovery.md#repair-corrupted-data).")

@@ -171,7 +171,7 @@ type CompactAnswer struct {
 	Volumes     []CompactVolume `json:"volumes"`              // the result for each volume
 	QueuedBytes uint64          `json:"queued_bytes"`         // deleted bytes that are still kept for readers, counting one replica
 	KeptBytes   uint64          `json:"kept_bytes,omitempty"` // bytes of deleted and overwritten objects that soft delete keeps
-	QueuedDueMs int64           `json:"queued_due_ms"`        // latest time by which the queued bytes are removed, in Unix milliseconds
+	QueuedDueMs int64           `json:"queued_due_ms"`        // latest time by which the queued bytes can be compacted, in Unix milliseconds
 }
 
 // CompactVolume is the result of a compaction on one volume. It is also sent as an event when that
@@ -180,6 +180,6 @@ type CompactVolume struct {
 	Volume      uint32 `json:"volume"`          // volume number
 	Segments    int64  `json:"segments"`        // segments deleted
 	CopiedBytes int64  `json:"copied_bytes"`    // live bytes rewritten
-	FreedBytes  int64  `json:"freed_bytes"`     // disk space reclaimed
+	FreedBytes  int64  `json:"freed_bytes"`     // disk space reclaimed, less the space of the new segments
 	Error       string `json:"error,omitempty"` // why the compaction of this volume failed
 }

@@ -64,6 +64,8 @@ type StatusAnswer struct {
 
 	Disks []Disk `json:"disks,omitempty"` // the disks of all nodes; absent if there is no leader
 
+	DiskUse *StatusDiskUse `json:"disk_use,omitempty"` // the disk space of the store's files; absent if there is no leader
+
 	Rebalance *RebalanceAnswer `json:"rebalance,omitempty"` // shard moves; absent for a single process, or if there is no leader
 
 	SoftDelete *StatusSoftDelete `json:"soft_delete,omitempty"` // the data that soft delete keeps; absent if there is no leader
@@ -75,6 +77,19 @@ type StatusAnswer struct {
 
 	BucketWorkers  []BucketWorker `json:"bucket_workers,omitempty"`  // the 500 notification and replication workers that most need attention
 	WithoutStandby []string       `json:"without_standby,omitempty"` // the buckets that are neither a primary nor a standby; only if some bucket has a standby
+}
+
+// StatusDiskUse divides the disk space of the data directories by purpose. The sizes are bytes as
+// du counts them, so they include replicas and parity.
+type StatusDiskUse struct {
+	Total        uint64   `json:"total"`             // sum of the six parts
+	Objects      uint64   `json:"objects"`           // data of all versions on the volumes
+	History      uint64   `json:"history"`           // data that only soft delete and snapshots keep
+	Uploads      uint64   `json:"uploads"`           // parts of incomplete multipart uploads
+	Reclaimable  uint64   `json:"reclaimable"`       // deleted data that is not yet freed
+	Metadata     uint64   `json:"metadata"`          // the database with its inline objects, the Raft log, indexes and other files
+	Preallocated uint64   `json:"preallocated"`      // ballast files, and space that is reserved for the next writes
+	Missing      []string `json:"missing,omitempty"` // nodes that are left out, because they are down, slow or of an older release
 }
 
 // StatusDamage describes the effect of missing and damaged replicas on their blobs. The pieces of
@@ -218,6 +233,7 @@ type StatusVolume struct {
 	InDoubtEpoch   uint64  `json:"in_doubt_oldest_epoch,omitempty"` // epoch of the oldest blob in doubt
 	InDoubtSeconds float64 `json:"in_doubt_counted_seconds_ago"`    // seconds since the blobs in doubt were counted; negative if they have not been counted yet
 	Cause          string  `json:"cause,omitempty"`                 // why the volume is unreachable
+	WriteError     string  `json:"write_error,omitempty"`           // the error with which the volume's writes keep failing
 }
 
 // StatusNode is a node with its roles. The fields that nodes report to the leader are missing while

@@ -692,6 +692,8 @@ type StatsReply struct {
 	// since the volume was opened.
 	InDoubtSeenMs int64     `protobuf:"varint,42,opt,name=in_doubt_seen_ms,json=inDoubtSeenMs,proto3" json:"in_doubt_seen_ms,omitempty"`
 	Load          *DiskLoad `protobuf:"bytes,140,opt,name=load,proto3" json:"load,omitempty"`
+	// The error with which writes keep failing, unless it is a lack of space. Empty if they work.
+	WriteError    string `protobuf:"bytes,141,opt,name=write_error,json=writeError,proto3" json:"write_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +901,13 @@ func (x *StatsReply) GetLoad() *DiskLoad {
 		return x.Load
 	}
 	return nil
+}
+
+func (x *StatsReply) GetWriteError() string {
+	if x != nil {
+		return x.WriteError
+	}
+	return ""
 }
 
 // DiskLoad counts the reads and writes of a volume's disk since the volume was opened. Times are in
@@ -1735,7 +1744,7 @@ const file_volume_proto_rawDesc = "" +
 	"\rcluster_epoch\x18\x04 \x01(\x04R\fclusterEpoch\x12\x1f\n" +
 	"\vshard_epoch\x18\x05 \x01(\x04R\n" +
 	"shardEpoch\"\x0e\n" +
-	"\fStatsRequest\"\xf4\x05\n" +
+	"\fStatsRequest\"\x96\x06\n" +
 	"\n" +
 	"StatsReply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12 \n" +
@@ -1766,7 +1775,9 @@ const file_volume_proto_rawDesc = "" +
 	"\bin_doubt\x18( \x01(\x04R\ainDoubt\x12$\n" +
 	"\x0ein_doubt_epoch\x18) \x01(\x04R\finDoubtEpoch\x12'\n" +
 	"\x10in_doubt_seen_ms\x18* \x01(\x03R\rinDoubtSeenMs\x12/\n" +
-	"\x04load\x18\x8c\x01 \x01(\v2\x1a.minikv.volume.v1.DiskLoadR\x04load\"\xde\x01\n" +
+	"\x04load\x18\x8c\x01 \x01(\v2\x1a.minikv.volume.v1.DiskLoadR\x04load\x12 \n" +
+	"\vwrite_error\x18\x8d\x01 \x01(\tR\n" +
+	"writeError\"\xde\x01\n" +
 	"\bDiskLoad\x12\x17\n" +
 	"\aopen_ns\x18\x01 \x01(\x03R\x06openNs\x12\x17\n" +
 	"\abusy_ns\x18\x02 \x01(\x03R\x06busyNs\x12\x14\n" +

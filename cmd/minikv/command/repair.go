@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -302,8 +303,11 @@ func printCompacted(e *env, a *ops.CompactAnswer) error {
 		err = printJSON(e.out, a)
 	} else {
 		err = table(e.out, "VOLUME SEGMENTS COPIED FREED ERROR", rows)
+		if slices.ContainsFunc(a.Volumes, func(v ops.CompactVolume) bool { return v.CopiedBytes > 0 }) {
+			fmt.Fprintln(e.out, "FREED is net of the new segments, which also have room for later writes")
+		}
 		if a.QueuedBytes > 0 {
-			fmt.Fprintf(e.out, "another %s of deleted data will be reclaimed by %s (queue.delay), or within seconds if the disk is full\n",
+			fmt.Fprintf(e.out, "another %s of deleted data is kept for readers until %s at the latest (queue.delay), and can be compacted then\n",
 				bytesText(a.QueuedBytes), time.UnixMilli(a.QueuedDueMs).UTC().Format("15:04 MST"))
 		}
 		if a.KeptBytes > 0 {

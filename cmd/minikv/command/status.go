@@ -70,6 +70,7 @@ func printStatus(w io.Writer, st *ops.StatusAnswer, verbose bool) error {
 		fmt.Fprintf(w, "objects  %d in %d buckets, %s%s; %d uploads%s, %d under-replicated, %d to be deleted%s, %d sessions\n",
 			n.Objects, n.Buckets, bytesText(n.Bytes), inlineText(n), n.Uploads, uploadsText(n, time.Now()), n.UnderReplicated, n.Queued, queuedText(n), n.Sessions)
 	}
+	printDiskUse(w, st.DiskUse)
 	if n := st.Counts; n != nil && (st.Staging || n.StagedObjects > 0) {
 		fmt.Fprintf(w, "staged   %d objects (%s) wait to be moved to volumes\n", n.StagedObjects, bytesText(n.StagedBytes))
 	}
@@ -95,6 +96,19 @@ func printStatus(w io.Writer, st *ops.StatusAnswer, verbose bool) error {
 		fmt.Fprintln(w)
 	}
 	return cmp.Or(printVolumeTable(w, st.Volumes, verbose), printStatusWorkers(w, st.BucketWorkers), printWithoutStandby(w, st.WithoutStandby))
+}
+
+func printDiskUse(w io.Writer, use *ops.StatusDiskUse) {
+	if use == nil {
+		return
+	}
+	fmt.Fprintf(w, "on disk  %s: %s objects, %s history, %s uploads,\n",
+		bytesText(use.Total), bytesText(use.Objects), bytesText(use.History), bytesText(use.Uploads))
+	fmt.Fprintf(w, "         %s reclaimable, %s metadata, %s preallocated\n",
+		bytesText(use.Reclaimable), bytesText(use.Metadata), bytesText(use.Preallocated))
+	if len(use.Missing) > 0 {
+		fmt.Fprintf(w, "         not included, for lack of a report: %s\n", strings.Join(use.Missing, ", "))
+	}
 }
 
 func printCoordinatorTable(w io.Writer, coordinators []ops.StatusCoordinator) error {
@@ -145,7 +159,7 @@ func uploadsText(n *ops.StatusCounts, now time.Time) string {
 	return fmt.Sprintf(" (%s%s, the oldest of %s ago)", atLeastPrefix(n), bytesText(n.UploadBytes), durationText(now.Sub(time.UnixMilli(n.UploadOldestMs)).Seconds()))
 }
 
-// queuedText formats the size of the deletion queue and the time by which that space is freed, such
+// queuedText formats the size of the deletion queue and the time by which it is emptied, such
 // as " (572.0 MiB, by 23:36 UTC)". It returns "" if the queue holds no bytes.
 func queuedText(n *ops.StatusCounts) string {
 	if n.QueuedBytes == 0 {

@@ -22,6 +22,9 @@ func spaceText(ctx context.Context, cl *client.Client, st *ops.StatusAnswer) str
 	if st.Counts == nil {
 		return "unknown without a leader"
 	}
+	if refusesForSpace(st) {
+		return fmt.Sprintf("none left for new objects; %s stored", bytesText(st.Counts.Bytes))
+	}
 	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
 	defer cancel()
 	a, err := ops.Call(ctx, cl, ops.PoolList, &ops.None{}, nil)
@@ -34,6 +37,15 @@ func spaceText(ctx context.Context, cl *client.Client, st *ops.StatusAnswer) str
 		}
 	}
 	return "unknown: this version of the server does not estimate it"
+}
+
+// refusesForSpace reports whether full disks keep the whole store from accepting objects.
+func refusesForSpace(st *ops.StatusAnswer) bool {
+	has := func(kind ops.ProblemKind) bool {
+		return slices.ContainsFunc(st.Problems, func(p ops.Problem) bool { return p.Code == kind.Code })
+	}
+	volumesFull := has(ops.ProblemVolumeFull) && has(ops.ProblemNoWritableShard)
+	return volumesFull || has(ops.ProblemLeaderFull)
 }
 
 // printVerdict prints the health with its reasons, the usable space, and what to do.

@@ -317,6 +317,9 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		case v.Full:
 			r.add(ops.ProblemVolumeFull, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, spaceNeededText(v.SpaceLacking))
 		}
+		if v.WriteError != "" {
+			r.add(ops.ProblemVolumeWritesFailing, "the writes of volume %d on %s keep failing: %s", v.Number, v.Node, v.WriteError)
+		}
 		if v.Damaged > 0 {
 			r.addWithRemedy(ops.ProblemVolumeDamaged, "minikv verify --deep --repair", "%d damaged ranges of volume %d on %s cannot be read: "+
 				"run minikv verify --deep --repair to find out what they held", v.Damaged, v.Number, v.Node)
@@ -328,7 +331,7 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	up, accepting := map[uint32]bool{}, map[uint32]bool{}
 	for _, v := range a.Volumes {
-		up[v.Number], accepting[v.Number] = v.Up, v.Up && !v.Full
+		up[v.Number], accepting[v.Number] = v.Up, v.Up && !v.Full && v.WriteError == ""
 	}
 	unreadable, unwritable, noQuorum, awaited, underReplicated := 0, 0, 0, 0, 0
 	for _, s := range l.GetShards() {
@@ -383,6 +386,9 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 			"minikv node remove --force: the shards are then rebuilt from their last replicas"
 	default:
 		advice = ". They accept writes again once they are rebuilt" + movesOutlook(a.Rebalance)
+	}
+	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.WriteError != "" }) {
+		advice = ", or fail to write" + advice
 	}
 	r.add(kind, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritable, len(l.GetShards()), advice)
 }

@@ -69,6 +69,7 @@ const statusMax = time.Second
 // collectStatus queries all coordinators and volumes in parallel, and builds the status from their
 // replies. One that does not respond in time is shown as down.
 func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
+	request := ctx
 	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
 	defer cancel()
 	layout := v.CurrentLayout(ctx)
@@ -77,9 +78,11 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 	a.Node, _ = v.Self()
 	describeLayout(a, layout)
 	var wg sync.WaitGroup
+	var stats *metapb.StatsAnswer
 	wg.Go(func() {
 		if s, err := queryStats(ctx, v, &metapb.StatsQuery{}); err == nil {
 			a.Counts, a.Lifecycle, a.ExpiryPaused = statusCounts(s), statusLifecycle(s.Walk), meta.ExpiryPaused(s)
+			stats = s
 			a.Pools = statusPools(layout, s)
 			a.FailingWorkers, a.SoftDelete = statusWorkers(s.Failing), statusSoftDelete(layout.GetCluster(), s)
 			a.BucketWorkers = ops.DescribeWorkers(s.BucketWorkers)
@@ -141,6 +144,7 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 		}
 	}
 	describeDamage(ctx, a, v, replies)
+	describeDiskUse(request, a, v, cfg, layout, stats) // a hung node may have used up ctx
 	noteWeakReplicas(a, layout)
 	judge(a, layout)
 	return a
@@ -259,6 +263,7 @@ func statusVolumes(ctx context.Context, v View, l *metapb.Layout) []ops.StatusVo
 				}
 				s.Blobs, s.Bytes, s.Used, s.Free, s.Damaged = st.Blobs, st.Bytes, st.SegmentBytes, st.DiskFree, st.Damaged
 				s.InDoubt, s.InDoubtEpoch, s.InDoubtSeconds = st.InDoubt, st.InDoubtEpoch, seconds(st.InDoubtSeenMs)
+				s.WriteError = st.WriteError
 				if st.DiskTotal > 0 {
 					s.Capacity = st.DiskTotal
 				}

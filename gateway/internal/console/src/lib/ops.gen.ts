@@ -1429,6 +1429,7 @@ export type StatusAnswer = {
   volumes: Array<StatusVolume>;
   nodes: Array<StatusNode>;
   disks?: Array<Disk>;
+  disk_use?: StatusDiskUse;
   rebalance?: RebalanceAnswer;
   soft_delete?: StatusSoftDelete;
   damage?: StatusDamage;
@@ -1508,6 +1509,17 @@ export type StatusDamage = {
 export type StatusDifference = {
   setting: string;
   groups: Array<Array<string>>;
+};
+
+export type StatusDiskUse = {
+  total: number;
+  objects: number;
+  history: number;
+  uploads: number;
+  reclaimable: number;
+  metadata: number;
+  preallocated: number;
+  missing?: Array<string>;
 };
 
 export type StatusExpired = {
@@ -1600,6 +1612,7 @@ export type StatusVolume = {
   in_doubt_oldest_epoch?: number;
   in_doubt_counted_seconds_ago: number;
   cause?: string;
+  write_error?: string;
 };
 
 export type StatusWorker = {

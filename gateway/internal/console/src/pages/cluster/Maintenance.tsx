@@ -201,7 +201,7 @@ function AcceptClock({ leader }: { leader: string }) {
   );
 }
 
-function Background({ status: { lifecycle: l, counts, level } }: { status: StatusAnswer }) {
+function Background({ status: { lifecycle: l, counts, level, disk_use } }: { status: StatusAnswer }) {
   const expired =
     l &&
     `${plural(l.run.objects + l.run.versions, "object")} and ${plural(l.run.uploads, "upload")}, ${bytes(l.run.bytes)}`;
@@ -221,7 +221,7 @@ function Background({ status: { lifecycle: l, counts, level } }: { status: Statu
           ),
         ],
         !!l?.started_ms && ["Expired in that scan", expired],
-        ["Deleted data not yet freed", counts ? bytes(counts.queued_bytes) : "Unknown"],
+        ["Deleted data not yet freed", disk_use ? bytes(disk_use.reclaimable) : "Unknown"],
         ["Small objects waiting for volumes", counts ? (counts.staged_objects ?? 0) : "Unknown"],
         ["Replicas to repair", counts?.under_replicated ?? "Unknown"],
         ["Incomplete uploads", counts ? `${counts.uploads}, with ${bytes(counts.upload_bytes)}` : "Unknown"],

@@ -23,6 +23,7 @@ import { MoveProgress } from "../cluster/MoveProgress";
 import { EditPeriod } from "../history/Period";
 import { periodText } from "../history/state";
 import { AddDisk, DrainDisk, RemoveDisk } from "./DiskActions";
+import { DiskUse } from "./DiskUse";
 import { Pools } from "./Pools";
 import { codeText, compressionText, EditStorage, Savings } from "./settings";
 
@@ -145,7 +146,7 @@ function DiskTable({ disks, nodes }: { disks: Disk[]; nodes: string[] }) {
         { title: "Disk", sort: (d) => d.number, cell: name },
         { title: "State", cell: state },
         { title: "Space", width: 280, sort: (d) => d.free, cell: space },
-        { title: "Stored", numeric: true, sort: (d) => d.used, cell: (d) => d.health === "up" && bytes(d.used) },
+        { title: "Data files", numeric: true, sort: (d) => d.used, cell: (d) => d.health === "up" && bytes(d.used) },
         { title: "Shards", numeric: true, sort: (d) => d.shards, cell: (d) => count(d.shards) },
         { title: "Metadata", optional: true, cell: (d) => d.metadata && "Has a copy" },
         { title: "", cell: (d) => <DiskMenu disk={d} nodes={nodes} /> },
@@ -274,6 +275,7 @@ export function Disks() {
           <DiskTable disks={status.volumes.map(diskOf)} nodes={nodes} />
         </Card>
       )}
+      {status?.disk_use && <DiskUse use={status.disk_use} />}
       {!leaderless && !isDenied(query.error) && <Pools />}
       {!leaderless && user().root && <StorageSettings />}
       {status?.soft_delete && <SoftDelete kept={status.soft_delete} />}
