@@ -16,8 +16,8 @@ const (
 	scrubFirst           = time.Minute
 	scrubIntervalDefault = 30 * 24 * time.Hour
 	scrubRate            = 32 << 20 // in bytes per second, for each copy of the metadata
-	// scrubbedName is the file that holds, as RFC 3339 text, when the last scrub began that has left no
-	// damage. If it is missing or invalid, a scrub is due.
+	// scrubbedName is the file that holds, as RFC 3339 text, when the last scrub began that has left
+	// no damage. If it is missing or invalid, a scrub is due.
 	scrubbedName = "SCRUBBED"
 	// entriesOfNewLog counts the entries that precede the founding of a store: Raft's configuration,
 	// and the first leader's empty entry and barrier.

@@ -25,8 +25,8 @@ const (
 	// trimFullWait is how long to wait on a full disk for dropped data to be freed, before dropping
 	// more.
 	trimFullWait = 3 * time.Second
-	// timesTrimInterval is the time between two trims of the table that maps times to stamps. Its rows
-	// are kept this much longer than the longest soft delete period.
+	// timesTrimInterval is the least time between two trims of the table that maps times to stamps.
+	// Its rows are kept this much longer than the longest soft delete period.
 	timesTrimInterval = time.Hour
 	trimCommands      = 64 // commands per bucket in one pass, so that other buckets get their turn
 	// trimSlices makes trimming for space fair. All buckets lose the oldest 1/64 of the kept time span
@@ -49,6 +49,7 @@ type trimmer struct {
 	pause   time.Duration
 	ageAt   time.Duration // when the next trim by age is due
 	timesAt time.Duration // when the table that maps times to stamps is trimmed next
+	epoch   uint64        // the epoch at the last trim by age
 
 	pendingWrites meta.Writes   // writes that enforceLimit has not handled yet
 	limitAt       time.Duration // earliest time of the next enforceLimit
@@ -168,9 +169,12 @@ func (t *trimmer) trimByAge(ctx context.Context) error {
 			t.pause, t.ageAt = time.Millisecond, 0
 		}
 	}
+	epoch := c.node.Cluster().GetEpoch()
+	disksAreAwake := epoch != t.epoch
+	t.epoch = epoch
 	if t.timesAt == 0 {
 		t.timesAt = c.cfg.Clock.Elapsed() + timesTrimInterval
-	} else if c.cfg.Clock.Elapsed() >= t.timesAt {
+	} else if disksAreAwake && c.cfg.Clock.Elapsed() >= t.timesAt {
 		t.timesAt = 0
 		if _, err := t.trim(ctx, &metapb.TrimHistory{BeforeMs: now - int64(longest)*1000 - timesTrimInterval.Milliseconds()}); err != nil {
 			return err

@@ -95,11 +95,11 @@ func (s *idleServer) restart(t *testing.T) {
 func TestIdleServerUsesItsDisksOnceInAnEpoch(t *testing.T) {
 	for name, args := range map[string][]string{"one disk": nil, "three disks": threeDisks} {
 		t.Run(name, func(t *testing.T) {
-			withIdleServer(t, append(args, "--epoch.interval=13m"), func(t *testing.T, s *idleServer) {
+			withIdleServer(t, append(args, "--epoch.interval=17m"), func(t *testing.T, s *idleServer) {
 				const epochs = 4 // enough for the gateway's session to expire, and for hourly tasks
 				var bursts []string
 				var began time.Time
-				for _, a := range s.rest(epochs * 13 * time.Minute) {
+				for _, a := range s.rest(epochs * 17 * time.Minute) {
 					if a.at.Sub(began) > 10*time.Second {
 						began = a.at
 						bursts = append(bursts, a.at.Format(time.TimeOnly)+" "+a.kind.String()+" "+a.path)
