@@ -142,8 +142,8 @@ func (a *agingStore) measure(ctx context.Context, state string, write func() (be
 	if err != nil {
 		return err
 	}
-	if puts.Requests == 0 {
-		return fmt.Errorf("%s: every PUT failed", state)
+	if a.objects == 0 {
+		return errors.New("every PUT failed")
 	}
 	after, err := a.disk.bytesWritten()
 	if err != nil {
@@ -156,8 +156,12 @@ func (a *agingStore) measure(ctx context.Context, state string, write func() (be
 	if a.emptyRate == 0 {
 		a.emptyRate = puts.BytesPerSecond
 	}
+	perByte := "-"
+	if puts.Bytes > 0 {
+		perByte = formatNumber((after - before) / float64(puts.Bytes))
+	}
 	printRow(os.Stdout, a.name, state, formatNumber(puts.BytesPerSecond/(1<<20)), formatNumber(puts.BytesPerSecond/a.emptyRate),
-		fmt.Sprintf("%d of %d", a.failed, a.sent), formatNumber((after-before)/float64(puts.Bytes)), formatNumber(getRate/(1<<20)))
+		fmt.Sprintf("%d of %d", a.failed, a.sent), perByte, formatNumber(getRate/(1<<20)))
 	a.sent, a.failed = 0, 0
 	return nil
 }
