@@ -148,6 +148,20 @@ func TestStatusProbesIdleDisks(t *testing.T) {
 	})
 }
 
+func TestStatusProbesTheOnlyDisk(t *testing.T) {
+	withIdleServer(t, nil, func(t *testing.T, s *idleServer) {
+		s.setFault(func(op vfs.Op) vfs.Fault {
+			if op.Kind.Changes() {
+				return vfs.Fault{Err: syscall.EROFS}
+			}
+			return vfs.Fault{}
+		})
+		require.False(t, healthy(do(t, s.site, ops.Status, nil)))
+		s.setFault(nil)
+		require.True(t, healthy(do(t, s.site, ops.Status, nil)))
+	})
+}
+
 func TestWriteProbesIdleDisks(t *testing.T) {
 	withIdleServer(t, threeDisks, func(t *testing.T, s *idleServer) {
 		const failed = "/d3 is out of use"

@@ -129,31 +129,6 @@ func (b *backend) diskCheckPause() time.Duration {
 	return pace.Align(4 * b.opt.Intervals.Disks)
 }
 
-// probeAfterWrites probes the disks of a single process whenever its metadata has changed, until
-// the node closes.
-func (b *backend) probeAfterWrites() {
-	var probedAt uint64
-	for pace.Sleep(b.ctx, b.diskCheckPause()) == nil {
-		if applied := b.coord.Status().AppliedIndex; applied != probedAt {
-			probedAt = applied
-			b.diskSet.ProbeSoon()
-		}
-	}
-}
-
-// diskProbeWait is how long a status waits for the probes. Spinning up can take longer.
-const diskProbeWait = 2 * time.Second
-
-// ProbeDisks implements admin.DiskProber. The nodes of a cluster probe their disks all the time.
-func (b *backend) ProbeDisks(ctx context.Context) (unanswered []string) {
-	if !b.alone() || b.oneDisk() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, diskProbeWait)
-	defer cancel()
-	return b.diskSet.Probe(ctx)
-}
-
 func (b *backend) dropFailedVolumes() {
 	for _, v := range b.own() {
 		if v.failed() {

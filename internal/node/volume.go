@@ -40,6 +40,8 @@ type localVolume struct {
 	calls       atomic.Int64 // running calls of diskVolume; see guardedCall
 	measuring   atomic.Bool
 	stopReports context.CancelFunc
+
+	probe onlyDiskProbe
 }
 
 func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolume, error) {
