@@ -9,12 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
+
+	"minikv/proto/metapb"
 )
 
 // These limits keep the replay short, which hashes all rows after each entry.
@@ -56,6 +59,8 @@ func recordEntry(h *harness, raw []byte) {
 func TestWriteRecording(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(os.Getenv("ENTRIES"), "*"))
 	require.NoError(t, err)
+	previous, err := strconv.ParseUint(os.Getenv("PREVIOUS_LEVEL"), 10, 32)
+	require.NoError(t, err)
 	var logs []recordedLog
 	entries := 0
 	add := func(name string, raw [][]byte) {
@@ -71,6 +76,10 @@ func TestWriteRecording(t *testing.T) {
 		// Most tests begin at level 1, but the stores of a release begin at its highest level.
 		if first := atHighestLevel(t, raw[0]); !bytes.Equal(first, raw[0]) {
 			add(filepath.Base(file)+".highest", slices.Concat([][]byte{first}, raw[1:]))
+		}
+		// An upgraded store stays at the previous level, where the newer rules must not apply.
+		if limited := upToLevel(t, raw, uint32(previous)); !slices.EqualFunc(limited, raw, bytes.Equal) {
+			add(filepath.Base(file)+".upgraded", limited)
 		}
 	}
 	text, err := json.Marshal(logs)
@@ -101,6 +110,26 @@ func atHighestLevel(t *testing.T, raw []byte) []byte {
 	raw, err = EncodeEntry(nil, entry)
 	require.NoError(t, err)
 	return raw
+}
+
+// upToLevel lowers the commands to a level. One that needs a higher level only raises the store to
+// the given one.
+func upToLevel(t *testing.T, entries [][]byte, level uint32) (limited [][]byte) {
+	for _, raw := range entries {
+		entry, err := DecodeEntry(raw)
+		require.NoError(t, err)
+		for i, command := range entry.Commands {
+			command.Level = min(command.Level, level)
+			if LevelOf(command) > level {
+				raise := &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: level}}
+				entry.Commands[i] = &metapb.Command{Level: level, TimeMs: command.TimeMs, Seed: command.Seed, Op: raise}
+			}
+		}
+		raw, err = EncodeEntry(nil, entry)
+		require.NoError(t, err)
+		limited = append(limited, raw)
+	}
+	return limited
 }
 
 func applyUntilStopped(t *testing.T, entries [][]byte) (applied []recordedEntry) {
