@@ -50,7 +50,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	s.resumeIfRestored()
 	// Repairing the damage may lose metadata, so it must happen before the objects are compared.
 	if s.excused.onlyCopy {
-		// Repair explicitly, because the background scrub would take a day to find the damage.
+		// Repair explicitly, because the background scrub may take a month to find the damage.
 		s.home.minikv("verify", "--deep", "--repair")
 		s.home.recover(true)
 	}

@@ -157,7 +157,7 @@ func (p *process) adjustCoordinator(c *coordinator.Config) {
 func (p *process) adjustVolume(c *volume.Config) {
 	c.Store.SmallSegment, c.Store.FirstSegment, c.Store.LargeSegment = 1<<20, 1<<20, 4<<20
 	c.Store.BlobMax, c.Store.GroupBytes, c.Store.OverlayMax = 1<<20, 512<<10, 50
-	c.Store.ScrubRate = 64 << 10
+	c.Store.ScrubRate = 1 << 20 // a scrub lasts long enough to meet holes, compactions and faults
 }
 
 var clusterSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}}

@@ -55,6 +55,7 @@ const (
 	churn        feature = "churn"
 	nearlyFull   feature = "nearly full disks"
 	noHoles      feature = "no hole punching"
+	scrubs       feature = "frequent scrubs"
 )
 
 var features = []feature{
@@ -113,6 +114,7 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	p.features[churn] = rng.IntN(2) == 0
 	p.features[nearlyFull] = rng.IntN(2) == 0 && p.has(churn)
 	p.features[noHoles] = rng.IntN(4) == 0
+	p.features[scrubs] = rng.IntN(2) == 0
 	p.faults[hungDisk] = realTime
 	if realTime {
 		p.rounds = 1
@@ -172,6 +174,7 @@ func (p *plan) settings() []string {
 		"--down-after=10s", "--rebalance.delay=1m", "--lifecycle.day=" + lifecycleDay.String(), "--changes.keep=1d",
 		"--customer-keys-plaintext", "--plaintext-basic",
 		"--out-after=" + choose(quickRebuild, "20s", "10m"),
+		"--scrub.interval=" + choose(scrubs, "45s", "30d"),
 		"--code-min-size=" + choose(fewStripes, "384KiB", "auto"),
 		"--staging.mode=" + choose(staging, "on", "off"),
 		"--compression=" + choose(compression, "encrypted", "off"),

@@ -33,7 +33,7 @@ type holeChecker struct {
 	durable map[string]int64 // by segment, the offset up to which its own synced records prove it
 }
 
-// check counts a hole, and fails the run if a scan after a power cut could take it for a torn write.
+// check counts a hole. The run fails if a scan after a power cut could take it for a torn write.
 func (c *holeChecker) check(op vfs.Op) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -17,6 +17,7 @@ var workMetrics = map[string]string{
 	"minikv_volume_segments_removed_total":        "segments removed",
 	"minikv_volume_deletes_total":                 "blobs deleted",
 	"minikv_volume_collector_dropped_total":       "orphans collected",
+	"minikv_volume_scrub_records_total":           "records scrubbed",
 	"minikv_repair_copied_total":                  "blobs repaired",
 	"minikv_moves_total":                          "shards moved",
 	"minikv_moved_bytes_total":                    "bytes moved with shards",
