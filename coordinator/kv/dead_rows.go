@@ -143,16 +143,22 @@ func (d *DB) sweepAfterBurst(ctx context.Context) {
 	if !d.worthRewriting(d.rowsSinceTidy.Load()) {
 		return
 	}
-	d.flushEarly()
-	if d.worthRewriting(d.sweeper.deleted.Load()) {
-		d.sweeper.deleted.Store(0)
-		d.compact(ctx, allKeys)
+	if !d.worthRewriting(d.sweeper.deleted.Load()) {
+		d.flushEarly()
+		return
 	}
+	d.rowsSinceTidy.Store(0)
+	d.sweeper.deleted.Store(0)
+	d.compact(ctx, allKeys)
 }
 
+// compact flushes and compacts a range. It first waits for a running flush, because a second one
+// could block all writes.
 func (d *DB) compact(ctx context.Context, r keyRange) {
-	if d.flushMayStall(d.p.Metrics()) {
-		return
+	for d.flushMayStall(d.p.Metrics()) {
+		if pace.Sleep(ctx, writePause) != nil {
+			return
+		}
 	}
 	began := time.Now()
 	_ = d.p.Compact(ctx, r.first, r.last, false) // a failure is reported to Options.OnBackgroundError

@@ -16,7 +16,7 @@ func queueKey(n int) []byte { return binary.BigEndian.AppendUint32([]byte("q"), 
 
 func withStore(t *testing.T, test func(*testing.T, *DB)) {
 	synctest.Test(t, func(t *testing.T) {
-		d, err := Open(vfs.NewMem(), "db", Options{CacheBytes: 1 << 20})
+		d, err := Open(vfs.NewMem(), "db", Options{CacheBytes: 1 << 20, MemTableBytes: 4 << 20})
 		require.NoError(t, err)
 		defer func() { require.NoError(t, d.Close()) }()
 		test(t, d)
@@ -62,9 +62,14 @@ func TestHeadOfABusyQueueStaysCheap(t *testing.T) {
 
 func TestDeletedRowsAreGoneAfterABurst(t *testing.T) {
 	withStore(t, func(t *testing.T, d *DB) {
-		advanceQueue(t, d, 0, 20_000)
-		time.Sleep(time.Second)
-		require.Less(t, readHead(t, d, 20_000), 10)
+		const burst, batch = 60_000, 1000
+		for n := 0; n < 3*burst; n += burst { // the memtables grow to their full size
+			for at := n; at < n+burst; at += batch {
+				advanceQueue(t, d, at, at+batch)
+			}
+			time.Sleep(time.Second)
+			require.Less(t, readHead(t, d, n+burst), 10)
+		}
 	})
 }
 
