@@ -47,13 +47,12 @@ const (
 )
 
 // faults lists the kinds of fault that a storm can inject.
-var faults = []fault{
+var faults = slices.Concat(segmentFaults, []fault{
 	{kill9, nil, func(x *storm) func() { return x.takeDown(x.pickMachine(), (*machine).kill) }},
 	{"power cut", syncs, func(x *storm) func() { return x.takeDown(x.pickMachine(), (*machine).cutPower) }},
 	{"power cut of a site", syncs, (*storm).blackout},
 	{"power cut at a write", syncs, (*storm).cutPowerAtWrite},
 	{"power cut after kill -9", syncs, (*storm).killThenCutPower},
-	{"power cut while space is freed", failsWrites, (*storm).cutPowerWhileFreeing},
 	{"restart", nil, (*storm).restart},
 	{"isolated node", nil, (*storm).isolate},
 	{"isolated leader", inCluster, (*storm).isolateLeader},
@@ -65,16 +64,12 @@ var faults = []fault{
 	{clockJump, nil, (*storm).jumpClock},
 	{"failed write", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpWrite) }},
 	{"failed fsync", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpSync, vfs.OpSyncDir) }},
-	{"failed change of a segment", failsWrites, (*storm).failSegmentChange},
 	{"failing disk", failsWrites, (*storm).failAll},
 	{fullDisk, hitsDisks, (*storm).fill},
 	{"unmounted disk", func(x *storm) bool { return failsWrites(x) && x.plan.disks > 1 }, (*storm).unmount},
 	{hungDisk, hitsDisks, (*storm).hang},
 	{"damaged sector", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return nil }},
 	{"damaged sector and a crash", hasVictim, (*storm).damageAndCrash},
-	{"damaged segments", hasVictim, func(x *storm) func() { return x.damageVolume(".seg") }},
-	{"damaged index", hasVictim, func(x *storm) func() { return x.damageVolume("/INDEX") }},
-	{"lost index", hitsDisks, (*storm).loseIndex},
 	{"deleted file", hasVictim, func(x *storm) func() { x.deleteFile(x.rng, x.victim); return nil }},
 	{"lost disk", hasVictim, func(x *storm) func() { x.lose(x.victim); return nil }},
 	{"rolled-back disk", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 && x.images[x.victim] != nil }, (*storm).rollBack},
@@ -85,7 +80,7 @@ var faults = []fault{
 	{"full repository", makesBackups, (*storm).fillRepository},
 	{"power cut of the repository", makesBackups, (*storm).cutRepositoryPower},
 	{"frozen backup", makesBackups, (*storm).freezeWriter},
-}
+})
 
 func inCluster(x *storm) bool   { return x.home.clustered() }
 func hitsDisks(x *storm) bool   { return !x.noDiskFaults }
@@ -103,13 +98,17 @@ func (s *sim) clocksJump() bool { return s.plan.faults[clockJump] }
 func (x *storm) injectFaults(ctx context.Context) {
 	var active sync.WaitGroup
 	defer active.Wait()
+	deck := faults
+	if x.plan.has(churn) {
+		deck = slices.Concat(faults, slices.Repeat(segmentFaults, 3))
+	}
 	for {
 		select {
 		case <-time.After(x.randomDuration(12 * time.Second)):
 		case <-ctx.Done():
 			return
 		}
-		kinds := filter(faults, func(f fault) bool { return x.plan.faults[f.name] && (f.applies == nil || f.applies(x)) })
+		kinds := filter(deck, func(f fault) bool { return x.plan.faults[f.name] && (f.applies == nil || f.applies(x)) })
 		if len(kinds) == 0 {
 			continue
 		}

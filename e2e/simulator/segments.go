@@ -13,6 +13,15 @@ import (
 
 // This file watches what volumes do to their segment files, and aims faults at it.
 
+// segmentFaults are more frequent in runs with churn.
+var segmentFaults = []fault{
+	{"power cut while space is freed", failsWrites, (*storm).cutPowerWhileFreeing},
+	{"failed change of a segment", failsWrites, (*storm).failSegmentChange},
+	{"damaged segments", hasVictim, func(x *storm) func() { return x.damageVolume(".seg") }},
+	{"damaged index", hasVictim, func(x *storm) func() { return x.damageVolume("/INDEX") }},
+	{"lost index", hitsDisks, (*storm).loseIndex},
+}
+
 func isSegment(name string) bool { return strings.HasSuffix(name, ".seg") }
 
 // freesSpace reports whether op gives a segment, or a part of one, back to the file system.
