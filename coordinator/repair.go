@@ -24,7 +24,7 @@ func (c *Coordinator) newRepair() *repair.Queue {
 		Metadata: c.metadataAfterSearch(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
 	}
 	if cfg.Rate == 0 {
-		cfg.Rate, cfg.Idle = repair.RateDefault, c.clientsAreIdle
+		cfg.Rate, cfg.Clients = repair.RateDefault, &c.registry.Nodes
 	}
 	return repair.NewQueue(cfg)
 }

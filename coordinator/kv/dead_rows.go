@@ -51,7 +51,7 @@ type sweeper struct {
 	wasteful chan keyRange // unbuffered, so that a range is dropped while the sweeper is busy
 	burst    chan struct{} // has capacity 1
 
-	cancel context.CancelFunc // nil if the sweeper does not run
+	cancel *context.CancelFunc // nil if the sweeper does not run; a pointer keeps DB comparable
 	done   sync.WaitGroup
 }
 
@@ -59,13 +59,13 @@ func (d *DB) startSweeper() {
 	s := &d.sweeper
 	s.wasteful, s.burst = make(chan keyRange), make(chan struct{}, 1)
 	ctx, cancel := context.WithCancel(context.Background())
-	s.cancel = cancel
+	s.cancel = &cancel
 	s.done.Go(func() { d.sweep(ctx) })
 }
 
 func (s *sweeper) stop() {
 	if s.cancel != nil {
-		s.cancel()
+		(*s.cancel)()
 		s.done.Wait()
 	}
 }

@@ -14,18 +14,19 @@ type Iter struct {
 	it *pebble.Iterator
 	db *DB
 
-	lower, upper []byte
-	inBatch      bool // Close must not start a flush, which would delay the writer
-	backward     bool // the iterator was positioned by Last or SeekLT
+	bounds   *pebble.IterOptions
+	inBatch  bool // Close must not start a flush, which would delay the writer
+	backward bool // the iterator was positioned by Last or SeekLT
 }
 
 func newIter(db *DB, r pebble.Reader, lower, upper []byte) (*Iter, error) {
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	bounds := &pebble.IterOptions{LowerBound: lower, UpperBound: upper}
+	it, err := r.NewIter(bounds)
 	if err != nil {
 		return nil, errs.Wrap("kv.Iter", err)
 	}
 	_, inBatch := r.(*pebble.Batch)
-	return &Iter{it: it, db: db, lower: lower, upper: upper, inBatch: inBatch}, nil
+	return &Iter{it: it, db: db, bounds: bounds, inBatch: inBatch}, nil
 }
 
 // First moves to the first row. Like all positioning methods, it reports whether there is such a
@@ -88,8 +89,8 @@ func (i *Iter) reportDeadRows() {
 
 // covered returns the range from the bound at which the iteration began to its position.
 func (i *Iter) covered() keyRange {
-	r := keyRange{i.lower, i.upper}
-	if i.upper == nil {
+	r := keyRange{i.bounds.LowerBound, i.bounds.UpperBound}
+	if r.last == nil {
 		r.last = allKeys.last
 	}
 	switch {

@@ -43,8 +43,8 @@ type Config struct {
 	Clock    Clock
 	Log      *zap.Logger
 	Rate     int64 // in bytes per second; 0 or less means no limit
-	// Idle, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces Rate.
-	Idle func() bool
+	// Clients, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces Rate.
+	Clients interface{ Idle(now time.Time) bool }
 }
 
 // Queue works through the missing rows, and has each volume fetch the blobs that it lacks. Its
@@ -118,7 +118,7 @@ func NewQueue(cfg Config) *Queue {
 
 // rate returns the current limit in bytes per second.
 func (q *Queue) rate() int64 {
-	if q.cfg.Idle != nil && q.cfg.Idle() {
+	if q.cfg.Clients != nil && q.cfg.Clients.Idle(q.cfg.Clock.Now()) {
 		return upkeep.IdleRate
 	}
 	return q.cfg.Rate

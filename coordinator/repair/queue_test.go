@@ -303,6 +303,10 @@ func TestReport(t *testing.T) {
 	require.Error(t, err)
 }
 
+type idleClients struct{ atomic.Bool }
+
+func (c *idleClients) Idle(time.Time) bool { return c.Load() }
+
 func TestQueueSpeedsUpWhileClientsAreIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
@@ -310,8 +314,8 @@ func TestQueueSpeedsUpWhileClientsAreIdle(t *testing.T) {
 			id := c.put(i, 1<<10).Blob(2)
 			c.lose(id, c.members(id)[0], object.Missing, true)
 		}
-		var idle atomic.Bool
-		q := NewQueue(Config{Metadata: c, Volumes: c, Clock: realClock{}, Log: zap.NewNop(), Rate: 16 << 10, Idle: idle.Load})
+		var idle idleClients
+		q := NewQueue(Config{Metadata: c, Volumes: c, Clock: realClock{}, Log: zap.NewNop(), Rate: 16 << 10, Clients: &idle})
 		go q.Run(t.Context())
 		time.Sleep(10 * time.Second)
 		require.Greater(t, c.rows(), 700)
