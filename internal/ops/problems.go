@@ -52,7 +52,8 @@ var (
 	ProblemLeaderUnreachable = newProblem("leader-unreachable", Unavailable,
 		"The leader does not answer this node.", "Check the network between the two nodes.")
 	ProblemLeaderFull = newProblem("leader-full", Unavailable,
-		"The leader's disk is full, so writes are refused.", "Free space. If another voter has space, the remedy is `minikv raft transfer`.")
+		"The leader's disk is full, so writes are refused.",
+		"Free space, or lower `volume.reserve`. In a cluster in which another voter has space, the remedy is `minikv raft transfer`.")
 	ProblemCoordinatorUnreachable = newProblem("coordinator-unreachable", Degraded,
 		"A coordinator does not answer.", "Start its node.")
 	ProblemCoordinatorOutdated = newProblem("coordinator-outdated", Degraded,
@@ -116,7 +117,7 @@ var (
 	ProblemVolumeUnreachable = newProblem("volume-unreachable", Degraded,
 		"A volume does not answer.", "Start its node. If it is permanently lost, run `minikv node remove --force`. If no data depends on the volume, the remedy is `minikv node remove`.")
 	ProblemVolumeFull = newProblem("volume-full", Degraded,
-		"A volume accepts no new blobs, because its disk is full.", "Free space, delete objects, or add a node.")
+		"A volume accepts no new blobs, because its disk is full.", "Free space, lower `volume.reserve`, delete objects, or add a node.")
 	ProblemVolumeWritesFailing = newProblem("volume-writes-failing", Degraded,
 		"A volume's writes keep failing, for another reason than space.",
 		"Check its disk and file system for the error in the message. The volume retries, and the report ends when a write succeeds.")

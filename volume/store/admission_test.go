@@ -133,6 +133,26 @@ func TestDefaultBallastSufficesAtEverySize(t *testing.T) {
 	}
 }
 
+// TestDeletesFreeSpaceWithoutHolesOrFreeSpace checks I11 after another program has filled the disk.
+func TestDeletesFreeSpaceWithoutHolesOrFreeSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st, _, mem := openOnDisk(t, 2*gib, false)
+		const blobs = 90
+		for n := range blobs {
+			put(t, st, n, 1<<20)
+		}
+		synctest.Wait()
+		u, err := mem.GetDiskUsage("/")
+		must(t, err)
+		mem.SetCapacity(int64(u.UsedBytes))
+		for n := 0; n < blobs; n += 2 {
+			must(t, st.Delete(ctx, testID(n)))
+		}
+		time.Sleep(time.Minute)
+		put(t, st, blobs, 1<<20)
+	})
+}
+
 func TestEmptiedVolumeShrinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st, _, mem := openOnDisk(t, 100*gib, true)

@@ -115,6 +115,9 @@ func (l *log) makeRoom(group int64) (allocated bool, err error) {
 		return allocated, nil
 	}
 	step := min(max(a.Pos(), d.data/stepShare), d.room/stepShare, stepMax)
+	if l.st.noHoles.Load() { // btrfs does not free the unused end of an extent either
+		step = 0
+	}
 	ample := (needed + step + stepMin) / stepMin * stepMin
 	if a.Reserve(min(max(ample, needed), a.Capacity)) == nil || a.Reserve(needed) == nil {
 		return true, nil

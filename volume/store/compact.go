@@ -234,7 +234,7 @@ func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, 
 		_ = st.checkSpace() // the last measurement will do, and tidy reports the failure
 		s, tooLarge := st.pickForCompaction(deadMin, upTo, st.lastDisk().roomForCopies())
 		if s == nil && tooLarge {
-			return false, errs.E("store.Compact", errs.StorageFull, "the live data in the segments does not fit into half of the free space")
+			return false, errs.E("store.Compact", errs.StorageFull, "the live data in the segments does not fit into the free space")
 		}
 		if s == nil {
 			return false, nil
@@ -247,11 +247,11 @@ func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, 
 
 // roomForCopies returns the number of bytes that a compaction may use before it frees its segment.
 // That is normally half of the free space, because deletes and the metadata on the same disk need
-// the rest. If the reserve is so small that half of it may not hold a segment, compaction may use
-// all but 2 MiB.
+// the rest. Near the reserve, nothing else may be able to free space, so it may use all but 2 MiB,
+// and the ballast.
 func (d *diskState) roomForCopies() int64 {
-	if d.Reserve > 0 && d.Reserve < 4*smallDiskSegment {
-		return max(d.Free/2, min(d.Free-2*mib, smallDiskSegment))
+	if d.room < d.margin() {
+		return max(d.Free/2, d.Free+d.ballastFile-2*mib)
 	}
 	return d.Free / 2
 }

@@ -18,10 +18,11 @@ const ballastName = "ballast"
 // bytes.
 type diskState struct {
 	space.Shortfall
-	total   int64
-	data    int64 // the size of the live records
-	extent  int64 // the length of all segments, with their reserved space
-	segment int64 // the largest size of a new segment
+	total       int64
+	data        int64 // the size of the live records
+	extent      int64 // the length of all segments, with their reserved space
+	ballastFile int64 // the size of the ballast file
+	segment     int64 // the largest size of a new segment
 	// room is what prepares may still add. It includes the copies of a running compaction, which
 	// gives as much back.
 	room int64
@@ -73,14 +74,16 @@ const indexBytesPerEntry = 36 // with its share of the filter
 const usualBlob = 4 * mib
 
 // ballastFor returns the size that the ballast should have. A start after a crash copies the
-// records that may not have been synced. The caller must hold disk.mu.
+// records that may not have been synced, and deletes may free space only once a half dead segment
+// is compacted. The caller must hold disk.mu.
 func (st *Store) ballastFor(d *diskState) int64 {
 	unsynced := min(2*d.segment, d.extent)
 	if st.o.Fsync == Always {
 		unsynced = min(unsynced/groupShare, int64(st.o.smallGroup()+st.o.largeGroup()))
 	}
 	unsynced = max(unsynced, st.large.largestGroup.Load()-usualBlob)
-	return space.Ballast(st.o.Ballast, st.disk.ballast.Size(), unsynced+st.indexFileBytes()+d.data/1024)
+	copies := max(unsynced, min(d.segment, d.extent)/2)
+	return space.Ballast(st.o.Ballast, st.disk.ballast.Size(), copies+st.indexFileBytes()+d.data/1024)
 }
 
 type intoReserve struct{}
@@ -132,6 +135,7 @@ func (st *Store) measureDisk() (*diskState, error) {
 	d.Free = boundedSize(u.AvailBytes)
 	d.Reserve = st.reserveFor(d.total, d.data)
 	d.segment = st.segmentLimit(d)
+	d.ballastFile = st.disk.ballast.Size()
 	d.Ballast = max(0, st.ballastFor(d)-st.disk.ballast.Size())
 	if st.o.Space != nil {
 		d.Ballast += st.o.Space.MissingBallast()
