@@ -18,7 +18,7 @@
 //  1. A blob is deleted only on the leader's authority: by a Delete, or because the leader reports
 //     that its run does not exist or does not include it. That report must come from at or after
 //     the log entry that moved the horizon above the blob's epoch. The volume refuses prepares of
-//     such epochs before it deletes the blob.
+//     such epochs before it deletes the blob. Only DropInterrupted needs no horizon.
 //  2. The collector never deletes blobs of alive or dying runs. It marks uncommitted blobs of alive
 //     runs as committed.
 //  3. The collector does nothing without a response from the leader. An unavailable leader delays

@@ -127,8 +127,8 @@ func TestFirstStartOnFullDisk(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), n.AWS(), n.Bucket(t), "k", []byte("v")))
 }
 
-// TestOrphansAreCollected checks that the blobs of an interrupted upload are deleted once the
-// horizon has passed them, and that published objects remain, also across restarts (I6).
+// TestOrphansAreCollected checks that the blobs of an interrupted upload are deleted after the
+// restart, and that published objects remain, also across restarts (I6).
 func TestOrphansAreCollected(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Env: map[string]string{
@@ -155,8 +155,7 @@ func TestOrphansAreCollected(t *testing.T) {
 		}
 		return nil
 	})
-	// The killed server sends no abort, so only garbage collection at the horizon can delete the
-	// blobs.
+	// The killed server sends no abort, so only garbage collection can delete the blobs.
 	n.Kill()
 	cancel()
 	_ = pw.CloseWithError(io.ErrClosedPipe)

@@ -93,6 +93,8 @@ func (b *backend) openAlone(ctx context.Context) (err error) {
 	} else if want := replicasAfterRestore(stored, b.own(), b.cfg.Replication); want > 0 {
 		b.tasks.Go(func() { b.raiseReplication(stored.Pools[0].Replication, want) })
 	}
+	opened := b.own()
+	b.tasks.Go(func() { b.dropInterruptedWrites(opened) })
 	warnFsyncPolicy(b.nodeLog, b.cfg, l)
 	warnFixedSettings(b.nodeLog, b.cfg, l)
 	b.openOperations()

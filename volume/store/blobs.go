@@ -412,6 +412,15 @@ func (st *Store) TallyPrepared(after object.BlobID, limit int, below uint64, see
 	})
 }
 
+// ListRecovered is like ListPrepared, but returns the uncommitted blobs that Open found after a
+// crash, unless they have been copied since.
+func (st *Store) ListRecovered(after object.BlobID, limit int) ([]object.BlobInfo, error) {
+	if len(st.recovered) == 0 {
+		return nil, nil
+	}
+	return st.list("store.ListRecovered", st.scanPrepared, after, limit, func(e *index.Entry) bool { return e.Off() < st.recovered[e.Segment] })
+}
+
 // ListCommitted is like List, but returns only committed blobs whose epoch is less than below.
 func (st *Store) ListCommitted(after object.BlobID, limit int, below uint64) ([]object.BlobInfo, error) {
 	return st.list("store.ListCommitted", st.index.Scan, after, limit, func(e *index.Entry) bool { return e.State() == index.Committed && uint64(e.Epoch) < below })

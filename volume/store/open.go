@@ -79,6 +79,10 @@ func (st *Store) open() error {
 			st.large.close()
 			return err
 		}
+		st.recovered = map[uint32]int64{}
+		for number, s := range *st.segments.Load() {
+			st.recovered[number] = s.Synced()
+		}
 	}
 	st.janitor.start()
 	return nil

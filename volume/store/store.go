@@ -94,6 +94,10 @@ type Store struct {
 	// janitor.tidyMu.
 	pendingCheckpoint *pendingCheckpoint
 
+	// recovered holds the end of each segment after the recovery from a crash, and is nil after a
+	// clean start. It does not change after Open.
+	recovered map[uint32]int64
+
 	filterStale bool // Open found the filter file missing or unusable
 	// unavailableSegments holds the numbers of the segments that were missing or could not be opened,
 	// and that may be back at a later start. It does not change after Open.
