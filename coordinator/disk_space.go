@@ -172,15 +172,21 @@ func (c *Coordinator) ReclaimOnce() error {
 	return errs.Wrap("coordinator.Reclaim", c.node.Snapshot(c.ctx))
 }
 
-// reclaim calls ReclaimOnce periodically until ctx ends.
+// reclaim calls ReclaimOnce and shrinks the snapshots periodically, until ctx ends.
 func (c *Coordinator) reclaim(ctx context.Context) {
+	compared := int64(0) // the size of the metadata when the snapshots were last compared with it
 	for {
 		select {
 		case <-c.cfg.Clock.After(reclaimEvery):
 		case <-ctx.Done():
 			return
 		}
-		if err := c.ReclaimOnce(); err != nil && ctx.Err() == nil {
+		err := c.ReclaimOnce()
+		if size := c.space.metadata.Load(); err == nil && size != compared {
+			compared = size
+			err = c.node.ShrinkSnapshots(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
 			c.cfg.Log.Warn("a snapshot to reclaim disk space failed", zap.Error(err))
 		}
 	}

@@ -209,7 +209,7 @@ func (c *Coordinator) AwaitApplied(ctx context.Context, index uint64) error {
 }
 
 // eraseSpace is the free space that EraseFiles needs in addition to a copy of the database. It is
-// for a segment of the log, and for rows that are only in memory.
+// for a segment of the log, and for rows that are only in memory. A small disk has less of both.
 const eraseSpace = 128 << 20
 
 // EraseFiles replaces all files of this coordinator that may contain rows which were deleted up to
@@ -232,7 +232,7 @@ func (c *Coordinator) EraseFiles(ctx context.Context, index uint64) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	if need := c.node.StateBytes() + max(eraseSpace, c.space.minFree(total)); total > 0 && free < need {
+	if need := c.node.StateBytes() + max(min(eraseSpace, total/32), c.space.minFree(total)); total > 0 && free < need {
 		return errs.E(op, errs.StorageFull, "a new copy of the metadata needs %d MiB of free space, and there are %d MiB", need>>20, free>>20)
 	}
 	// Repair any damage first. Reading a damaged table would end the process, and a repair may need
