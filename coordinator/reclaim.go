@@ -201,12 +201,12 @@ func (c *Coordinator) isFreeing(bytes uint64) bool {
 	if rooms == nil || !rooms.anyBelow(1) { // then no volume shares this coordinator's full disk
 		return false
 	}
-	reclaiming := rooms.tightest.reclaiming
+	garbage := rooms.tightest.freeable
 	freeing := c.Outlook().FreeingBytes
 	if c.cfg.VolumeRoom != nil {
-		reclaiming = c.cfg.VolumeRoom().ReclaimingBytes
+		garbage = c.cfg.VolumeRoom().FreeableBytes
 	}
-	return freeing+uint64(reclaiming) >= bytes
+	return freeing+uint64(garbage) >= bytes
 }
 
 // surveyRooms measures the room of all volumes, and publishes the result.

@@ -16,6 +16,7 @@ type volumeRoom struct {
 	size                      int64 // of its disk
 	writable                  int64 // before it refuses writes
 	room, waiting, reclaiming int64
+	freeable                  int64
 	prepares                  uint64
 }
 
@@ -25,7 +26,7 @@ func newVolumeRoom(number uint32, size, writable int64, r *coordpb.VolumeRoom) v
 	}
 	return volumeRoom{
 		number: number, size: size, writable: writable,
-		room: r.Bytes, waiting: r.WaitingBytes, reclaiming: r.ReclaimingBytes, prepares: r.Prepares,
+		room: r.Bytes, waiting: r.WaitingBytes, reclaiming: r.ReclaimingBytes, freeable: r.FreeableBytes, prepares: r.Prepares,
 	}
 }
 

@@ -334,3 +334,11 @@ func (g *Guard) GetDiskUsage(name string) (vfs.DiskUsage, error) {
 }
 
 func (g *Guard) Unwrap() vfs.FS { return g.FS }
+
+// SettleUsage implements the optional interface of vfs.SettleUsage.
+func (g *Guard) SettleUsage(dir string) {
+	_, _ = guarded(g, func() (struct{}, error) { // If the disk has failed, the next call reports that.
+		vfs.SettleUsage(g.FS, dir)
+		return struct{}{}, nil
+	})
+}

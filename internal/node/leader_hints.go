@@ -127,7 +127,7 @@ func (n *Node) reclaimNotice() string {
 	h := s.held()
 	notice := " The setting volume.reserve keeps some space free; see minikv status."
 	if lacking := h.GetLackingBytes(); lacking > 0 {
-		notice = " A disk needs " + ops.BytesText(lacking) + " more free space, or a lower volume.reserve."
+		notice = " A disk needs " + ops.BytesText(lacking) + " more free space to accept any write, or a lower volume.reserve."
 	}
 	text := ops.ComesBack(h.GetDeletedBytes(), time.UnixMilli(h.GetDeletedDueMs()))
 	if text == "" {

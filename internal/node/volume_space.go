@@ -59,6 +59,7 @@ func (b *backend) allowsHoles() bool { return b.Known().GetCluster().GetLevel() 
 // roomOf returns a volume's room for the leader.
 func roomOf(st store.Stats) *coordpb.VolumeRoom {
 	return &coordpb.VolumeRoom{
-		Bytes: st.Room, WaitingBytes: st.Waiting, ReclaimingBytes: st.Reclaiming, LackingBytes: st.Lacking, Prepares: uint64(st.Prepares),
+		Bytes: st.Room, WaitingBytes: st.Waiting, ReclaimingBytes: st.Reclaiming,
+		FreeableBytes: st.Freeable, LackingBytes: st.Lacking, Prepares: uint64(st.Prepares),
 	}
 }

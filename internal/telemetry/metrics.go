@@ -500,8 +500,8 @@ var (
 var (
 	compactionMetrics = newGroup("Compaction",
 		"Exported by volumes. Compaction rewrites segments that are at least half dead, at 64 "+
-			"MiB/s. On a full disk it starts at one tenth dead, if the copies fit into half of the "+
-			"free space.")
+			"MiB/s. Holes do not count as dead. On a nearly full disk it starts earlier, and "+
+			"has no rate limit.")
 
 	VolumeCompactionRunning = compactionMetrics.add(Gauge, "minikv_volume_compaction_running",
 		"1 while a segment is being compacted.", "volume")

@@ -50,8 +50,7 @@ func (f linuxFile) Fallocate(length int64) error {
 // Punch calls fallocate(2) with FALLOC_FL_PUNCH_HOLE. It refuses on btrfs, which shows the hole but
 // keeps the whole extent allocated while any other part of it is in use.
 func (f linuxFile) Punch(off, length int64) error {
-	var fs unix.Statfs_t
-	if err := unix.Fstatfs(int(f.Fd()), &fs); err == nil && uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC {
+	if onBtrfs(f.File) {
 		return unix.EOPNOTSUPP
 	}
 	err := retry(func() error {
@@ -61,6 +60,27 @@ func (f linuxFile) Punch(off, length int64) error {
 		return unix.EOPNOTSUPP
 	}
 	return err
+}
+
+func onBtrfs(f *os.File) bool {
+	var fs unix.Statfs_t
+	return unix.Fstatfs(int(f.Fd()), &fs) == nil && uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC
+}
+
+// These are the ioctl(2) requests BTRFS_IOC_START_SYNC and BTRFS_IOC_WAIT_SYNC.
+const btrfsStartCommit, btrfsAwaitCommit = 0x80089418, 0x40089416
+
+// SettleUsage commits the transaction of btrfs, which otherwise updates its usage only every 30 s.
+// Unlike syncfs(2), that does not write the dirty pages of other programs.
+func (osFS) SettleUsage(dir string) {
+	d, err := os.Open(dir)
+	if err != nil {
+		return
+	}
+	defer d.Close()
+	if onBtrfs(d) && unix.IoctlSetInt(int(d.Fd()), btrfsStartCommit, 0) == nil {
+		_ = unix.IoctlSetInt(int(d.Fd()), btrfsAwaitCommit, 0) // the usage is then only late
+	}
 }
 
 // vectorMax is the maximum number of buffers in one system call (IOV_MAX).

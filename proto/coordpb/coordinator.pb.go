@@ -1280,6 +1280,7 @@ type VolumeRoom struct {
 	ReclaimingBytes int64                  `protobuf:"varint,3,opt,name=reclaiming_bytes,json=reclaimingBytes,proto3" json:"reclaiming_bytes,omitempty"` // garbage that the volume is about to free
 	LackingBytes    int64                  `protobuf:"varint,4,opt,name=lacking_bytes,json=lackingBytes,proto3" json:"lacking_bytes,omitempty"`          // what a full volume lacks to accept writes again
 	Prepares        uint64                 `protobuf:"varint,5,opt,name=prepares,proto3" json:"prepares,omitempty"`                                      // the number of blobs that it has stored since its start
+	FreeableBytes   int64                  `protobuf:"varint,6,opt,name=freeable_bytes,json=freeableBytes,proto3" json:"freeable_bytes,omitempty"`       // like reclaiming_bytes, with the garbage that is slow to free
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1345,6 +1346,13 @@ func (x *VolumeRoom) GetLackingBytes() int64 {
 func (x *VolumeRoom) GetPrepares() uint64 {
 	if x != nil {
 		return x.Prepares
+	}
+	return 0
+}
+
+func (x *VolumeRoom) GetFreeableBytes() int64 {
+	if x != nil {
+		return x.FreeableBytes
 	}
 	return 0
 }
@@ -3234,14 +3242,15 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x04room\x18\x90\x03 \x01(\v2!.minikv.coordinator.v1.VolumeRoomR\x04roomB\t\n" +
 	"\a_weightB\n" +
 	"\n" +
-	"\b_reserve\"\xb3\x01\n" +
+	"\b_reserve\"\xda\x01\n" +
 	"\n" +
 	"VolumeRoom\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12#\n" +
 	"\rwaiting_bytes\x18\x02 \x01(\x03R\fwaitingBytes\x12)\n" +
 	"\x10reclaiming_bytes\x18\x03 \x01(\x03R\x0freclaimingBytes\x12#\n" +
 	"\rlacking_bytes\x18\x04 \x01(\x03R\flackingBytes\x12\x1a\n" +
-	"\bprepares\x18\x05 \x01(\x04R\bprepares\"a\n" +
+	"\bprepares\x18\x05 \x01(\x04R\bprepares\x12%\n" +
+	"\x0efreeable_bytes\x18\x06 \x01(\x03R\rfreeableBytes\"a\n" +
 	"\fSpaceOutlook\x12#\n" +
 	"\rfreeing_bytes\x18\x01 \x01(\x04R\ffreeingBytes\x12\x16\n" +
 	"\x06uneven\x18\x02 \x03(\rR\x06uneven\x12\x14\n" +

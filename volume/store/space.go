@@ -46,6 +46,8 @@ type diskMonitor struct {
 	mu      pace.Mutex // serializes measurements, and guards the following fields
 	ballast *vfs.Ballast
 	refused int64 // the size of a refused prepare, until it would fit
+	// settled is the number of bytes that were written and freed at the last vfs.SettleUsage.
+	settled int64
 }
 
 // lastDisk returns the latest measurement of the disk.
@@ -99,6 +101,7 @@ func (st *Store) checkSpace() error {
 	m := &st.disk
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	st.settleUsage()
 	d, err := st.measureDisk()
 	if err != nil {
 		return err
@@ -118,6 +121,16 @@ func (st *Store) checkSpace() error {
 		return nil
 	}
 	return errs.WrapKind("store.Tidy", errs.Unavailable, ballastErr)
+}
+
+// settleUsage has the file system update its usage, if a large part of the room may be unaccounted
+// for. The caller must hold disk.mu.
+func (st *Store) settleUsage() {
+	moved := st.counters.bytes.Load() + st.counters.returned.Load()
+	if d := st.lastDisk(); moved-st.disk.settled > max(d.room/2, d.segment/4) {
+		st.disk.settled = moved
+		vfs.SettleUsage(st.o.FS, st.dir)
+	}
 }
 
 // measureDisk returns the state of the disk. The caller must hold disk.mu.

@@ -39,6 +39,8 @@ type Stats struct {
 	// Reclaiming estimates the garbage in bytes that the volume can free about as fast as it is
 	// written.
 	Reclaiming int64
+	// Freeable estimates the bytes that the volume frees at any cost when it lacks space.
+	Freeable int64
 	// WriteError is the last error of a log whose writes keep failing for another reason than space.
 	WriteError string
 }
@@ -69,6 +71,9 @@ func (st *Store) Stats() Stats {
 		Returned: c.returned.Load(), Scrub: st.ScrubStats(), Compaction: st.CompactStats(),
 		Punched: c.punched.Load(), Reclaiming: st.reclaimable(cheapDeadRatio), WriteError: st.writeError(),
 		Room: d.room - d.margin() - max(st.admission.waiting.Load(), d.Write), Waiting: st.admission.waiting.Load(),
+	}
+	if d.low() {
+		s.Freeable = st.reclaimable(noSpaceDeadRatio) + st.compaction.copiesInFlight()
 	}
 	if s.Full {
 		s.Lacking = max(d.Lacking(), 1)
