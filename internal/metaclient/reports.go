@@ -111,12 +111,14 @@ func (r *Reports) run(ctx context.Context) {
 			return
 		}
 		r.mu.Lock()
-		batch := r.waiting
-		r.waiting = nil
+		batch := slices.Clone(r.waiting) // they stay queued, so that Flush does not miss them
 		r.mu.Unlock()
 		if len(batch) > 0 {
 			r.send(ctx, batch)
 		}
+		r.mu.Lock()
+		r.waiting = slices.Delete(r.waiting, 0, len(batch))
+		r.mu.Unlock()
 	}
 }
 
