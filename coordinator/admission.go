@@ -109,6 +109,7 @@ var (
 func (c *Coordinator) proposeIfRoom(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	class := admissionOf(cmd)
 	if class == admitted {
+		c.awaitShrink(ctx, cmd)
 		return c.proposeAllowed(ctx, cmd)
 	}
 	short, lacking := c.space.state()

@@ -48,6 +48,10 @@ type Coordinator struct {
 	handover    handover
 	scrubber    scrubber
 
+	trimmedMetadata atomic.Int64 // bytes of history rows that were dropped since the last shrink
+	shrinking       atomic.Bool  // shrink is running
+	shrinkStalled   atomic.Bool  // deletes do not wait for it until it succeeds again
+
 	restoreStarted chan struct{} // has capacity 1; wakes the duty that runs restore jobs
 
 	lastLayout atomic.Pointer[metapb.Answer] // see layout

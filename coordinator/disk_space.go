@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -80,19 +79,24 @@ func (s *spaceMonitor) check() {
 	s.checkLocked()
 }
 
-// metadataShare sets the default reserve and ballast: each has 1/metadataShare of the size of the
-// metadata, for the new tables of a compaction.
+// metadataShare is the part of a large database, as a divisor, that one compaction may rewrite.
 const metadataShare = 4
 
+// workspace returns what the default reserve has for the new tables of compactions. One of them can
+// rewrite all of a small database, which deletes enlarge first, while snapshots keep old tables.
+func workspace(metadata int64) int64 {
+	return max(2*min(metadata, smallMetadataMax), metadata/metadataShare)
+}
+
 // measureMetadata updates the size of the metadata, on which the reserve and the ballast depend.
-func (c *Coordinator) measureMetadata() { c.space.metadata.Store(int64(c.node.StateBytes())) }
+func (c *Coordinator) measureMetadata() { c.space.metadata.Store(max(int64(c.node.StateBytes()), 1)) }
 
 // minFree returns the free space below which writes are refused, on a disk of total bytes.
 func (s *spaceMonitor) minFree(total uint64) uint64 {
 	if s.cfg.MinFree != nil {
 		return s.cfg.MinFree(total)
 	}
-	return uint64(space.Reserve(int64(total), s.metadata.Load()/metadataShare))
+	return uint64(space.Reserve(int64(total), workspace(s.metadata.Load())))
 }
 
 // ballastSize returns the size that the ballast should have. The caller must hold s.mu.
@@ -105,12 +109,24 @@ func (s *spaceMonitor) ballastSize() int64 {
 	return size
 }
 
-// room returns the free bytes above the reserve at the last check.
+// room returns the free bytes above the reserve.
 func (s *spaceMonitor) room() int64 {
+	s.state() // checks the disk if that is due
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return -s.last.Lacking()
 }
+
+// free returns the free bytes at the last check.
+func (s *spaceMonitor) free() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last.Free
+}
+
+// Reserve returns the free space in bytes below which the coordinator refuses writes, on a disk of
+// total bytes.
+func (c *Coordinator) Reserve(total uint64) uint64 { return c.space.minFree(total) }
 
 // MissingBallast returns the bytes that the coordinator's ballast will take once they are free.
 func (c *Coordinator) MissingBallast() int64 { return c.space.missingBallast.Load() }
@@ -118,6 +134,7 @@ func (c *Coordinator) MissingBallast() int64 { return c.space.missingBallast.Loa
 // checkLocked compares the free space with the reserve, and resizes or deletes the ballast. The
 // ballast is recreated before writes resume, so they need room for it on top of the reserve.
 func (s *spaceMonitor) checkLocked() {
+	atStart := s.checked.IsZero()
 	s.checked = s.cfg.Clock.Now()
 	free, total, err := s.cfg.Space()
 	if err != nil {
@@ -140,8 +157,19 @@ func (s *spaceMonitor) checkLocked() {
 		s.cfg.Log.Error("the coordinator's disk is almost full; writes are refused", zap.Stringer("cause", s.last))
 	}
 	s.short = true
-	if s.ballast.Release() == nil {
-		s.missingBallast.Store(s.ballastSize())
+	s.releaseBallast(size, atStart)
+	s.missingBallast.Store(max(0, s.ballastSize()-s.ballast.Size()))
+}
+
+// releaseBallast frees most of a ballast of the given size. It keeps a part for the next start,
+// because the running process may use up all that it gets.
+func (s *spaceMonitor) releaseBallast(size int64, atStart bool) {
+	kept := size / 3 &^ (vfs.DirectAlign - 1)
+	switch {
+	case atStart:
+		_ = s.ballast.Release() // the start reports a disk that is unusable
+	case s.ballast.Size() > kept, s.last.Free > size:
+		_ = s.ballast.Resize(kept) // what cannot be created again stays free
 	}
 }
 
@@ -170,24 +198,4 @@ func (c *Coordinator) ReclaimOnce() error {
 		return nil
 	}
 	return errs.Wrap("coordinator.Reclaim", c.node.Snapshot(c.ctx))
-}
-
-// reclaim calls ReclaimOnce and shrinks the snapshots periodically, until ctx ends.
-func (c *Coordinator) reclaim(ctx context.Context) {
-	compared := int64(0) // the size of the metadata when the snapshots were last compared with it
-	for {
-		select {
-		case <-c.cfg.Clock.After(reclaimEvery):
-		case <-ctx.Done():
-			return
-		}
-		err := c.ReclaimOnce()
-		if size := c.space.metadata.Load(); err == nil && size != compared {
-			compared = size
-			err = c.node.ShrinkSnapshots(ctx)
-		}
-		if err != nil && ctx.Err() == nil {
-			c.cfg.Log.Warn("a snapshot to reclaim disk space failed", zap.Error(err))
-		}
-	}
 }

@@ -135,7 +135,17 @@ func (t *trimmer) dropForWrites(ctx context.Context, writes meta.Writes, waiting
 	if t.keptTotals() == (meta.Space{}) {
 		return nil
 	}
-	debts := meta.Writes{t.load.largest: {Volumes: waiting}}
+	forWaiting := meta.Space{Volumes: waiting}
+	// If only inline objects are left, their rows go, one compaction at a time.
+	onlyRows := t.keptTotals().Volumes <= t.c.reclaiming.untrimmable.Load()
+	if onlyRows && t.c.sharesTightDisk() {
+		if t.c.shrinkingBytes() > 0 {
+			return nil
+		}
+		forWaiting.Metadata = min(waiting, most.Volumes)
+		most.Metadata = max(most.Metadata, forWaiting.Metadata)
+	}
+	debts := meta.Writes{t.load.largest: forWaiting}
 	for by, s := range writes {
 		debts.Add(by, meta.Space{Volumes: catchUpFactor * s.Volumes, Metadata: catchUpFactor * s.Metadata})
 		if most.Volumes > 0 {
@@ -152,11 +162,13 @@ func (t *trimmer) dropForWrites(ctx context.Context, writes meta.Writes, waiting
 
 // noteTrimmed records whether the remaining history can be dropped. Snapshots may hold it.
 func (t *trimmer) noteTrimmed(wanted, freed meta.Space) {
-	switch {
-	case freed.Volumes > 0:
+	switch kept := t.keptTotals(); {
+	case freed != meta.Space{}:
 		t.c.reclaiming.untrimmable.Store(0)
+	case wanted.Metadata > 0:
+		t.c.reclaiming.untrimmable.Store(kept.Volumes + kept.Metadata)
 	case wanted.Volumes > 0:
-		t.c.reclaiming.untrimmable.Store(t.keptTotals().Volumes)
+		t.c.reclaiming.untrimmable.Store(kept.Volumes)
 	}
 }
 
@@ -172,9 +184,14 @@ func (c *Coordinator) pendingDeletes() uint64 {
 
 // Outlook returns what this leader will do about volumes that lack space.
 func (c *Coordinator) Outlook() *coordpb.SpaceOutlook {
-	kept := c.Counts().GetKeptBytes() // read before the queue, into which these bytes move
+	counts := c.Counts() // read before the queue, into which these bytes move
+	kept := counts.GetKeptBytes() + counts.GetKeptMetadataBytes()
+	history := kept - min(kept, c.reclaiming.untrimmable.Load())
+	if !c.sharesTightDisk() {
+		history = min(history, counts.GetKeptBytes())
+	}
 	o := &coordpb.SpaceOutlook{
-		FreeingBytes: kept - min(kept, c.reclaiming.untrimmable.Load()) + c.pendingDeletes(),
+		FreeingBytes: history + c.pendingDeletes() + c.shrinkingBytes(),
 		Hurry:        c.reclaiming.hurry.Load(),
 	}
 	if rooms := c.reclaiming.rooms.Load(); rooms != nil {
@@ -195,8 +212,11 @@ func (c *Coordinator) outlookFor(r *coordpb.JoinRequest, full []uint32) *coordpb
 	return c.Outlook()
 }
 
-// isFreeing reports whether the volumes are about to free the given number of bytes.
+// isFreeing reports whether the given number of bytes may be about to be freed.
 func (c *Coordinator) isFreeing(bytes uint64) bool {
+	if c.shrinkingBytes() >= bytes {
+		return true
+	}
 	rooms := c.reclaiming.rooms.Load()
 	if rooms == nil || !rooms.anyBelow(1) { // then no volume shares this coordinator's full disk
 		return false

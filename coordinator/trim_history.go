@@ -54,7 +54,8 @@ type trimmer struct {
 	pendingWrites meta.Writes   // writes that enforceLimit has not handled yet
 	limitAt       time.Duration // earliest time of the next enforceLimit
 
-	load writeLoad
+	load     writeLoad
+	measured uint64 // the log index at which the size of the metadata was last measured
 
 	fullAt   time.Duration // earliest time of the next trim for a full disk
 	fullFree int64         // the room for writes at the last check of the full disk
@@ -75,7 +76,8 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 	c, cluster := t.c, t.c.node.Cluster()
 	t.pause = trimEvery
 	writes := c.node.TakeWrites()
-	if len(writes) > 0 {
+	if applied := c.node.Applied(); applied != t.measured {
+		t.measured = applied
 		c.measureMetadata()
 	}
 	l, err := c.layout(ctx)
@@ -200,6 +202,7 @@ func (t *trimmer) buckets(ctx context.Context, nowMs int64) (*metapb.HistoryAnsw
 
 func (t *trimmer) trim(ctx context.Context, op *metapb.TrimHistory) (*metapb.TrimResult, error) {
 	r, err := upkeep.Propose(ctx, t.c, "coordinator.Trim", &metapb.Command{Op: &metapb.Command_TrimHistory{TrimHistory: op}})
+	t.c.trimmedMetadata.Add(int64(r.GetTrimmed().GetMetadataBytes()))
 	return r.GetTrimmed(), err
 }
 
@@ -279,13 +282,18 @@ func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Spa
 // space and there is no garbage to free instead.
 func (t *trimmer) makeRoom(ctx context.Context, rooms *roomSurvey, size meta.Space) error {
 	c := t.c
-	if v := rooms.tightest; rooms.store < 0 && v.room < 0 {
+	crowding := c.crowdingHistory()
+	if v := rooms.tightest; rooms.store < 0 && v.room < 0 && crowding == 0 {
 		garbage := float64(v.reclaiming) + float64(c.pendingDeletes())/v.scale(size)
 		if garbage >= float64(-v.room) {
 			return nil
 		}
 	}
-	drop := t.forFullDisk(size, rooms.store, c.metadataLacksRoom(ctx))
+	metadataFull := c.metadataLacksRoom(ctx) || (rooms.store < 0 && c.sharesTightDisk())
+	drop := t.forFullDisk(size, rooms.store, metadataFull)
+	if metadataFull {
+		drop.Metadata = max(drop.Metadata, crowding)
+	}
 	if drop == (meta.Space{}) {
 		return nil
 	}

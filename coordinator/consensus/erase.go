@@ -37,14 +37,14 @@ func (n *Node) Search(ctx context.Context, f func(*meta.Machine) error) error {
 	return f(n.state.machine)
 }
 
-// StateBytes returns the size of the database's files.
+// StateBytes returns the size of the database's tables.
 func (n *Node) StateBytes() uint64 {
 	n.state.mu.RLock()
 	defer n.state.mu.RUnlock()
 	if n.state.db == nil {
 		return 0
 	}
-	return n.state.db.Metrics().DiskBytes
+	return n.state.db.Metrics().TableBytes
 }
 
 // Erase replaces every file that may hold a row that was deleted before the call. It copies the

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -16,25 +17,61 @@ const shrinkBytesMin = 4 << 20
 // database. Their hard links keep the tables of deleted rows, and a store that is idle after many
 // deletes takes no snapshot by itself.
 func (n *Node) ShrinkSnapshots(ctx context.Context) error {
-	const op = "consensus.ShrinkSnapshots"
+	all, err := n.snaps.List()
+	oversized := func(m *raft.SnapshotMeta) bool { return uint64(m.Size) > 2*n.StateBytes()+shrinkBytesMin }
+	if err == nil && slices.ContainsFunc(all, oversized) {
+		err = n.replaceAllSnapshots(ctx)
+	}
+	return errs.Wrap("consensus.ShrinkSnapshots", err)
+}
+
+// Shrink compacts the whole database, and replaces the snapshots that keep its old tables. It does
+// the latter even if the compaction fails, because that may free the space for the next attempt.
+func (n *Node) Shrink(ctx context.Context) error {
+	compactErr := n.state.compact(ctx)
+	return errs.Wrap("consensus.Shrink", errors.Join(compactErr, n.replaceAllSnapshots(ctx)))
+}
+
+func (s *state) compact(ctx context.Context) error {
+	s.mu.RLock()
+	db := s.db
+	s.mu.RUnlock()
+	if db == nil {
+		return nil
+	}
+	return db.CompactAll(ctx)
+}
+
+// UncompactedBytes returns kv.DB.UncompactedBytes, or 0 while a snapshot is being restored.
+func (n *Node) UncompactedBytes() int64 {
+	if !n.state.mu.TryRLock() {
+		return 0
+	}
+	defer n.state.mu.RUnlock()
+	if n.state.db == nil {
+		return 0
+	}
+	return n.state.db.UncompactedBytes()
+}
+
+func (n *Node) replaceAllSnapshots(ctx context.Context) error {
 	n.repairMu.Lock()
 	defer n.repairMu.Unlock()
-	oversized := func(m *raft.SnapshotMeta) bool { return uint64(m.Size) > 2*n.StateBytes()+shrinkBytesMin }
 	for range snapshotsRetain {
-		all, err := n.snaps.List()
-		if err != nil || !slices.ContainsFunc(all, oversized) {
-			return errs.Wrap(op, err)
+		ids, err := n.snaps.ids()
+		if err != nil || len(ids) == 0 {
+			return err
 		}
 		// The new snapshot displaces the oldest, so the one that stays must be intact.
-		_, verified, err := n.snaps.Open(all[0].ID)
+		_, verified, err := n.snaps.Open(ids[0])
 		if err != nil {
-			return errs.Wrap(op, err)
+			return err
 		}
 		if err := verified.Close(); err != nil {
-			return errs.Wrap(op, err)
+			return err
 		}
 		if err := n.replaceSnapshot(ctx); err != nil {
-			return errs.Wrap(op, err)
+			return err
 		}
 	}
 	return nil

@@ -108,5 +108,9 @@ func (b *backoff) Create(name string, c pebblevfs.DiskWriteCategory) (vfs.File, 
 			}
 		}
 	}
-	return b.FS.Create(name, c)
+	f, err := b.FS.Create(name, c)
+	if err != nil || c != compactionCategory {
+		return f, err
+	}
+	return withHeadroom(b.FS, name, f), nil
 }

@@ -126,6 +126,7 @@ func (b *Batch) Count() uint32 { return b.b.Count() }
 func (b *Batch) Commit() error {
 	err := b.closeIter()
 	if err == nil {
+		b.db.sweeper.written.Add(int64(b.b.Len()))
 		b.db.noteWrites(int64(b.b.Count()), b.deleted)
 		err = b.b.Commit(pebble.NoSync)
 	}

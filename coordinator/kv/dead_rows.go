@@ -45,11 +45,13 @@ var allKeys = keyRange{[]byte{}, []byte{0xff, 0xff}}
 
 // sweeper is the state of the goroutine that removes dead rows.
 type sweeper struct {
-	skipped  atomic.Int64  // rows that wasteful iterations have skipped since the last compaction
-	deleted  atomic.Int64  // rows deleted since the last compaction of all keys
-	lastCost atomic.Int64  // duration of the last compaction, in units of skipTime
-	wasteful chan keyRange // unbuffered, so that a range is dropped while the sweeper is busy
-	burst    chan struct{} // has capacity 1
+	skipped  atomic.Int64      // rows that wasteful iterations have skipped since the last compaction
+	deleted  atomic.Int64      // rows deleted since the last compaction of all keys
+	lastCost atomic.Int64      // duration of the last compaction, in units of skipTime
+	wasteful chan keyRange     // unbuffered, so that a range is dropped while the sweeper is busy
+	burst    chan struct{}     // has capacity 1
+	requests chan chan<- error // the calls of CompactAll
+	written  atomic.Int64      // see UncompactedBytes
 
 	cancel *context.CancelFunc // nil if the sweeper does not run; a pointer keeps DB comparable
 	done   sync.WaitGroup
@@ -58,6 +60,8 @@ type sweeper struct {
 func (d *DB) startSweeper() {
 	s := &d.sweeper
 	s.wasteful, s.burst = make(chan keyRange), make(chan struct{}, 1)
+	s.requests = make(chan chan<- error)
+	s.written.Store(int64(d.Metrics().TableBytes)) // how much of it is dead is unknown
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = &cancel
 	s.done.Go(func() { d.sweep(ctx) })
@@ -110,6 +114,13 @@ func (d *DB) sweep(ctx context.Context) {
 		select {
 		case r := <-s.wasteful:
 			d.sweepRange(ctx, r)
+		case result := <-s.requests:
+			written := s.written.Load()
+			err := d.compact(ctx, allKeys)
+			if err == nil {
+				s.written.Add(-written)
+			}
+			result <- err
 		case <-burst:
 			commits = d.commits.Load()
 			burst, pause = nil, time.After(writePause)
@@ -154,14 +165,36 @@ func (d *DB) sweepAfterBurst(ctx context.Context) {
 
 // compact flushes and compacts a range. It first waits for a running flush, because a second one
 // could block all writes.
-func (d *DB) compact(ctx context.Context, r keyRange) {
+func (d *DB) compact(ctx context.Context, r keyRange) error {
 	for d.flushMayStall(d.p.Metrics()) {
-		if pace.Sleep(ctx, writePause) != nil {
-			return
+		if err := pace.Sleep(ctx, writePause); err != nil {
+			return err
 		}
 	}
 	began := time.Now()
-	_ = d.p.Compact(ctx, r.first, r.last, false) // a failure is reported to Options.OnBackgroundError
+	err := d.p.Compact(ctx, r.first, r.last, false) // a failure is also reported to Options.OnBackgroundError
 	d.sweeper.lastCost.Store(int64(time.Since(began) / skipTime))
 	d.sweeper.skipped.Store(0)
+	return err
 }
+
+// CompactAll removes all dead rows from the tables. It may be called concurrently with Close.
+func (d *DB) CompactAll(ctx context.Context) error {
+	result := make(chan error, 1)
+	select {
+	case d.sweeper.requests <- result:
+	case <-d.backoff.closed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// UncompactedBytes returns the size of what was written since the last successful CompactAll.
+func (d *DB) UncompactedBytes() int64 { return d.sweeper.written.Load() }

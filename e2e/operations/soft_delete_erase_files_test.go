@@ -196,7 +196,6 @@ func startSingleProcess(t *testing.T, opts harness.Options) *harness.Node {
 	if harness.Tiers() {
 		t.Skip("looks into the data directory of a single process")
 	}
-	opts.Args = append(opts.Args)
 	return harness.Start(t, opts)
 }
 

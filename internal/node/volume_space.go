@@ -30,6 +30,13 @@ func (s surroundings) MissingBallast() int64 {
 	return 0
 }
 
+func (s surroundings) Reserve(total int64) int64 {
+	if c := s.b.openedCoord.Load(); c != nil {
+		return int64(c.Reserve(uint64(total)))
+	}
+	return 0
+}
+
 // outlook returns what the leader will do about volumes that lack space. It may wait briefly for
 // the leader.
 func (b *backend) outlook() *coordpb.SpaceOutlook {

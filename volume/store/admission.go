@@ -20,6 +20,8 @@ type Surroundings interface {
 	// MissingBallast returns the bytes that a coordinator on the same disk needs for its ballast. It
 	// must not block.
 	MissingBallast() int64
+	// Reserve returns the reserve of that coordinator on a disk of total bytes. It must not block.
+	Reserve(total int64) int64
 }
 
 const (

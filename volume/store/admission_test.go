@@ -25,6 +25,8 @@ func (s *fakeSurroundings) Freeing() int64        { return s.freeing.Load() }
 func (s *fakeSurroundings) RoomElsewhere() bool   { return s.elsewhere.Load() }
 func (s *fakeSurroundings) MissingBallast() int64 { return 0 }
 
+func (s *fakeSurroundings) Reserve(int64) int64 { return 0 }
+
 // openOnDisk opens a store with the default sizes on a disk in memory.
 func openOnDisk(t *testing.T, size int64, holes bool) (*Store, *fakeSurroundings, *vfs.Mem) {
 	mem, leader := vfs.NewMem(), new(fakeSurroundings)

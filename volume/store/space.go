@@ -64,7 +64,11 @@ func (st *Store) reserveFor(total, data int64) int64 {
 	if st.o.Reserve != 0 {
 		return max(st.o.Reserve, 0)
 	}
-	return space.Reserve(total, data/100+2*st.indexFileBytes())
+	own := space.Reserve(total, data/100+2*st.indexFileBytes())
+	if st.o.Space == nil {
+		return own
+	}
+	return max(own, st.o.Space.Reserve(total))
 }
 
 // indexFileBytes estimates the size of the next index file.
