@@ -30,6 +30,7 @@ type spaceMonitor struct {
 	cfg            *Config
 	metadata       atomic.Int64 // the size of the metadata in bytes, or 0 if it is unknown
 	missingBallast atomic.Int64
+	lastRoom       atomic.Int64
 
 	mu            sync.Mutex // guards the following fields
 	checked       time.Time
@@ -52,7 +53,7 @@ func (s *spaceMonitor) state() (short bool, lacking uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ageMax := spaceEvery
-	if -s.last.Lacking() < littleRoom {
+	if s.lastRoom.Load() < littleRoom {
 		ageMax = spaceEveryNearReserve
 	}
 	if s.cfg.Clock.Now().Sub(s.checked).Abs() >= ageMax {
@@ -112,10 +113,11 @@ func (s *spaceMonitor) ballastSize() int64 {
 // room returns the free bytes above the reserve.
 func (s *spaceMonitor) room() int64 {
 	s.state() // checks the disk if that is due
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return -s.last.Lacking()
+	return s.lastRoom.Load()
 }
+
+// Room returns the free bytes above the coordinator's reserve, as of the last second.
+func (c *Coordinator) Room() int64 { return c.space.lastRoom.Load() }
 
 // free returns the free bytes at the last check.
 func (s *spaceMonitor) free() int64 {
@@ -143,6 +145,7 @@ func (s *spaceMonitor) checkLocked() {
 	}
 	size := s.ballastSize()
 	s.last = space.Shortfall{Free: int64(free), Reserve: int64(s.minFree(total)), Ballast: max(0, size-s.ballast.Size())}
+	s.lastRoom.Store(-s.last.Lacking())
 	if s.last.Lacking() <= 0 && s.resizeBallast(size) {
 		if s.short {
 			s.cfg.Log.Info("the coordinator's disk has free space again", zap.Uint64("free", free))

@@ -196,18 +196,50 @@ func (c *Coordinator) Outlook() *coordpb.SpaceOutlook {
 	}
 	if rooms := c.reclaiming.rooms.Load(); rooms != nil {
 		o.Uneven = rooms.uneven
+		o.LargestObject = c.largestObject(rooms, kept)
 	}
 	return o
 }
 
+// largestPut is the size of the largest body of one S3 request.
+const largestPut = 5 << 30
+
+// largestObject returns SpaceOutlook.LargestObject. kept is the size of the history.
+func (c *Coordinator) largestObject(rooms *roomSurvey, kept uint64) *int64 {
+	if rooms.capacity >= largestPut {
+		return nil
+	}
+	queued, err := c.node.QueuedAfter(0, pendingRowsMax/10)
+	if err != nil || queued.More {
+		return nil
+	}
+	// Smaller metadata also frees its snapshots, and a part of the reserve and the ballast. Deleted
+	// replicas can free room for three times as many bytes in stripes.
+	const metadataFactor, replicaFactor = 6, 3
+	deleted := int64(kept + queued.Deleted)
+	if len(rooms.volumes) > 1 {
+		deleted *= replicaFactor
+	}
+	return new(rooms.capacity + deleted + metadataFactor*c.space.metadata.Load())
+}
+
+// OutlookIfLow returns the Outlook while space is low, and otherwise nil.
+func (c *Coordinator) OutlookIfLow() *coordpb.SpaceOutlook {
+	rooms := c.reclaiming.rooms.Load()
+	if rooms == nil || (rooms.capacity >= largestPut && !c.reclaiming.hurry.Load()) {
+		return nil
+	}
+	return c.Outlook()
+}
+
 // outlookFor returns the Outlook for a heartbeat, or nil if the node has no use for it.
 func (c *Coordinator) outlookFor(r *coordpb.JoinRequest, full []uint32) *coordpb.SpaceOutlook {
-	needed := c.reclaiming.hurry.Load() || len(full) > 0
+	needed := len(full) > 0
 	for _, v := range r.Volumes {
 		needed = needed || v.Room.GetBytes() < 0
 	}
 	if !needed {
-		return nil
+		return c.OutlookIfLow()
 	}
 	return c.Outlook()
 }
@@ -236,6 +268,7 @@ func (c *Coordinator) surveyRooms(ctx context.Context, l *metapb.Layout, size me
 		return nil, err
 	}
 	rooms := newRoomSurvey(store, c.volumeRooms(l, store, int64(size.Metadata)))
+	rooms.capacity = capacityOf(l, rooms.volumes)
 	c.reclaiming.rooms.Store(rooms)
 	return rooms, nil
 }

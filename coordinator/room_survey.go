@@ -6,6 +6,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/register"
+	"minikv/internal/layout"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -16,17 +17,17 @@ type volumeRoom struct {
 	size                      int64 // of its disk
 	writable                  int64 // before it refuses writes
 	room, waiting, reclaiming int64
-	freeable                  int64
+	freeable, unused          int64
 	prepares                  uint64
 }
 
 func newVolumeRoom(number uint32, size, writable int64, r *coordpb.VolumeRoom) volumeRoom {
 	if r == nil { // a volume of an older release makes no write wait
-		r = &coordpb.VolumeRoom{Bytes: writable}
+		r = &coordpb.VolumeRoom{Bytes: writable, UnusedBytes: size}
 	}
 	return volumeRoom{
 		number: number, size: size, writable: writable,
-		room: r.Bytes, waiting: r.WaitingBytes, reclaiming: r.ReclaimingBytes, freeable: r.FreeableBytes, prepares: r.Prepares,
+		room: r.Bytes, waiting: r.WaitingBytes, reclaiming: r.ReclaimingBytes, freeable: r.FreeableBytes, unused: r.UnusedBytes, prepares: r.Prepares,
 	}
 }
 
@@ -64,6 +65,8 @@ type roomSurvey struct {
 	uneven   []uint32
 	tightest volumeRoom // the volume with the least room that is not uneven
 	prepares uint64     // changes when any volume stores a blob
+	// capacity is the most bytes of objects that the volumes can take if they free all their garbage.
+	capacity int64
 }
 
 func newRoomSurvey(store int64, volumes []volumeRoom) *roomSurvey {
@@ -87,4 +90,26 @@ func newRoomSurvey(store int64, volumes []volumeRoom) *roomSurvey {
 // anyBelow reports whether a volume has less than the given multiple of its garbageRoom.
 func (s *roomSurvey) anyBelow(multiple int64) bool {
 	return slices.ContainsFunc(s.volumes, func(v volumeRoom) bool { return v.room < multiple*garbageRoom(v.size) })
+}
+
+// capacityOf returns roomSurvey.capacity. It is unlimited unless all volumes have reported.
+func capacityOf(l *metapb.Layout, volumes []volumeRoom) int64 {
+	for _, row := range l.Volumes {
+		reported := slices.ContainsFunc(volumes, func(v volumeRoom) bool { return v.number == row.Number || v.number == 0 })
+		if row.State < meta.VolumeOut && !reported {
+			return roomUnlimited
+		}
+	}
+	overhead := math.Inf(1)
+	for _, s := range l.Shards {
+		overhead = min(overhead, float64(len(s.Members)/2+1)) // a write needs only a quorum
+	}
+	for _, p := range layout.Coded(l) {
+		overhead = min(overhead, layout.Overhead(p))
+	}
+	var raw float64
+	for _, v := range volumes {
+		raw += float64(max(0, v.writable+v.unused))
+	}
+	return int64(min(raw/overhead, roomUnlimited))
 }

@@ -68,7 +68,7 @@ func (c *Coordinator) trimDuty() upkeep.Duty {
 	c.node.TakeWrites() // discard the writes that the previous leader has handled
 	c.reclaiming.collected.Store(0)
 	c.reclaiming.untrimmable.Store(0)
-	t := &trimmer{c: c, pause: trimEvery, pendingWrites: meta.Writes{}}
+	t := &trimmer{c: c, pause: time.Millisecond, pendingWrites: meta.Writes{}}
 	return upkeep.Duty{Name: "trim soft-deleted objects", Next: func(time.Time) time.Duration { return t.pause }, Step: t.step}
 }
 

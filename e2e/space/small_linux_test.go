@@ -101,3 +101,18 @@ func TestTinyVolumeFullOfMetadata(t *testing.T) {
 	large := n.AWS(harness.Retries) // a 503 is retried, but not a 507
 	require.NoError(t, harness.PutKey(t.Context(), large, bucket, "large", make([]byte, 50*mib)), "the history gives way")
 }
+
+func TestObjectThatCannotFitCostsNoHistory(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Data: smallDisk(t, "100m")})
+	c := fill(t, n, mib, []int{mib})
+	require.Zero(t, n.CLI(t, "rm", "s3://"+c.bucket+"/0").Code)
+	_, err := c.client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &c.bucket, Key: new("large"), Body: harness.Repeat(noise, 200*mib)},
+		func(o *s3.Options) {
+			o.HTTPClient = &http.Client{Transport: &http.Transport{ExpectContinueTimeout: time.Minute}}
+		})
+	harness.RequireStatus(t, err, http.StatusInsufficientStorage, "InsufficientStorage")
+	require.Regexp(t, `lacks space for at least 1[23]\d MiB.*volume\.reserve`, err.Error())
+	require.Zero(t, n.CLI(t, "undelete", "--yes", "s3://"+c.bucket+"/0").Code)
+	c.check()
+}

@@ -33,6 +33,11 @@ func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMa
 		limit = min(limit, body.SizeMax)
 	}
 	code, compress := o.storage(body.to, key != nil)
+	if !compress && body.Size <= int64(limit) {
+		if err := o.checkFit(ctx, body.Size); err != nil {
+			return nil, err
+		}
+	}
 	w, err := o.store.Write(ctx, r, payload.WriteOptions{
 		Size: body.Size, SizeMax: limit, Digests: digest.Options{MD5: true, Checksums: set},
 		InlineMax: inlineMax, Key: key, Code: code, Compress: compress, Account: body.Account, Interrupt: body.Interrupt,

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"minikv/gateway/payload"
@@ -70,6 +71,7 @@ type Objects struct {
 	buckets    bucketCache
 	documents  documentCache
 	day        lifecycle.Day
+	space      atomic.Pointer[Space] // see UseSpace
 	readers    readers
 	inline     inlinePolicy
 	staging    staging

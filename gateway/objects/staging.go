@@ -53,7 +53,7 @@ func (o *Objects) inlineLimits() (keep, most int) {
 		return keep, keep
 	}
 	keep = max(keep, min(s.InlineMax, object.InlineMax))
-	if s.backlogged() {
+	if s.backlogged() || !o.stagingFits() {
 		return keep, keep
 	}
 	return keep, max(keep, min(s.Max, object.InlineMax))

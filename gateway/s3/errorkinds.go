@@ -5,6 +5,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/space"
 )
 
 // kindCodes maps error kinds to S3 error codes. Kinds that are not listed become InternalError.
@@ -82,6 +83,9 @@ func ErrorOf(err error) *Error {
 	message := ""
 	if why := object.RefusalOf(err); clientKinds[kind] || why.Lock || why.Unfinished {
 		message = errs.Message(err)
+	}
+	if large, ok := errors.AsType[space.TooLarge](err); ok {
+		message = "The upload was refused, because " + large.Error() + "."
 	}
 	return NewError(code, message)
 }

@@ -86,6 +86,7 @@ func (f *leaderHints) openReads() *coordpb.OpenReads {
 // attach connects the gateway of this process to the backend, once the gateway's parts exist.
 func (b *backend) attach(g *gateway.Gateway) {
 	b.hints.objects.Store(g.Objects)
+	g.Objects.UseSpace(gatewaySpace{b})
 	b.gateway.Store(g)
 	b.operations.Add(g.Operations()...)
 }

@@ -49,6 +49,10 @@ func Ballast(setting, current, workspace int64) int64 {
 // which a gateway considers a volume hung.
 const WaitMax = 7 * time.Second
 
+// NoticeTime is how long the leader may take to learn of a change on a volume, and to tell other
+// nodes: two heartbeats and one of its own checks.
+const NoticeTime = 3 * time.Second
+
 // Shortfall explains a refusal for lack of space.
 type Shortfall struct {
 	Free    int64
@@ -67,6 +71,13 @@ func (s Shortfall) String() string {
 		text += fmt.Sprintf(", and ballast.size needs %s", mibText(s.Ballast))
 	}
 	return text
+}
+
+// TooLarge is the cause of the refusal of an object that cannot fit.
+type TooLarge struct{ Lacking int64 }
+
+func (e TooLarge) Error() string {
+	return "the store lacks space for at least " + mibText(e.Lacking) + " of this object"
 }
 
 // mibText rounds up, so that freeing the stated amount is enough.

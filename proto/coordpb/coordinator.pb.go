@@ -1281,6 +1281,7 @@ type VolumeRoom struct {
 	LackingBytes    int64                  `protobuf:"varint,4,opt,name=lacking_bytes,json=lackingBytes,proto3" json:"lacking_bytes,omitempty"`          // what a full volume lacks to accept writes again
 	Prepares        uint64                 `protobuf:"varint,5,opt,name=prepares,proto3" json:"prepares,omitempty"`                                      // the number of blobs that it has stored since its start
 	FreeableBytes   int64                  `protobuf:"varint,6,opt,name=freeable_bytes,json=freeableBytes,proto3" json:"freeable_bytes,omitempty"`       // like reclaiming_bytes, with the garbage that is slow to free
+	UnusedBytes     int64                  `protobuf:"varint,7,opt,name=unused_bytes,json=unusedBytes,proto3" json:"unused_bytes,omitempty"`             // all space in its segments that is not the data of a live blob
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1357,13 +1358,22 @@ func (x *VolumeRoom) GetFreeableBytes() int64 {
 	return 0
 }
 
+func (x *VolumeRoom) GetUnusedBytes() int64 {
+	if x != nil {
+		return x.UnusedBytes
+	}
+	return 0
+}
+
 // SpaceOutlook tells a node what the leader will do about volumes that lack space.
 type SpaceOutlook struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	FreeingBytes uint64                 `protobuf:"varint,1,opt,name=freeing_bytes,json=freeingBytes,proto3" json:"freeing_bytes,omitempty"` // the bytes of objects that the leader can delete for waiting writes
 	// The volumes that are much fuller than the store as a whole. Writes do not wait for them.
-	Uneven        []uint32 `protobuf:"varint,2,rep,packed,name=uneven,proto3" json:"uneven,omitempty"`
-	Hurry         bool     `protobuf:"varint,3,opt,name=hurry,proto3" json:"hurry,omitempty"` // the leader is freeing space, and needs frequent heartbeats for that
+	Uneven []uint32 `protobuf:"varint,2,rep,packed,name=uneven,proto3" json:"uneven,omitempty"`
+	Hurry  bool     `protobuf:"varint,3,opt,name=hurry,proto3" json:"hurry,omitempty"` // the leader is freeing space, and needs frequent heartbeats for that
+	// No larger object fits, whatever is freed. It is unset if it is unknown, or above 5 GiB.
+	LargestObject *int64 `protobuf:"varint,4,opt,name=largest_object,json=largestObject,proto3,oneof" json:"largest_object,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1417,6 +1427,13 @@ func (x *SpaceOutlook) GetHurry() bool {
 		return x.Hurry
 	}
 	return false
+}
+
+func (x *SpaceOutlook) GetLargestObject() int64 {
+	if x != nil && x.LargestObject != nil {
+		return *x.LargestObject
+	}
+	return 0
 }
 
 // OpenReads describes the deleted data that the reads of a gateway may need.
@@ -3242,7 +3259,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x04room\x18\x90\x03 \x01(\v2!.minikv.coordinator.v1.VolumeRoomR\x04roomB\t\n" +
 	"\a_weightB\n" +
 	"\n" +
-	"\b_reserve\"\xda\x01\n" +
+	"\b_reserve\"\xfd\x01\n" +
 	"\n" +
 	"VolumeRoom\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12#\n" +
@@ -3250,11 +3267,14 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x10reclaiming_bytes\x18\x03 \x01(\x03R\x0freclaimingBytes\x12#\n" +
 	"\rlacking_bytes\x18\x04 \x01(\x03R\flackingBytes\x12\x1a\n" +
 	"\bprepares\x18\x05 \x01(\x04R\bprepares\x12%\n" +
-	"\x0efreeable_bytes\x18\x06 \x01(\x03R\rfreeableBytes\"a\n" +
+	"\x0efreeable_bytes\x18\x06 \x01(\x03R\rfreeableBytes\x12!\n" +
+	"\funused_bytes\x18\a \x01(\x03R\vunusedBytes\"\xa0\x01\n" +
 	"\fSpaceOutlook\x12#\n" +
 	"\rfreeing_bytes\x18\x01 \x01(\x04R\ffreeingBytes\x12\x16\n" +
 	"\x06uneven\x18\x02 \x03(\rR\x06uneven\x12\x14\n" +
-	"\x05hurry\x18\x03 \x01(\bR\x05hurry\"7\n" +
+	"\x05hurry\x18\x03 \x01(\bR\x05hurry\x12*\n" +
+	"\x0elargest_object\x18\x04 \x01(\x03H\x00R\rlargestObject\x88\x01\x01B\x11\n" +
+	"\x0f_largest_object\"7\n" +
 	"\tOpenReads\x12\x16\n" +
 	"\x06unread\x18\x01 \x01(\x04R\x06unread\x12\x12\n" +
 	"\x04data\x18\x02 \x03(\fR\x04data\"\xc8\x02\n" +
@@ -3544,6 +3564,7 @@ func file_coordinator_proto_init() {
 		return
 	}
 	file_coordinator_proto_msgTypes[15].OneofWrappers = []any{}
+	file_coordinator_proto_msgTypes[17].OneofWrappers = []any{}
 	file_coordinator_proto_msgTypes[38].OneofWrappers = []any{
 		(*AdminReply_Event)(nil),
 		(*AdminReply_Chunk)(nil),

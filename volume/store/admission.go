@@ -26,9 +26,8 @@ type Surroundings interface {
 
 const (
 	admissionPoll = 5 * time.Millisecond
-	// noticeTime is how long the leader may take to notice that a volume lacks space, and to say what
-	// it will free: two heartbeats and one of its own checks.
-	noticeTime = 3 * time.Second
+	// abortTime is how long the aborts of a refused upload may take to arrive and to free its space.
+	abortTime = 500 * time.Millisecond
 )
 
 // admission makes prepares wait, in the order of their arrival, while space is about to be freed.
@@ -37,10 +36,11 @@ type admission struct {
 	waiting atomic.Int64 // bytes of the waiting prepares
 
 	// turn is held by the first waiting prepare, and guards the following fields.
-	turn     pace.Mutex
-	returned int64     // counters.returned when it was last seen
-	freedAt  time.Time // when returned last changed, or the shortage began
-	shortAt  time.Time // when a prepare last had to leave the fast path
+	turn      pace.Mutex
+	returned  int64     // counters.returned when it was last seen
+	freedAt   time.Time // when returned last changed, or the shortage began
+	refusedAt time.Time // when a prepare last made the volume full
+	shortAt   time.Time // when a prepare last had to leave the fast path
 }
 
 // awaitRoom waits until n bytes fit on the disk. It returns errs.SlowDown if freeing them takes too
@@ -109,21 +109,25 @@ func (st *Store) tryAdmission(n int64, late bool) (done bool, err error) {
 		return false, errs.E("store.Prepare", errs.SlowDown, "the disk of this volume is almost full, and space is still being freed")
 	}
 	leaderMayNotKnow := !full && recent && !elsewhere && !late
-	if expected || leaderMayNotKnow {
+	abortsMayCome := full && !elsewhere && time.Since(st.admission.refusedAt) < abortTime
+	if expected || leaderMayNotKnow || abortsMayCome {
 		return false, nil
+	}
+	if !full {
+		st.admission.refusedAt = time.Now()
 	}
 	st.markFull(n)
 	return true, nil
 }
 
-// freedRecently reports whether space was freed, or the shortage began, within noticeTime.
+// freedRecently reports whether space was freed, or the shortage began, within space.NoticeTime.
 func (a *admission) freedRecently(returned int64) bool {
 	now := time.Now()
-	if returned != a.returned || now.Sub(a.shortAt) > noticeTime {
+	if returned != a.returned || now.Sub(a.shortAt) > space.NoticeTime {
 		a.returned, a.freedAt = returned, now
 	}
 	a.shortAt = now
-	return now.Sub(a.freedAt) < noticeTime
+	return now.Sub(a.freedAt) < space.NoticeTime
 }
 
 // markFull makes the volume refuse all prepares until one of n bytes would fit.

@@ -46,6 +46,7 @@ func TestPrepareWaitsOnlyForSpaceThatIsComing(t *testing.T) {
 			_, err := st.Prepare(ctx, testID(n), object.Epochs{}, [][]byte{testData(n, 1<<20)})
 			return time.Since(began), err
 		}
+		time.Sleep(abortTime)
 		took, err := try()
 		wantKind(t, err, errs.StorageFull)
 		require.ErrorContains(t, err, "volume.reserve")
@@ -73,6 +74,8 @@ func TestShortfallIsExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 5 * mib
 		st, _, mem := openOnDisk(t, size, true)
+		synctest.Wait() // the scrub writes its file
+		must(t, st.Tidy(ctx))
 		lacking := st.Stats().Lacking
 		for _, more := range []int64{lacking - 4096, lacking} {
 			mem.SetCapacity(size + more)

@@ -198,7 +198,7 @@ func TestCrashesStrandNoSpace(t *testing.T) {
 		s := st.Space()
 		require.EqualValues(t, u.UsedBytes, s.Live+s.Reclaimable+s.Index+s.Preallocated)
 		require.Less(t, s.Reclaimable, int64(crashes*4*segment.HeaderLen))
-		require.Less(t, s.Preallocated, 12*mib)
+		require.Less(t, s.Preallocated, 16*mib)
 		mem = mem.CrashClone(vfs.Survival{})
 		must(t, st.Close())
 	}

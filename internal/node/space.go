@@ -1,10 +1,16 @@
 package node
 
 import (
+	"context"
+	"math"
 	"slices"
 	"sync/atomic"
+	"time"
 
+	"minikv/gateway/objects"
 	"minikv/internal/object"
+	"minikv/internal/pace"
+	"minikv/internal/space"
 	"minikv/proto/coordpb"
 	"minikv/volume/store"
 )
@@ -37,6 +43,37 @@ func (s surroundings) Reserve(total int64) int64 {
 	return 0
 }
 
+// gatewaySpace does the same for the gateway of this node.
+type gatewaySpace struct{ b *backend }
+
+var _ objects.Space = gatewaySpace{}
+
+// Lacking asks the leader repeatedly, because space that has just been freed may not be reported
+// yet.
+func (s gatewaySpace) Lacking(ctx context.Context, size int64) int64 {
+	const poll = 250 * time.Millisecond
+	deadline := time.Now().Add(space.NoticeTime)
+	outlook := s.b.hints.outlook.Load()
+	if s.b.oneDisk() {
+		outlook = s.b.coord.OutlookIfLow()
+	}
+	for outlook != nil && outlook.LargestObject != nil && size > *outlook.LargestObject {
+		if time.Now().After(deadline) || pace.Sleep(ctx, poll) != nil {
+			return size - *outlook.LargestObject
+		}
+		outlook = s.b.outlook()
+	}
+	return 0
+}
+
+// MetadataRoom takes this node's coordinator as an example of all.
+func (s gatewaySpace) MetadataRoom() int64 {
+	if c := s.b.openedCoord.Load(); c != nil {
+		return c.Room()
+	}
+	return math.MaxInt64
+}
+
 // outlook returns what the leader will do about volumes that lack space. It may wait briefly for
 // the leader.
 func (b *backend) outlook() *coordpb.SpaceOutlook {
@@ -67,6 +104,6 @@ func (b *backend) allowsHoles() bool { return b.Known().GetCluster().GetLevel() 
 func roomOf(st store.Stats) *coordpb.VolumeRoom {
 	return &coordpb.VolumeRoom{
 		Bytes: st.Room, WaitingBytes: st.Waiting, ReclaimingBytes: st.Reclaiming,
-		FreeableBytes: st.Freeable, LackingBytes: st.Lacking, Prepares: uint64(st.Prepares),
+		UnusedBytes: st.SegmentBytes - st.Bytes, FreeableBytes: st.Freeable, LackingBytes: st.Lacking, Prepares: uint64(st.Prepares),
 	}
 }
