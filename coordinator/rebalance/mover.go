@@ -118,8 +118,9 @@ type Mover struct {
 	receipts    []receipt
 	fresh       map[uint32]bool // volumes that had no shards when the current rebalancing began
 	// The following fields hold the results of the last step.
-	replaced     []uint32 // see Config.Replaced
-	claimed      []uint32 // see Claimed; the slice is replaced, never modified
+	replaced     []uint32      // see Config.Replaced
+	claimed      []uint32      // see Claimed; the slice is replaced, never modified
+	claimedAt    time.Duration // when claimed was last replaced
 	rows         []*metapb.VolumeRow
 	missing      missingByShard
 	notes        []string

@@ -166,6 +166,10 @@ func (m *Mover) Claimed() []uint32 {
 	return m.claimed
 }
 
+// claimLinger is how long claims outlast the moves that can run. The last moves onto a tight disk
+// may be blocked only until it next reports its space.
+const claimLinger = 5 * time.Second
+
 // claims returns the volumes that will have little free space left after the moves that restore
 // redundancy. The margin grows with the incoming data, because the unused ends of segments do too.
 // A volume in before, the previous result, stays claimed while it would end up over 90 % full.
@@ -257,7 +261,10 @@ func (m *Mover) recordPlan(due *plan, r *metapb.RebalanceRow) {
 	p := &m.progress
 	p.setPlan(due)
 	p.started = r.GetStartedMs()
-	m.claimed = due.claims(m.claimed)
+	now, claims := m.cfg.Clock.Elapsed(), due.claims(m.claimed)
+	if len(claims) > 0 || due.blocked == 0 || now > m.claimedAt+claimLinger {
+		m.claimed, m.claimedAt = claims, now
+	}
 	if r.GetPaused() {
 		m.claimed = nil
 	}

@@ -97,7 +97,8 @@ func TestAFullDiskIsReplaced(t *testing.T) {
 			require.Equal(t, http.StatusInsufficientStorage, status, err)
 		}
 	}
-	for usage := (unix.Statfs_t{Bavail: 1}); usage.Bavail*100 > usage.Blocks*5; put() {
+	// The reserve is 4 % of this disk, and a few objects arrive before the rebuild has claimed it.
+	for usage := (unix.Statfs_t{Bavail: 1}); usage.Bavail*100 > usage.Blocks*7; put() {
 		require.NoError(t, unix.Statfs(paths[3], &usage))
 	}
 	swap := func(size string) {
