@@ -53,6 +53,7 @@ type reclaimState struct {
 
 // writeLoad describes the recent writes of clients.
 type writeLoad struct {
+	started   bool
 	at        time.Duration
 	prepares  uint64
 	busyUntil time.Duration
@@ -63,8 +64,10 @@ type writeLoad struct {
 
 // update adds the writes of one step. Older ones fade within a few seconds.
 func (w *writeLoad) update(now time.Duration, rooms *roomSurvey, writes meta.Writes) {
-	prepared := w.at > 0 && rooms.prepares != w.prepares
-	if prepared || len(writes) > 0 || rooms.tightest.waiting > 0 {
+	if !w.started { // a monotonic clock may begin at any value
+		*w = writeLoad{started: true, at: now, prepares: rooms.prepares, busyUntil: now}
+	}
+	if rooms.prepares != w.prepares || len(writes) > 0 || rooms.tightest.waiting > 0 {
 		w.busyUntil = now + busyPeriod
 	}
 	fade := math.Exp(-(now - w.at).Seconds())

@@ -95,7 +95,7 @@ func (c *Coordinator) awaitShrink(ctx context.Context, cmd *metapb.Command) {
 func (c *Coordinator) reclaim(ctx context.Context) {
 	compared := int64(0) // the size of the metadata when the snapshots were last compared with it
 	next := c.cfg.Clock.Elapsed() + reclaimEvery
-	var retryAt time.Duration
+	retryAt := c.cfg.Clock.Elapsed()
 	for {
 		select {
 		case <-c.cfg.Clock.After(spaceEvery):
