@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"minikv/coordinator"
 	"minikv/coordinator/rebalance"
@@ -14,7 +15,8 @@ import (
 func (b *backend) baseCoordinatorConfig() coordinator.Config {
 	cfg := b.cfg
 	cc := coordinator.Config{
-		FS: b.opt.files(), Dir: b.dir.Coordinator(), Log: b.nodeLog.Named("coordinator"), Fatal: b.fatal, Clock: nodeClock{opt: b.opt}, Fsync: cfg.Fsync,
+		FS: b.opt.files(), Dir: b.dir.Coordinator(), Log: b.nodeLog.Named("coordinator"), Fatal: b.fatal, Fsync: cfg.Fsync,
+		Clock:         nodeClock{opt: b.opt, started: time.Now()},
 		Pool:          coordinator.Pool{Shards: uint32(cfg.Shards), BlobSize: uint32(cfg.BlobSize)},
 		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: disabledIfZero(cfg.QueueDelay),
 		BallastBytes: cfg.Ballast, SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),

@@ -10,7 +10,6 @@ import (
 
 	"minikv/coordinator"
 	"minikv/coordinator/member"
-	"minikv/coordinator/upkeep"
 	"minikv/gateway"
 	"minikv/internal/config"
 	"minikv/internal/node/backups"
@@ -120,11 +119,15 @@ func (o *Options) files() vfs.FS {
 
 // nodeClock is the clock of the node's coordinator.
 type nodeClock struct {
-	upkeep.RealClock
-	opt *Options
+	opt     *Options
+	started time.Time
 }
 
 func (c nodeClock) Now() time.Time { return c.opt.Now() }
+
+// Elapsed counts from the coordinator's start. The start of the process lies in the future of
+// simulated time, and deadlines that were never set would not have passed.
+func (c nodeClock) Elapsed() time.Duration { return time.Since(c.started) }
 
 // After aligns the periodic tasks of the coordinator with the other ones of the process.
 func (nodeClock) After(d time.Duration) <-chan time.Time { return time.After(pace.Align(d)) }
