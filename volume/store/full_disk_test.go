@@ -184,7 +184,7 @@ func TestBackgroundWorkPausesAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 		o := tinyOptions(fs)
-		o.Tidy = time.Second
+		o.Tidy, o.CompactDead = time.Second, -1
 		st, err := Open("/v", o)
 		must(t, err)
 		defer st.Close()
@@ -196,12 +196,13 @@ func TestBackgroundWorkPausesAfterAFailure(t *testing.T) {
 		put(t, st, 2, 7000)
 		must(t, st.Delete(ctx, testID(1)))
 		must(t, st.Delete(ctx, testID(2)))
+		synctest.Wait() // the deletes have woken the janitor
 		const attemptsMax = 100
 		var attempts atomic.Int64
 		fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
 			switch {
 			case !contains(op.Path, ".seg"):
-			case op.Kind == vfs.OpPreallocate && attempts.Add(1) <= attemptsMax:
+			case op.Kind == vfs.OpPreallocate && op.Off == 0 && attempts.Add(1) <= attemptsMax: // a new segment
 				return vfs.Fault{Err: syscall.ENOSPC}
 			case op.Kind == vfs.OpSync && attempts.Load() == 0:
 				return vfs.Fault{Err: syscall.EIO}
