@@ -32,7 +32,7 @@ func startUpgraded(t *testing.T) *harness.Node {
 }
 
 func startFourDisks(t *testing.T) *harness.Node {
-	o := harness.Options{Data: smallDisk(t, diskSize)}
+	o := harness.Options{Data: filepath.Dir(smallDisk(t, diskSize))} // these directories must exist
 	for range 3 {
 		o.Args = append(o.Args, "--data", filepath.Dir(smallDisk(t, diskSize)))
 	}
