@@ -3,7 +3,8 @@
 //
 // An Identity is a node's name and Roles, and a CA issues certificates for identities. Begin with
 // identity.go, and then read CA.Issue in issue.go. Reloader serves a certificate whose files may
-// change, and Expiry describes when a certificate must be renewed.
+// change, and Expiry describes when a certificate must be renewed. pool.go loads the CA
+// certificates for every kind of connection.
 //
 // Invariants:
 //

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/saved"
 )
 
 // expiryWarning is how long before a certificate expires that warnings begin. For a short-lived
@@ -48,7 +47,7 @@ func NodeExpiries(dir, node string) ([]Expiry, error) {
 	if err != nil {
 		return all, errs.WrapKind("certs.NodeExpiries", errs.Invalid, err)
 	}
-	if ca := findSigner(saved.Text(b), leaf); ca != nil {
+	if ca := findSigner([]byte(CleanPEM(string(b))), leaf); ca != nil {
 		all = append(all, expiry(name, ca))
 	}
 	return all, nil

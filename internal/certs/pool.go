@@ -2,12 +2,56 @@ package certs
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"minikv/internal/saved"
+	"strings"
 )
+
+// Trust says whether a pool has the system's CAs too.
+type Trust bool
+
+// The values of Trust.
+const (
+	WithSystem    Trust = true
+	WithoutSystem Trust = false
+)
+
+func (t Trust) newPool() *x509.CertPool {
+	if t == WithSystem {
+		if pool, err := x509.SystemCertPool(); err == nil {
+			return pool
+		}
+	}
+	return x509.NewCertPool()
+}
+
+// ErrNoCertificate is the error of ParsePool and LoadPool for a text without a usable certificate.
+var ErrNoCertificate = errors.New("no certificate in PEM format")
+
+// ParsePool returns a pool with the CA certificates of a PEM text, in any form that CleanPEM
+// accepts. It skips other blocks, and certificates that it cannot parse.
+func ParsePool(text string, trust Trust) (*x509.CertPool, error) {
+	pool := trust.newPool()
+	if !addTo(pool, text) {
+		return nil, ErrNoCertificate
+	}
+	return pool, nil
+}
+
+// LoadPool is like ParsePool, for a file.
+func LoadPool(file string, trust Trust) (*x509.CertPool, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	pool, err := ParsePool(string(text), trust)
+	if err != nil {
+		return nil, fmt.Errorf("%s has %w", file, err)
+	}
+	return pool, nil
+}
 
 // SystemPoolWith returns the system's CAs together with those in a PEM file, or in the files of a
 // directory. For an empty path it returns nil, which crypto/tls takes for the system's CAs.
@@ -15,24 +59,37 @@ func SystemPoolWith(path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
-	pool, _ := x509.SystemCertPool()
-	if pool == nil {
-		pool = x509.NewCertPool()
-	}
 	if entries, err := os.ReadDir(path); err == nil {
+		pool := WithSystem.newPool()
 		for _, e := range entries {
 			// Entries that are unreadable or contain no certificate are ignored.
-			pem, _ := os.ReadFile(filepath.Join(path, e.Name()))
-			pool.AppendCertsFromPEM(pem)
+			text, _ := os.ReadFile(filepath.Join(path, e.Name()))
+			addTo(pool, string(text))
 		}
 		return pool, nil
 	}
-	pem, err := os.ReadFile(path)
+	pool, err := LoadPool(path, WithSystem)
 	if err != nil {
 		return nil, fmt.Errorf("cannot load the CA certificates: %w", err)
 	}
-	if !pool.AppendCertsFromPEM(saved.Text(pem)) {
-		return nil, fmt.Errorf("cannot load the CA certificates: %s has no certificate in PEM format", path)
-	}
 	return pool, nil
 }
+
+func addTo(pool *x509.CertPool, text string) bool {
+	return pool.AppendCertsFromPEM([]byte(CleanPEM(text)))
+}
+
+var (
+	// encodingMarks removes zero bytes and byte order marks. JSON turns a mark of UTF-16 into U+FFFD.
+	encodingMarks = strings.NewReplacer("\x00", "", "\ufeff", "", "\xff", "", "\xfe", "", "\ufffd", "")
+	// lineEnds keeps CRLF, replaces a lone CR, and separates files that lacked their last line end.
+	lineEnds = strings.NewReplacer("\r\n", "\r\n", "\r", "\n", "----------BEGIN ", "-----\n-----BEGIN ")
+)
+
+// CleanPEM converts PEM text as editors and shells save it to the form that package pem reads. Text
+// that is stored or sent to another node must pass through it, because older releases read only
+// that form.
+//
+// A bundle is often a concatenation of files, each with its own encoding and byte order mark, so it
+// cannot be decoded as a whole. Because PEM is ASCII, dropping the zero bytes converts UTF-16.
+func CleanPEM(text string) string { return lineEnds.Replace(encodingMarks.Replace(text)) }

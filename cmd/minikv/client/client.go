@@ -22,7 +22,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -30,7 +29,7 @@ import (
 	"minikv/internal/buildinfo"
 	"minikv/sigv4"
 
-	"minikv/internal/saved"
+	"minikv/internal/certs"
 )
 
 // Config configures a Client.
@@ -107,16 +106,12 @@ func isEndpoint(u *url.URL) bool {
 
 // Trust returns a pool of the system's certificate authorities and those in a PEM file.
 func Trust(file string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(file)
+	pool, err := certs.LoadPool(file, certs.WithSystem)
+	if errors.Is(err, certs.ErrNoCertificate) {
+		return nil, fmt.Errorf("ca-cert: %s contains no PEM certificate", file)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("ca-cert: %w", err)
-	}
-	pool, err := x509.SystemCertPool()
-	if err != nil {
-		pool = x509.NewCertPool()
-	}
-	if !pool.AppendCertsFromPEM(saved.Text(pem)) {
-		return nil, fmt.Errorf("ca-cert: %s contains no PEM certificate", file)
 	}
 	return pool, nil
 }

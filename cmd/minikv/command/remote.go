@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
+	"minikv/internal/certs"
 	"minikv/internal/ops"
 	"minikv/internal/units"
 )
@@ -61,7 +62,7 @@ func (r *remoteFlags) read() (err error) {
 		if err != nil {
 			return usagef("--remote-ca-cert: %v", err)
 		}
-		r.CACert = string(pem)
+		r.CACert = certs.CleanPEM(string(pem))
 	}
 	if r.AccessKey != "" {
 		r.secretKey = cmp.Or(r.secretKey, os.Getenv("MINIKV_REMOTE_SECRET_KEY"))

@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
+	"minikv/internal/certs"
 	"minikv/internal/config"
 	"minikv/internal/ops"
 	"minikv/internal/s3client"
@@ -70,11 +70,8 @@ func (o *otherSite) requestFor(bucket string) *ops.RemoteAddRequest {
 func (o *otherSite) buckets(ctx context.Context, _ *client.Client) ([]string, error) {
 	trust := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.remote.CACert != "" {
-		if trust.RootCAs, _ = x509.SystemCertPool(); trust.RootCAs == nil {
-			trust.RootCAs = x509.NewCertPool()
-		}
-		// The result is ignored, because the server rejects a CA certificate that is not PEM.
-		trust.RootCAs.AppendCertsFromPEM([]byte(o.remote.CACert))
+		// The error is ignored, because the server rejects a CA certificate that is not PEM.
+		trust.RootCAs, _ = certs.ParsePool(o.remote.CACert, certs.WithSystem)
 	}
 	there := s3client.New(s3client.Config{
 		URL:         o.remote.Endpoint,

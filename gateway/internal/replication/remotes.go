@@ -12,6 +12,7 @@ import (
 
 	"minikv/gateway/documents"
 	"minikv/gateway/keyring"
+	"minikv/internal/certs"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -81,6 +82,7 @@ func checkSettings(r *ops.RemoteSettings, secret string) error {
 // one with the same URL. It does not store c.
 func (s *Service) newRemote(ctx context.Context, c *config, q *ops.RemoteAddRequest) (*link, error) {
 	r := &remote{RemoteSettings: q.RemoteSettings}
+	r.CACert = certs.CleanPEM(r.CACert)
 	u, err := s3client.ParseURL(r.Endpoint)
 	if err != nil {
 		return nil, invalid("the endpoint of a remote is http://HOST[:PORT] or https://HOST[:PORT], without a path or credentials")
@@ -192,6 +194,7 @@ func (s *Service) SetRemote(ctx context.Context, q *ops.RemoteSetRequest) (a *op
 		r.AccessKey = cmp.Or(q.AccessKey, r.AccessKey)
 		assign(&r.Bandwidth, q.Bandwidth)
 		assign(&r.CACert, q.CACert)
+		r.CACert = certs.CleanPEM(r.CACert)
 		assign(&r.VirtualHost, q.VirtualHost)
 		assign(&r.AllowUnencrypted, q.AllowUnencrypted)
 		assign(&r.AllowUnversioned, q.AllowUnversioned)

@@ -21,7 +21,6 @@ package replication
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -32,6 +31,7 @@ import (
 	"minikv/gateway/kms"
 	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
+	"minikv/internal/certs"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/reach"
@@ -112,10 +112,8 @@ func (s *Service) httpClient(caCert string) (*http.Client, error) {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if caCert != "" {
-		if config.RootCAs, _ = x509.SystemCertPool(); config.RootCAs == nil {
-			config.RootCAs = x509.NewCertPool()
-		}
-		if !config.RootCAs.AppendCertsFromPEM([]byte(caCert)) {
+		var err error
+		if config.RootCAs, err = certs.ParsePool(caCert, certs.WithSystem); err != nil {
 			return nil, invalid("the CA certificate of the remote is not in PEM format")
 		}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"minikv/internal/certs"
 	"minikv/internal/errs"
-	"minikv/internal/saved"
 )
 
 // Files are the paths of a node's PEM files: its certificate chain, its key, and the cluster's CA.
@@ -88,13 +87,12 @@ func (s *Source) load() error {
 	if s.node != "" && id.Node != s.node {
 		return errs.E(op, errs.Invalid, "%s now contains the certificate of %s, but this node is %q", s.files.Cert, id, s.node)
 	}
-	pem, err := os.ReadFile(s.files.CA)
+	pool, err := certs.LoadPool(s.files.CA, certs.WithoutSystem)
+	if errors.Is(err, certs.ErrNoCertificate) {
+		return errs.E(op, errs.Invalid, "no certificate in %s", s.files.CA)
+	}
 	if err != nil {
 		return errs.WrapKind(op, errs.Invalid, err)
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(saved.Text(pem)) {
-		return errs.E(op, errs.Invalid, "no certificate in %s", s.files.CA)
 	}
 	s.cert, s.pool = cert, pool
 	s.node = id.Node

@@ -3,12 +3,10 @@ package otlp
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +15,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"golang.org/x/net/http/httpguts"
 
+	"minikv/internal/certs"
 	"minikv/internal/tracing"
 )
 
@@ -177,14 +176,15 @@ func readCertificates(v *variables, plaintext bool) *tls.Config {
 	certName, cert := v.exporter("CLIENT_CERTIFICATE")
 	keyName, key := v.exporter("CLIENT_KEY")
 	if authority != "" {
-		config.RootCAs = x509.NewCertPool()
-		switch pem, err := os.ReadFile(authority); {
+		var err error
+		config.RootCAs, err = certs.LoadPool(authority, certs.WithoutSystem)
+		switch {
 		case plaintext:
 			v.refuse(authorityName, "a certificate needs an https endpoint")
+		case errors.Is(err, certs.ErrNoCertificate):
+			v.refuse(authorityName, "%q has no certificate in PEM format", authority)
 		case err != nil:
 			v.refuse(authorityName, "%v", err)
-		case !config.RootCAs.AppendCertsFromPEM(pem):
-			v.refuse(authorityName, "%q has no certificate in PEM format", authority)
 		}
 	}
 	switch {
@@ -198,7 +198,7 @@ func readCertificates(v *variables, plaintext bool) *tls.Config {
 	default:
 		// Each connection reads the files again, so that a renewed certificate takes effect.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			pair, err := tls.LoadX509KeyPair(cert, key)
+			pair, err := certs.LoadPair(cert, key)
 			return &pair, err
 		}
 		if _, err := config.GetClientCertificate(nil); err != nil {

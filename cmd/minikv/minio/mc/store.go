@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"minikv/cmd/minikv/internal/objects"
+	"minikv/internal/certs"
 	"minikv/internal/s3client"
 )
 
@@ -36,19 +36,8 @@ func (s *session) open(name string, a alias) *store {
 // rootCAs returns the system's certificate authorities plus those in certs/CAs in the configuration
 // directory.
 func (s *session) rootCAs() *x509.CertPool {
-	files, _ := filepath.Glob(filepath.Join(filepath.Dir(s.configFile()), "certs", "CAs", "*"))
-	if len(files) == 0 {
-		return nil // nil selects the system's pool.
-	}
-	pool, err := x509.SystemCertPool()
-	if err != nil {
-		pool = x509.NewCertPool()
-	}
-	for _, name := range files {
-		if b, err := os.ReadFile(name); err == nil {
-			pool.AppendCertsFromPEM(b)
-		}
-	}
+	// Without the directory, the pool is nil, which selects the system's.
+	pool, _ := certs.SystemPoolWith(filepath.Join(filepath.Dir(s.configFile()), "certs", "CAs") + "/")
 	return pool
 }
 

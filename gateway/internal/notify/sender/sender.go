@@ -211,7 +211,7 @@ func (dial dialer) boundTo(ctx context.Context) func(network, address string) (n
 func tlsConfig(t *notifyconfig.Target) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: t.SkipVerify}
 	if t.CertFile != "" {
-		pair, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
+		pair, err := certs.LoadPair(t.CertFile, t.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("cannot load the client certificate: %w", err)
 		}
