@@ -130,6 +130,7 @@ type Config struct {
 	CustomerKeysPlaintext bool
 	VaultAddress          string // empty if Vault is not used
 	VaultTokenFile        string
+	VaultCA               string
 	VaultMount            string
 
 	ConnectionsPerAddress int            // 0 means no limit

@@ -2,12 +2,16 @@ package node
 
 import (
 	"context"
-	"net/http"
+	"crypto/tls"
+	"net"
+	"time"
 
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
+	"minikv/internal/certs"
 	"minikv/internal/config"
 	"minikv/internal/errs"
+	"minikv/internal/httpclient"
 )
 
 // ringSlots returns the ways to unlock the key ring. A cluster node uses the current and the old
@@ -45,22 +49,35 @@ func (b *backend) RingTrouble(ctx context.Context) string {
 }
 
 // Vault returns a client for the Vault server in the settings, or nil if none is configured.
-func Vault(cfg *config.Config) *kms.Vault {
+func Vault(cfg *config.Config) (*kms.Vault, error) { return newVault(cfg, nil) }
+
+// newVault is like Vault. If dial is not nil, it replaces this machine's network and proxy.
+func newVault(cfg *config.Config, dial httpclient.Dialer) (*kms.Vault, error) {
 	if cfg.VaultAddress == "" {
-		return nil
+		return nil, nil
 	}
-	return &kms.Vault{
-		Address: cfg.VaultAddress, Mount: cfg.VaultMount, TokenFile: cfg.VaultTokenFile,
-		Client: &http.Client{CheckRedirect: kms.FollowStandby},
+	roots, err := certs.SystemPoolWith(cfg.VaultCA)
+	if err != nil {
+		return nil, badSetting("vault.ca: %w", err)
 	}
+	o := httpclient.Options{Dial: dial}
+	if dial == nil {
+		dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
+		o = httpclient.Options{
+			Proxy: true, Dial: dialer.DialContext, HTTP2: true, IdleMax: 100,
+			HandshakeTimeout: 10 * time.Second, ContinueTimeout: time.Second, IdleTimeout: 90 * time.Second,
+		}
+	}
+	o.TLS = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	o.Redirect = kms.FollowStandby
+	return &kms.Vault{Address: cfg.VaultAddress, Mount: cfg.VaultMount, TokenFile: cfg.VaultTokenFile, Client: httpclient.New(o)}, nil
 }
 
 // vault is like the function Vault, but the client uses Options.DialOutside.
-func (n *Node) vault() *kms.Vault {
-	v := Vault(n.cfg)
-	if v != nil && n.opt.DialOutside != nil {
-		v.Client.Transport = &http.Transport{DialContext: n.opt.DialOutside}
+func (n *Node) vault() (*kms.Vault, error) {
+	v, err := newVault(n.cfg, n.opt.DialOutside)
+	if v != nil {
 		n.onClose("the connections to Vault", func() error { v.Client.CloseIdleConnections(); return nil })
 	}
-	return v
+	return v, err
 }

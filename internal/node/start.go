@@ -31,6 +31,9 @@ func (n *Node) start(ctx context.Context) error {
 	n.accounts = gateway.NewAccounts(n.users, n.cfg.Former.Owners)
 	n.background("reloading", func(ctx context.Context) { n.reloadLoop(ctx, self) })
 	opt := n.gatewayOptions()
+	if opt.Vault, err = n.vault(); err != nil {
+		return err
+	}
 	registry := opt.Metrics
 	opt.Connect = func(ctx context.Context) (gateway.Backend, error) { return n.connect(ctx, registry, self) }
 	if n.opt.AdjustGateway != nil {
@@ -67,7 +70,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 		PlaintextBasic: c.PlaintextBasic, PublicMetrics: c.PublicMetrics, Console: n.consoleOptions(),
 		DefaultBuckets: c.DefaultBuckets, FormerBuckets: c.Former.Buckets, Provision: n.provision,
 
-		RingSlots: n.ringSlots(), RingKeyPath: n.dir.RingKeyPath(), Vault: n.vault(),
+		RingSlots: n.ringSlots(), RingKeyPath: n.dir.RingKeyPath(),
 		Encrypt: c.Encrypt, CustomerKeysPlain: c.CustomerKeysPlaintext,
 
 		BodyBudgetBytes: c.BodyBudget, InlineMax: c.InlineMax, WriteLimit: n.writeLimit(), LifecycleDay: c.LifecycleDay,

@@ -18,6 +18,8 @@ import (
 	"net/http"
 	"net/netip"
 	"time"
+
+	"minikv/internal/httpclient"
 )
 
 const (
@@ -70,14 +72,11 @@ func New(o Options) *Client {
 		o.Dial = (&net.Dialer{}).DialContext
 	}
 	c := &Client{o: o}
-	c.stream = http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			DialContext: c.Dial, ForceAttemptHTTP2: true, DisableCompression: true,
-			TLSHandshakeTimeout: o.Timeout, ResponseHeaderTimeout: o.Timeout, IdleConnTimeout: time.Minute,
-			MaxIdleConnsPerHost: cmp.Or(o.Idle, idleConnsDefault), MaxResponseHeaderBytes: headerBytesMax,
-		},
-	}
+	c.stream = *httpclient.New(httpclient.Options{
+		Dial: c.Dial, HTTP2: true, NoCompression: true, Redirect: httpclient.NoRedirect,
+		HandshakeTimeout: o.Timeout, HeaderTimeout: o.Timeout, IdleTimeout: time.Minute,
+		IdlePerHostMax: cmp.Or(o.Idle, idleConnsDefault), HeaderBytesMax: headerBytesMax,
+	})
 	c.http = c.stream
 	c.http.Timeout = o.Timeout
 	return c

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"minikv/internal/httpclient"
 )
 
 // stallTimeout is how long a connection may transfer nothing in the middle of a request.
@@ -14,27 +16,28 @@ const stallTimeout = 5 * time.Minute
 // NewHTTP returns an HTTP client for long transfers over the given number of concurrent
 // connections. It follows no redirects, and fails a request whose connection stalls.
 func NewHTTP(config *tls.Config, connections int) *http.Client {
-	client := NewDirectHTTP(config, connections, (&net.Dialer{Timeout: 10 * time.Second}).DialContext)
-	client.Transport.(*http.Transport).Proxy = http.ProxyFromEnvironment
-	return client
+	o := transferOptions(config, connections, (&net.Dialer{Timeout: 10 * time.Second}).DialContext)
+	o.Proxy = true
+	return httpclient.New(o)
 }
 
 // NewDirectHTTP is like NewHTTP, but uses no proxy, so that dial is called with the address of
 // every server.
-func NewDirectHTTP(config *tls.Config, connections int, dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Client {
-	return &http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			TLSClientConfig: config, TLSHandshakeTimeout: 10 * time.Second,
-			MaxIdleConnsPerHost: 2 * connections, IdleConnTimeout: time.Minute, ExpectContinueTimeout: time.Second,
-			DisableCompression: true, ReadBufferSize: 64 << 10, WriteBufferSize: 64 << 10,
-			DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-				c, err := dial(ctx, network, addr)
-				if err != nil {
-					return nil, err
-				}
-				return stallTimeoutConn{c}, nil
-			},
+func NewDirectHTTP(config *tls.Config, connections int, dial httpclient.Dialer) *http.Client {
+	return httpclient.New(transferOptions(config, connections, dial))
+}
+
+func transferOptions(config *tls.Config, connections int, dial httpclient.Dialer) httpclient.Options {
+	return httpclient.Options{
+		TLS: config, NoCompression: true, Redirect: httpclient.NoRedirect,
+		HandshakeTimeout: 10 * time.Second, ContinueTimeout: time.Second, IdleTimeout: time.Minute,
+		IdlePerHostMax: 2 * connections, BufferBytes: 64 << 10,
+		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return stallTimeoutConn{c}, nil
 		},
 	}
 }

@@ -30,6 +30,7 @@ import (
 	"minikv/sigv4"
 
 	"minikv/internal/certs"
+	"minikv/internal/httpclient"
 )
 
 // Config configures a Client.
@@ -76,25 +77,22 @@ func New(cfg Config) (*Client, error) {
 			return nil, err
 		}
 	}
-	var t http.RoundTripper = &http.Transport{
-		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-		TLSClientConfig:       tlsConfig,
-		TLSHandshakeTimeout:   10 * time.Second,
-		ExpectContinueTimeout: time.Second,
-		WriteBufferSize:       256 << 10,
-		ReadBufferSize:        256 << 10,
-		DisableCompression:    true, // the ETag covers the bytes as stored
-	}
-	if cfg.Transport != nil {
-		t = cfg.Transport
-	}
-	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	web := httpclient.New(httpclient.Options{
+		Proxy:            true,
+		Dial:             (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		TLS:              tlsConfig,
+		HandshakeTimeout: 10 * time.Second,
+		ContinueTimeout:  time.Second,
+		BufferBytes:      256 << 10,
+		NoCompression:    true, // the ETag covers the bytes as stored
+		Redirect:         httpclient.NoRedirect,
+		Transport:        cfg.Transport,
+	})
 	return &Client{
 		base:   &url.URL{Scheme: u.Scheme, Host: u.Host},
 		signer: sigv4.Signer{AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, Region: "us-east-1"},
 		token:  cfg.SessionToken,
-		http:   &http.Client{Transport: t, CheckRedirect: noRedirect},
+		http:   web,
 	}, nil
 }
 

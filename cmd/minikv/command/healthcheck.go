@@ -20,6 +20,7 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/internal/config"
+	"minikv/internal/httpclient"
 	"minikv/internal/node"
 )
 
@@ -115,8 +116,8 @@ func probeHealth(ctx context.Context, cfg *config.Config, path string) (string, 
 	}
 	// Skip certificate verification, because the certificate is for the host names that other machines
 	// use. The request contains no secrets.
-	t := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
-	resp, err := (&http.Client{Transport: t}).Do(req)
+	web := httpclient.New(httpclient.Options{TLS: &tls.Config{InsecureSkipVerify: true}, NoKeepAlive: true})
+	resp, err := web.Do(req)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return "", &client.Error{Status: http.StatusServiceUnavailable, Message: "Nothing listens on " + req.URL.Host + "."}
 	}

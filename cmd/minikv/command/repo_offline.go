@@ -247,8 +247,12 @@ func newRepoServe(e *env) *cobra.Command {
 			return err
 		}
 		defer listener.Close()
+		vault, err := node.Vault(cfg)
+		if err != nil {
+			return usageError{err}
+		}
 		view, err := backups.OpenView(ctx, r, m, backups.ViewOptions{
-			Scratch: scratch, Root: node.RootAccount(), Vault: node.Vault(cfg), BodyBudget: cfg.BodyBudget,
+			Scratch: scratch, Root: node.RootAccount(), Vault: vault, BodyBudget: cfg.BodyBudget,
 		})
 		if err != nil {
 			return err

@@ -72,7 +72,11 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	}
 	ctx, cancel := context.WithTimeout(ctx, vaultTimeout)
 	defer cancel()
-	if names := kms.Lacking(ctx, node.Vault(cfg), vault); names != "" {
+	server, err := node.Vault(cfg)
+	if err != nil {
+		lacks = append(lacks, err.Error())
+	}
+	if names := kms.Lacking(ctx, server, vault); names != "" {
 		lacks = append(lacks, "encrypted objects cannot be decrypted here yet: they need these Vault keys: "+names+". Start the server with vault.address and vault.token-file")
 	}
 	for _, text := range lacks {

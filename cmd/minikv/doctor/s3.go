@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"minikv/internal/httpclient"
 	"minikv/internal/s3client"
 )
 
@@ -29,17 +30,12 @@ func newServer(endpoint string, cfg Config, t http.RoundTripper) (*server, error
 	}
 	return &server{bucket: cfg.Bucket, base: s3client.New(s3client.Config{
 		URL: u.String(), Region: cfg.Region, Credentials: s3client.Static(cfg.AccessKey, cfg.SecretKey, ""),
-		HTTP: (&http.Client{Transport: t, Timeout: cfg.Timeout}).Do,
+		HTTP: httpclient.New(httpclient.Options{Transport: t, Timeout: cfg.Timeout}).Do,
 	})}, nil
 }
 
 func transport(c *tls.Config, writers int) *http.Transport {
-	return &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
-		TLSClientConfig:     c,
-		MaxIdleConnsPerHost: writers,
-		TLSHandshakeTimeout: 10 * time.Second,
-	}
+	return httpclient.NewTransport(httpclient.Options{Proxy: true, TLS: c, IdlePerHostMax: writers, HandshakeTimeout: 10 * time.Second})
 }
 
 // response is the outcome of one S3 request.

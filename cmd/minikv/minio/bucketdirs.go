@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"minikv/internal/httpclient"
 	"minikv/internal/node/datadir"
 	"minikv/internal/object"
 	"minikv/internal/s3client"
@@ -136,6 +137,5 @@ func (p *plan) localURL(path string) string {
 // certificate, which is issued for external names. That is safe because the requests contain no
 // secrets.
 func (p *plan) client() *http.Client {
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	return &http.Client{Timeout: 30 * time.Second, Transport: transport}
+	return httpclient.New(httpclient.Options{TLS: &tls.Config{InsecureSkipVerify: true}, NoKeepAlive: true, Timeout: 30 * time.Second})
 }

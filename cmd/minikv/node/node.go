@@ -23,8 +23,11 @@ type (
 // Reachable forwards to Reachable in internal/node.
 func Reachable(addr string) string { return node.Reachable(addr) }
 
-// Vault forwards to Vault in internal/node.
-func Vault(cfg *config.Config) *kms.Vault { return node.Vault(cfg) }
+// Vault forwards to Vault in internal/node. It returns nil if vault.ca cannot be loaded.
+func Vault(cfg *config.Config) *kms.Vault {
+	v, _ := node.Vault(cfg) // the released signature has no error
+	return v
+}
 
 // Options holds the parameters of Run that are not part of the configuration.
 type Options struct {

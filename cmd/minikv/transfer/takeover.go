@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
+	"minikv/internal/httpclient"
 	"minikv/internal/miniofolder"
 	"minikv/internal/miniofolder/takeover"
 	"minikv/internal/ops"
@@ -23,7 +23,8 @@ const (
 func PrepareTakeover(root string) takeover.Prepare {
 	return func(ctx context.Context, folder *miniofolder.Deployment, store takeover.Store) (*takeover.Result, error) {
 		keys := Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey}
-		to, err := openS3(ctx, S3Config{URL: takeover.URL, Credentials: keys.Provider()}, &http.Client{Transport: store})
+		web := httpclient.New(httpclient.Options{Transport: store})
+		to, err := openS3(ctx, S3Config{URL: takeover.URL, Credentials: keys.Provider()}, web)
 		if err != nil {
 			return nil, err
 		}

@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"minikv/internal/httpclient"
 	"minikv/internal/pace"
 )
 
@@ -49,12 +50,9 @@ type client struct {
 // Start prepares the client without connecting to the collector.
 func (c *client) Start(context.Context) error {
 	if c.protocol == protocolHTTP {
-		c.web = &http.Client{
-			Transport: &http.Transport{
-				Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.tls, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute,
-			},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		}
+		c.web = httpclient.New(httpclient.Options{
+			Proxy: true, TLS: c.tls, HTTP2: true, IdleTimeout: time.Minute, Redirect: httpclient.NoRedirect,
+		})
 		return nil
 	}
 	u, err := url.Parse(c.endpoint)

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"minikv/internal/buildinfo"
+	"minikv/internal/httpclient"
 	"minikv/internal/pace"
 )
 
@@ -220,22 +221,22 @@ func (o *options) writeResponse(a *http.Response) error {
 
 func (o *options) client() *http.Client {
 	d := &net.Dialer{Timeout: seconds(o.connect)}
-	c := &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true, DisableCompression: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: o.insecure},
-		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+	return httpclient.New(httpclient.Options{
+		NoKeepAlive: true, NoCompression: true, TLS: &tls.Config{InsecureSkipVerify: o.insecure}, Redirect: o.checkRedirect,
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			return dialLocal(ctx, d, network, address)
 		},
-	}}
-	c.CheckRedirect = func(_ *http.Request, via []*http.Request) error {
-		if !o.follow {
-			return http.ErrUseLastResponse
-		}
-		if len(via) >= redirectsMax {
-			return errRedirects
-		}
-		return nil
+	})
+}
+
+func (o *options) checkRedirect(_ *http.Request, via []*http.Request) error {
+	if !o.follow {
+		return http.ErrUseLastResponse
 	}
-	return c
+	if len(via) >= redirectsMax {
+		return errRedirects
+	}
+	return nil
 }
 
 var errRedirects = errors.New("too many redirects")

@@ -14,6 +14,7 @@ import (
 
 	"minikv/cmd/minikv/internal/objects"
 	"minikv/internal/certs"
+	"minikv/internal/httpclient"
 	"minikv/internal/s3client"
 )
 
@@ -27,7 +28,7 @@ type store struct {
 
 // open creates the clients for an alias.
 func (s *session) open(name string, a alias) *store {
-	client := &http.Client{Transport: s.transport(a)}
+	client := httpclient.New(httpclient.Options{Transport: s.transport(a)})
 	return &store{a, name, s3client.New(s3client.Config{
 		URL: a.URL, VirtualHost: a.Path == "off", Credentials: s3client.Static(a.AccessKey, a.SecretKey, a.SessionToken), HTTP: client.Do,
 	}).SDK, client}

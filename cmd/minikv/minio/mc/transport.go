@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/time/rate"
 
+	"minikv/internal/httpclient"
 	"minikv/internal/units"
 )
 
@@ -87,17 +88,19 @@ type transport struct {
 }
 
 func (s *session) transport(a alias) http.RoundTripper {
-	t := http.DefaultTransport.(*http.Transport).Clone()
 	dialer := &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}
-	t.DialContext = func(ctx context.Context, kind, address string) (net.Conn, error) {
+	dial := func(ctx context.Context, kind, address string) (net.Conn, error) {
 		if host, port, err := net.SplitHostPort(address); err == nil {
 			address = net.JoinHostPort(cmp.Or(s.network.addresses[address], s.network.addresses[host], host), port)
 		}
 		return dialer.DialContext(ctx, kind, address)
 	}
-	t.MaxIdleConnsPerHost = 2 * parallel
-	t.TLSClientConfig = &tls.Config{InsecureSkipVerify: s.insecure || a.skipVerify, RootCAs: s.rootCAs(), MinVersion: tls.VersionTLS12}
-	t.DisableCompression = true
+	trust := &tls.Config{InsecureSkipVerify: s.insecure || a.skipVerify, RootCAs: s.rootCAs(), MinVersion: tls.VersionTLS12}
+	t := httpclient.NewTransport(httpclient.Options{
+		Proxy: true, Dial: dial, TLS: trust, HTTP2: true, NoCompression: true,
+		HandshakeTimeout: 10 * time.Second, ContinueTimeout: time.Second, IdleTimeout: 90 * time.Second,
+		IdleMax: 100, IdlePerHostMax: 2 * parallel,
+	})
 	return &transport{&s.network, t, s.err}
 }
 

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"minikv/internal/httpclient"
 	"minikv/internal/notifyconfig"
 )
 
@@ -31,10 +32,10 @@ type httpConnection struct {
 
 func openHTTP(t *notifyconfig.Target, dial dialer) (*httpConnection, error) {
 	tlsc, err := tlsConfig(t)
-	return &httpConnection{target: t, transport: &http.Transport{
-		DialContext: dial, TLSClientConfig: tlsc, TLSHandshakeTimeout: connectTimeout, ForceAttemptHTTP2: true, DisableCompression: true,
-		MaxIdleConnsPerHost: httpIdleMax, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: responseBytesMax,
-	}}, err
+	return &httpConnection{target: t, transport: httpclient.NewTransport(httpclient.Options{
+		Dial: dial, TLS: tlsc, HandshakeTimeout: connectTimeout, HTTP2: true, NoCompression: true,
+		IdlePerHostMax: httpIdleMax, IdleTimeout: time.Minute, HeaderBytesMax: responseBytesMax,
+	})}, err
 }
 
 func (c *httpConnection) broken() bool { return c.failed.Load() }
