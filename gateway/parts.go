@@ -2,8 +2,8 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"slices"
-	"strings"
 
 	"go.uber.org/zap"
 
@@ -20,7 +20,6 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/oidc"
 	"minikv/gateway/origin"
-	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/reach"
 	"minikv/internal/telemetry"
@@ -126,7 +125,7 @@ func (g *Gateway) maintainKeyRing(ctx context.Context) {
 		switch {
 		case err == nil:
 			g.log.Info("stored secrets can be decrypted again")
-		case strings.HasPrefix(errs.Plain(err), keyring.FileChanged):
+		case errors.As(err, new(keyring.FileChangedError)):
 			g.log.Error("stored secrets cannot be decrypted after the next restart", zap.Error(err))
 		default:
 			g.log.Error("cannot decrypt stored secrets", zap.Error(err))

@@ -3,6 +3,7 @@ package keyring
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"slices"
 	"strings"
 
@@ -105,7 +106,7 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 			st.Trouble = errs.Plain(r.lockedErr(nil, row))
 		}
 	}
-	if err := r.Check(ctx); err != nil && strings.HasPrefix(errs.Plain(err), FileChanged) {
+	if err := r.Check(ctx); errors.As(err, new(FileChangedError)) {
 		st.Trouble = errs.Plain(err) + ". Do not restart the server before you have put back a copy or run minikv keyring rotate"
 	}
 	return st, nil

@@ -117,7 +117,7 @@ func (r *Ring) Check(ctx context.Context) error {
 	}
 	select { // the read of the key file may hang, so also watch ctx
 	case read := <-r.tending.fileCheck.DoChan("", func() (any, error) { return nil, r.checkFile(newest) }):
-		if read.Err == nil && strings.HasPrefix(r.Trouble(), FileChanged) {
+		if read.Err == nil && IsFileChanged(r.Trouble()) {
 			r.wakeTend()
 		}
 		return read.Err
@@ -129,6 +129,15 @@ func (r *Ring) Check(ctx context.Context) error {
 // FileChanged is the prefix of the Trouble message of a gateway whose key file is lost or changed,
 // and that works only because its keys are still in memory. Heartbeats carry the message as text.
 const FileChanged = "ring.key no longer unlocks the key ring"
+
+// IsFileChanged reports whether a Trouble message, which may come from the heartbeat of another
+// node, is that of a FileChangedError.
+func IsFileChanged(trouble string) bool { return strings.HasPrefix(trouble, FileChanged) }
+
+// FileChangedError is the error of Check and Tend for a key file that is lost or changed.
+type FileChangedError struct{ error }
+
+func (e FileChangedError) Unwrap() error { return e.error }
 
 // checkFile returns an error if the key file is this gateway's only slot, and it does not unlock
 // the key of row.
@@ -146,7 +155,7 @@ func (r *Ring) checkFile(row *metapb.RingRow) error {
 	} else if key == nil {
 		why = "it is missing"
 	}
-	return errs.E("", errs.Locked, "%s: %s", FileChanged, why)
+	return FileChangedError{errs.E("", errs.Locked, "%s: %s", FileChanged, why)}
 }
 
 func (r *Ring) tend(ctx context.Context) error {

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"errors"
-	"strings"
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -91,7 +90,7 @@ func ErrorOf(err error) *Error {
 	if large, ok := errors.AsType[space.TooLarge](err); ok {
 		message = "The upload was refused, because " + large.Error() + "."
 	}
-	if kind == errs.StorageFull && strings.Contains(err.Error(), space.DeletesGrow) {
+	if kind == errs.StorageFull && space.IsGrowingDelete(err) {
 		message = "The request was refused, because " + space.DeletesGrow + "."
 	}
 	return NewError(code, message)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"minikv/internal/errs"
@@ -265,6 +266,14 @@ type Status struct {
 	Listed   bool  // the settings name the disk's path
 	Failures uint64
 	Warning  string // a warning about a disk that is in use, or empty
+}
+
+// ReadOnly reports whether the disk is not in use because its file system is read-only.
+func (st Status) ReadOnly() bool {
+	if failed, ok := errors.AsType[*FailedError](st.Cause); ok {
+		return errors.Is(failed.Cause, syscall.EROFS)
+	}
+	return errors.Is(st.Cause, syscall.EROFS)
 }
 
 // Status returns the status of all disks, followed by the directories in the settings that are not

@@ -194,7 +194,7 @@ func Uncoded(err error) error {
 // the command line.
 func Plain(err error) string {
 	text, ops := err.Error(), []string{}
-	walk(err, func(e *Error) {
+	Walk(err, func(e *Error) {
 		rest := e.Msg
 		if rest == "" && e.Cause != nil {
 			rest = e.Cause.Error()
@@ -212,17 +212,17 @@ func Plain(err error) string {
 	return text
 }
 
-// walk calls f for each *Error in err's tree, outermost first.
-func walk(err error, f func(*Error)) {
-	if e, ok := err.(*Error); ok {
+// Walk calls f for each error of type E in err's tree, outermost first.
+func Walk[E any](err error, f func(E)) {
+	if e, ok := err.(E); ok {
 		f(e)
 	}
 	switch x := err.(type) {
 	case interface{ Unwrap() error }:
-		walk(x.Unwrap(), f)
+		Walk(x.Unwrap(), f)
 	case interface{ Unwrap() []error }:
 		for _, e := range x.Unwrap() {
-			walk(e, f)
+			Walk(e, f)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 
 	"minikv/coordinator"
 	"minikv/internal/disks"
@@ -154,7 +153,7 @@ func nodeDisk(st disks.Status) *coordpb.NodeDisk {
 		d.State = ops.DiskFailed
 	}
 	d.DeclaredLost = errors.Is(st.Cause, disks.ErrDeclaredLost)
-	d.ReadOnly = strings.Contains(st.Cause.Error(), syscall.EROFS.Error())
+	d.ReadOnly = st.ReadOnly()
 	d.Path = strings.ToValidUTF8(d.Path, "?")
 	d.Cause = strings.ToValidUTF8(fmt.Sprintf("%.500s", errs.Plain(st.Cause)), "?")
 	return d

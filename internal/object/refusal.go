@@ -22,6 +22,7 @@ type Refusal struct {
 
 	PastRetention bool // the retain-until date is in the past
 	Unfinished    bool // the import of the key is unfinished
+	Unchecked     bool // the sites of a pair have yet to compare a new timeline
 }
 
 // RefusalOf parses the message of err into a Refusal.
@@ -34,6 +35,7 @@ func RefusalOf(err error) Refusal {
 		ChecksumType:  strings.HasPrefix(text, checksumTypeMismatch),
 		PastRetention: text == PastRetention,
 		Unfinished:    text == Unfinished,
+		Unchecked:     text == ReplicaUnchecked,
 	}
 	if c := Condition(text); conditions[c] {
 		r.Condition = c

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"strings"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -21,6 +22,8 @@ type authGate struct{ log *Refusals }
 // unknownMethod is the message that refuses a method that is not in the rules table. Callers
 // recognize a node of an older release by this text.
 const unknownMethod = "no one may call this method"
+
+func isUnknownMethod(err error) bool { return strings.Contains(err.Error(), unknownMethod) }
 
 type callerKey struct{}
 

@@ -15,6 +15,10 @@ import (
 // Other nodes recognize that state by it, so it must not change.
 const DamagedText = "the metadata of its node is damaged"
 
+// IsDamaged reports whether a result of WhySilent comes from such a node. It examines the text,
+// because that is all that a status carries between nodes.
+func IsDamaged(cause string) bool { return strings.HasPrefix(cause, DamagedText) }
+
 // NewDamagedServer returns the server of a node that waits for intact metadata. It has no services,
 // and refuses each call with DamagedText. A request for the coordinator's status also gets details.
 func NewDamagedServer(cfg ServerConfig, details string) (*Server, error) {

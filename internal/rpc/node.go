@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"strings"
 
 	"google.golang.org/grpc"
 
@@ -64,7 +63,7 @@ func (p *Pool) AskNode(ctx context.Context, addr string, c *coordpb.NodeCall) ([
 	}
 	var a coordpb.NodeAnswer
 	r, err := peer.unary(ctx, methodAsk, c, &a)
-	if err != nil && !r.ran && strings.Contains(err.Error(), unknownMethod) {
+	if err != nil && !r.ran && isUnknownMethod(err) {
 		return nil, errs.WrapKind("rpc.Ask", errs.Unsupported, err)
 	}
 	return a.Body, err

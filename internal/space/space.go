@@ -54,7 +54,8 @@ const WaitMax = 7 * time.Second
 // errs.NotProposed, because gateways of all releases know that they may retry that.
 const CoordinatorIsFreeing = "the coordinator's disk is almost full, and space is being freed"
 
-// IsFreeing reports whether err is the result of such a wait.
+// IsFreeing reports whether err is the result of such a wait. It examines the text, because only
+// the kind and the message of an error pass between nodes.
 func IsFreeing(err error) bool {
 	return err != nil && strings.Contains(err.Error(), CoordinatorIsFreeing)
 }
@@ -63,6 +64,11 @@ func IsFreeing(err error) bool {
 // metadata on its full disk.
 const DeletesGrow = "the disk is full, and this delete would take more space: " +
 	"delete versions by their IDs, and remove the bucket's snapshots"
+
+// IsGrowingDelete reports whether err is such a refusal. Like IsFreeing, it must examine the text.
+func IsGrowingDelete(err error) bool {
+	return err != nil && strings.Contains(err.Error(), DeletesGrow)
+}
 
 // NoticeTime is how long the leader may take to learn of a change on a volume, and to tell other
 // nodes: two heartbeats and one of its own checks.

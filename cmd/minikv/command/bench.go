@@ -342,4 +342,6 @@ func (e benchError) hint() string {
 	return ""
 }
 
+func (e benchError) ExitCode() (int, exitRank) { return e.code, rankBench }
+
 func (e benchError) Unwrap() error { return e.error }

@@ -214,6 +214,8 @@ type differsError struct {
 	lost []string // lost properties that --accept-loss does not name
 }
 
+func (differsError) ExitCode() (int, exitRank) { return ExitDegraded, rankResult }
+
 func (e differsError) Error() string {
 	var parts []string
 	if e.keys > 0 {

@@ -19,6 +19,8 @@ const missingHelp = "A node that does not answer is named on standard error, and
 // exit code ExitDegraded.
 type incompleteError string
 
+func (incompleteError) ExitCode() (int, exitRank) { return ExitDegraded, rankResult }
+
 func (e incompleteError) Error() string { return string(e) }
 
 // missingNodesError returns an incompleteError that names the nodes that did not respond, or nil if

@@ -47,7 +47,7 @@ func newOrigin(e *env) *cobra.Command {
 	accepted := addOriginLosses(end)
 	runCall(e, end, func(ctx context.Context, cl *client.Client, args []string) (*ops.OriginEnded, error) {
 		a, err := ops.Call(ctx, cl, ops.OriginEnd, &ops.OriginEndRequest{Bucket: args[0], Force: *force, AcceptLoss: *accepted}, nil)
-		if refusal := (*client.Error)(nil); errors.As(err, &refusal) && strings.Contains(refusal.Message, ops.OriginLacks) {
+		if refusal := (*client.Error)(nil); errors.As(err, &refusal) && ops.IsOriginLoss(refusal.Message) {
 			err = originLossError(refusal.Message)
 		}
 		return a, err
@@ -116,6 +116,8 @@ func checkLosses(names []string) error {
 // originLossError reports that the objects copied from a bucket's origin lack properties, and that
 // --accept-loss does not name all of them.
 type originLossError string
+
+func (originLossError) ExitCode() (int, exitRank) { return ExitDegraded, rankResult }
 
 func (e originLossError) Error() string { return string(e) }
 

@@ -21,6 +21,8 @@ const replicationRights = "These commands require the root credentials of the bu
 // with --all did not succeed for all buckets. It causes the exit code ExitDegraded.
 type replicationError string
 
+func (replicationError) ExitCode() (int, exitRank) { return ExitDegraded, rankResult }
+
 func (e replicationError) Error() string { return string(e) }
 
 func newReplicate(e *env) *cobra.Command {

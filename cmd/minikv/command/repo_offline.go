@@ -93,6 +93,8 @@ type repoError struct {
 	code int
 }
 
+func (e repoError) ExitCode() (int, exitRank) { return e.code, rankRepository }
+
 func (e repoError) Unwrap() error { return e.error }
 
 func asRepoError(err error) error {

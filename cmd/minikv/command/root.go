@@ -1,7 +1,7 @@
 // Package command implements the command-line interface (CLI) of minikv with cobra.
 //
-// Begin reading in root.go: [Run] executes a command line, newRoot assembles the tree of commands,
-// and exitCode maps errors to exit codes. Most other files define one command or a family of
+// Begin reading in root.go: [Run] executes a command line, and newRoot assembles the commands.
+// exit_code.go maps errors to exit codes. Most other files define one command or a family of
 // commands. Every command receives an env, which holds its input and output. A command that talks
 // to a server gets its endpoint and credentials from a connection (connect.go), usually through
 // runCall or runClient.
@@ -19,7 +19,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -28,7 +27,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/cmd/minikv/transfer"
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
@@ -58,6 +56,8 @@ Exit codes: 0 done, 1 failed, 2 usage or configuration, 3 not found, 4 a conditi
 // usageError is an error in the command line, the environment or a configuration file. It causes
 // the exit code ExitUsage.
 type usageError struct{ error }
+
+func (usageError) ExitCode() (int, exitRank) { return ExitUsage, rankUsage }
 
 func (e usageError) Unwrap() error { return e.error }
 
@@ -282,8 +282,7 @@ func hint(err error) string {
 		return load.hint()
 	case errors.As(err, &answer) && answer.Message == client.NeedsTLS:
 		return "the server requires TLS: set --endpoint (MINIKV_ENDPOINT) to https://HOST:PORT"
-	// A leader of an older release refuses to remove a volume with this message.
-	case errors.As(err, &answer) && strings.Contains(answer.Message, "no quorum of replicas"):
+	case errors.As(err, &answer) && ops.IsNoQuorum(answer.Message):
 		return "start the other volumes of those shards; if they are permanently lost, run minikv restore --lost-volumes"
 	case errors.As(err, &unknown):
 		return "pass the server's certificate, or the CA that signed it, with --ca-cert FILE (MINIKV_CA_CERT)"
@@ -301,76 +300,4 @@ func hint(err error) string {
 		return "nothing listens at that address: check that minikv serve is running and that --endpoint (MINIKV_ENDPOINT) is its REST address"
 	}
 	return ""
-}
-
-// exitCode returns the exit code for the error of a command.
-func exitCode(err error) int {
-	var (
-		usage  usageError
-		answer *client.Error
-		health healthError
-		bad    damagedError
-		load   benchError
-		differ differsError
-		object objectError
-		store  storeError
-		source repoError
-	)
-	switch {
-	case err == nil:
-		return ExitOK
-	case errors.As(err, &load):
-		return load.code
-	case errors.As(err, &source):
-		return source.code
-	case errors.As(err, &object) && object.exitCode() != 0:
-		return object.exitCode()
-	case errors.As(err, &usage):
-		return ExitUsage
-	case errors.As(err, &health) && health.health == ops.Degraded, errors.As(err, &bad), errors.As(err, &differ):
-		return ExitDegraded
-	case errors.As(err, new(originLossError)), errors.As(err, new(replicationError)):
-		return ExitDegraded
-	case errors.As(err, new(incompleteError)), errors.As(err, new(leftOutError)):
-		return ExitDegraded
-	case errors.As(err, &health):
-		return ExitUnavailable
-	case errors.As(err, &answer) && answer.Code == "QuotaExceeded":
-		return ExitFull
-	case errors.As(err, &answer) && answer.Code == "LDAPMisconfigured": // Release e603bd8 answers 503.
-		return ExitUnavailable
-	case errors.As(err, &answer) && answer.Status == 400 && noSuchVolume.MatchString(answer.Message):
-		return ExitNotFound
-	case errors.As(err, &answer):
-		return statusCode(answer.Status)
-	case errors.As(err, &store) && transfer.Status(err) != 0:
-		return statusCode(transfer.Status(err))
-	case client.Unreachable(err), doctorUnavailable(err):
-		return ExitUnavailable
-	case errs.Is(err, errs.StorageFull):
-		return ExitFull
-	case errs.Is(err, errs.AccessDenied):
-		return ExitDenied
-	}
-	return ExitError
-}
-
-// noSuchVolume matches the messages with which a server reports an unknown node or volume. The
-// status of that response is 400 instead of 404, because the CLI of earlier releases relies on it.
-var noSuchVolume = regexp.MustCompile(`^(no volume is on a node |there is no volume )`)
-
-func statusCode(status int) int {
-	switch status {
-	case 404:
-		return ExitNotFound
-	case 412:
-		return ExitPrecondition
-	case 401, 403:
-		return ExitDenied
-	case 502, 503, 504:
-		return ExitUnavailable
-	case 507:
-		return ExitFull
-	}
-	return ExitError
 }

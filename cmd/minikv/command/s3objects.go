@@ -45,22 +45,22 @@ type objectError struct{ error }
 func (e objectError) Error() string { return transfer.Plain(e.error) }
 func (e objectError) Unwrap() error { return e.error }
 
-// exitCode returns the exit code for the error, or 0 if the general rules decide it.
-func (e objectError) exitCode() int {
+// ExitCode returns the exit code for the error, or 0 if the general rules decide it.
+func (e objectError) ExitCode() (int, exitRank) {
 	incomplete, _ := errors.AsType[objects.Incomplete](e)
 	switch {
 	case incomplete.Done > 0:
-		return ExitDegraded
+		return ExitDegraded, rankObject
 	case errors.As(e, new(objects.UsageError)), errors.As(e, new(usageError)), errors.Is(e, s3client.ErrURL):
-		return ExitUsage
+		return ExitUsage, rankObject
 	case errors.Is(e, fs.ErrNotExist):
-		return ExitNotFound
+		return ExitNotFound, rankObject
 	case s3client.Code(e) == "QuotaExceeded":
-		return ExitFull
+		return ExitFull, rankObject
 	case s3client.Status(e) != 0:
-		return statusCode(s3client.Status(e))
+		return statusCode(s3client.Status(e)), rankObject
 	}
-	return 0
+	return 0, rankObject
 }
 
 // about puts a path before an error. It returns nil if err is nil.

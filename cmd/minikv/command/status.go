@@ -18,6 +18,13 @@ import (
 // command has already printed the details.
 type healthError struct{ health ops.Health }
 
+func (e healthError) ExitCode() (int, exitRank) {
+	if e.health == ops.Degraded {
+		return ExitDegraded, rankHealth
+	}
+	return ExitUnavailable, rankHealth
+}
+
 func (e healthError) Error() string { return "the store is " + string(e.health) }
 
 func newStatus(e *env) *cobra.Command {

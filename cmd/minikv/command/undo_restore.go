@@ -33,6 +33,8 @@ const restoreHelp = "Without --yes, the command prints a plan and changes nothin
 // exit code ExitDegraded.
 type leftOutError struct{ what string }
 
+func (leftOutError) ExitCode() (int, exitRank) { return ExitDegraded, rankResult }
+
 func (e leftOutError) Error() string { return e.what }
 
 func newUndelete(e *env) *cobra.Command {

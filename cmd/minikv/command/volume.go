@@ -177,6 +177,8 @@ func newVolumeInspect(e *env) *cobra.Command {
 // already printed them.
 type damagedError int64
 
+func (damagedError) ExitCode() (int, exitRank) { return ExitDegraded, rankResult }
+
 func (e damagedError) Error() string {
 	return fmt.Sprintf("damaged: %d records, pieces of segments, or the index", int64(e))
 }

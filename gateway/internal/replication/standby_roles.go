@@ -453,7 +453,7 @@ func (t *site) handOver(ctx context.Context) (began time.Time, err error) {
 		// If the standby has elected a leader since the last exchange, it has a new timeline that is not
 		// checked yet. The handover is then refused, and the loop retries it.
 		err := t.applyAction(ctx, metapb.PairAction_PAIR_HAND_OVER)
-		if errs.Message(err) != object.ReplicaUnchecked || pace.Sleep(ctx, pollEvery) != nil {
+		if !object.RefusalOf(err).Unchecked || pace.Sleep(ctx, pollEvery) != nil {
 			return began, err
 		}
 	}

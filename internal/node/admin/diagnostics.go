@@ -57,6 +57,3 @@ func causeSuffix(cause string) string {
 	}
 	return ": " + cause
 }
-
-// isDamaged reports whether a cause comes from a running node that waits for intact metadata.
-func isDamaged(cause string) bool { return strings.HasPrefix(cause, rpc.DamagedText) }

@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"minikv/coordinator/meta"
@@ -239,7 +238,7 @@ func (d diskOperator) drain(ctx context.Context, r *ops.DiskRequest, _ ops.Progr
 	}
 	_, err = ops.Call(ctx, d.leader, ops.NodeDrain, &ops.NodeRequest{Node: volumeName(disk)}, nil)
 	if errs.Is(err, errs.Conflict) {
-		why, _, _ := strings.Cut(errs.Message(err), ": add ")
+		why := ops.DrainObstacle(errs.Message(err))
 		return nil, errs.E(op, errs.Conflict, "draining disk %d needs a spare disk: %s. Add one with minikv disk add PATH", disk.Number, why)
 	}
 	if err != nil {

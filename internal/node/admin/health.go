@@ -13,6 +13,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
+	"minikv/internal/rpc"
 	"minikv/proto/metapb"
 )
 
@@ -142,7 +143,7 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 		case slices.ContainsFunc(a.Coordinators, func(member ops.StatusCoordinator) bool { return hasReplaced(a, member, c) }):
 			r.add(ops.ProblemCoordinatorOutdated, "coordinator %s runs with an old directory, which a newer one has replaced in the Raft group: "+
 				"stop its node, put back its current disks or move the directory coordinator aside on each disk, and start it", c.Node)
-		case !c.Up && isDamaged(c.Cause):
+		case !c.Up && rpc.IsDamaged(c.Cause):
 			r.add(ops.ProblemCoordinatorDamaged, "coordinator %s at %s is waiting: %s", c.Node, c.Address, c.Cause)
 		case !c.Up:
 			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, causeSuffix(c.Cause))
@@ -231,7 +232,7 @@ func lostMajorityAdvice(a *ops.StatusAnswer) string {
 			voters++
 			if c.Up {
 				up++
-			} else if isDamaged(c.Cause) {
+			} else if rpc.IsDamaged(c.Cause) {
 				damaged++
 			}
 		}
@@ -256,7 +257,7 @@ func lostMajorityAdvice(a *ops.StatusAnswer) string {
 func judgeNodes(a *ops.StatusAnswer, r *report) {
 	for _, n := range a.Nodes {
 		judgeCertificates(&n, time.Now(), r)
-		if strings.HasPrefix(n.Keyring, keyring.FileChanged) {
+		if keyring.IsFileChanged(n.Keyring) {
 			r.add(ops.ProblemRingKeyChanged, "do not restart gateway %s, which has its keys only in memory: %s. "+
 				"See \"If ring.key is lost while the server runs\" in docs/guides/encryption.md", n.Node, n.Keyring)
 		} else if n.Keyring != "" {
@@ -300,7 +301,7 @@ func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume
 		r.add(ops.ProblemVolumeLost, "%s has the only copy of %d blobs; minikv verify names their objects. If it can be read again, bring it back; "+
 			"to give them up, run %s --force", name, lastCopies(a.Rebalance, v.Number), removeCommand(a, v.Number))
 	case lost, unneeded && next > 0:
-	case isDamaged(v.Cause):
+	case rpc.IsDamaged(v.Cause):
 		r.add(ops.ProblemCoordinatorDamaged, "%s is waiting: %s", name, v.Cause)
 	case unneeded && slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == v.Node && n.Up }): // the volume may have just joined
 		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
