@@ -79,10 +79,15 @@ func (c *connection) open() (*client.Client, error) {
 // keyPair is an access key and its secret, with their source for messages.
 type keyPair struct{ access, secret, source string }
 
+// caFile returns the name of the CA file, if any. file holds the values from readConfig.
+func (c *connection) caFile(file map[string]string) string {
+	return cmp.Or(c.caCert, os.Getenv("MINIKV_CA_CERT"), file["ca_cert"])
+}
+
 // resolve returns the client configuration for endpoint: the CA certificate and the first
 // credentials that are set. file holds the values from readConfig.
 func (c *connection) resolve(endpoint string, file map[string]string) (client.Config, error) {
-	cfg := client.Config{Endpoint: endpoint, CACert: cmp.Or(c.caCert, os.Getenv("MINIKV_CA_CERT"), file["ca_cert"])}
+	cfg := client.Config{Endpoint: endpoint, CACert: c.caFile(file)}
 	pairs := []keyPair{
 		{c.accessKey, c.secretKey, "--access-key and --secret-key"},
 		{os.Getenv("MINIKV_ACCESS_KEY"), os.Getenv("MINIKV_SECRET_KEY"), "MINIKV_ACCESS_KEY and MINIKV_SECRET_KEY"},

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/spf13/cobra"
@@ -25,8 +26,8 @@ const s3Port = "9000"
 // describeS3Endpoint changes the help of --endpoint for a command that connects to the S3 API
 // instead of the REST API.
 func (*connection) describeS3Endpoint(cmd *cobra.Command) {
-	cmd.Flag("endpoint").Usage = "URL of this store's S3 API (MINIKV_S3_ENDPOINT) (default: port " + s3Port + " of the host in " +
-		"MINIKV_ENDPOINT, or of this machine)"
+	cmd.Flag("endpoint").Usage = "URL of this store's S3 API (MINIKV_S3_ENDPOINT) (default: the port that the node at " +
+		"MINIKV_ENDPOINT names, or else " + s3Port + ")"
 }
 
 // openS3 connects to the S3 API of this store. It finds the credentials in the same way as all
@@ -36,14 +37,38 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 	if err != nil {
 		return nil, usageError{err}
 	}
-	restEndpoint := cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)
-	endpoint := cmp.Or(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"), defaultS3Endpoint(restEndpoint))
+	endpoint := cmp.Or(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"))
+	if endpoint == "" {
+		rest := cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)
+		trust, err := trusting(c.caFile(file))
+		if err != nil {
+			return nil, err
+		}
+		web := s3client.NewHTTP(trust, 1)
+		defer web.CloseIdleConnections()
+		endpoint = findS3OrDefault(ctx, web.Do, rest)
+	}
 	cfg, err := c.resolve(endpoint, file)
 	if err != nil {
 		return nil, err
 	}
 	keys := transfer.Keys{AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, SessionToken: cfg.SessionToken}
 	return openS3(ctx, endpoint, keys.Provider(), cfg.CACert, parallel)
+}
+
+// findS3Timeout limits the delay that a firewall in front of the REST port causes.
+const findS3Timeout = 5 * time.Second
+
+// findS3OrDefault asks the node at a REST endpoint for the URL of its S3 API. It falls back to the
+// default port, because older releases name none, and a transfer does not need the REST API.
+func findS3OrDefault(ctx context.Context, send s3client.HTTP, rest string) string {
+	ctx, cancel := context.WithTimeout(ctx, findS3Timeout)
+	defer cancel()
+	found, err := objects.FindS3(ctx, send, rest)
+	if err != nil {
+		return defaultS3Endpoint(rest)
+	}
+	return found
 }
 
 // openStore connects to this store for the commands of package objects. Unless the user names the
