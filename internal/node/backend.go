@@ -218,17 +218,35 @@ func (b *backend) setVolumes(all []*localVolume) {
 	b.rpcVolumes.Store(&served)
 }
 
+// nodeHandler returns the handler for the named calls of other nodes. It must be called after
+// openOperations, which opens the backups.
+func (b *backend) nodeHandler() rpc.NodeHandler {
+	calls := map[string]func(ctx context.Context, request []byte) ([]byte, error){
+		diskCall:    b.info.disks.serveChange,
+		diskUseCall: b.serveDiskUse,
+		eraseCall:   b.eraser().serveErase,
+	}
+	if b.coord != nil {
+		calls[scrubCall] = b.serveScrub
+	}
+	if b.backups != nil {
+		calls[probeCall] = b.serveProbe
+	}
+	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
+		if serve, ok := calls[name]; ok {
+			return serve(ctx, request)
+		}
+		return b.info.monitor.Answer(ctx, name, request) // it also refuses unknown names
+	}
+}
+
 // serve starts the RPC server that handles the calls of other nodes.
 func (b *backend) serve() (err error) {
 	if b.server, err = rpc.NewServer(rpc.ServerConfig{Security: b.security, Log: b.log}); err != nil {
 		return err
 	}
 	b.openOperations()
-	self := rpc.LocalNode{Name: b.cfg.Node, Handler: b.info.disks.wrapHandler(b.info.monitor.Answer)}
-	self.Handler = b.wrapProbeHandler(self.Handler)
-	self.Handler = b.wrapScrubHandler(self.Handler)
-	self.Handler = b.eraser().wrapHandler(self.Handler)
-	self.Handler = b.wrapDiskUseHandler(self.Handler)
+	self := rpc.LocalNode{Name: b.cfg.Node, Handler: b.nodeHandler()}
 	if b.coord != nil {
 		self.Relay = b.relay
 		rpc.RegisterCoordinator(b.server, rpc.LocalCoordinator{

@@ -58,14 +58,9 @@ func (v backupVolumes) Check(ctx context.Context, at *metapb.VolumeRow, q object
 // backup repository.
 const probeCall = "repo/probe"
 
-// wrapProbeHandler is like wrapScrubHandler, for probeCall.
-func (b *backend) wrapProbeHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
-	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
-		if name != probeCall || b.backups == nil {
-			return next(ctx, name, request)
-		}
-		return nil, b.backups.Probe(ctx)
-	}
+// serveProbe serves probeCall.
+func (b *backend) serveProbe(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, b.backups.Probe(ctx)
 }
 
 // probeRepositoryAtOthers describes the coordinators that could not make backups as the leader.

@@ -125,19 +125,11 @@ func (b *backend) DiskUseOf(ctx context.Context, node, address string) (use admi
 	return use, err
 }
 
-// nodeHandler serves the named calls of other nodes.
-type nodeHandler = func(ctx context.Context, name string, request []byte) ([]byte, error)
-
-// wrapDiskUseHandler returns a handler that serves diskUseCall, and passes other calls to next.
-func (b *backend) wrapDiskUseHandler(next nodeHandler) nodeHandler {
-	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
-		if name != diskUseCall {
-			return next(ctx, name, request)
-		}
-		use, err := b.diskUse.read(ctx, b.measureDiskUse)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(use)
+// serveDiskUse serves diskUseCall.
+func (b *backend) serveDiskUse(ctx context.Context, _ []byte) ([]byte, error) {
+	use, err := b.diskUse.read(ctx, b.measureDiskUse)
+	if err != nil {
+		return nil, err
 	}
+	return json.Marshal(use)
 }

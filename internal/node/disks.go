@@ -207,19 +207,13 @@ func (o *ownDisks) change(c diskChange) error {
 	return err
 }
 
-// wrapHandler returns a handler for node-to-node calls that serves diskCall and passes all other
-// calls to next.
-func (o *ownDisks) wrapHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
-	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
-		if name != diskCall {
-			return next(ctx, name, request)
-		}
-		var c diskChange
-		if err := json.Unmarshal(request, &c); err != nil {
-			return nil, errs.E(name, errs.Invalid, "cannot parse the request: %v", err)
-		}
-		return []byte("{}"), o.change(c)
+// serveChange serves diskCall.
+func (o *ownDisks) serveChange(_ context.Context, request []byte) ([]byte, error) {
+	var c diskChange
+	if err := json.Unmarshal(request, &c); err != nil {
+		return nil, errs.E(diskCall, errs.Invalid, "cannot parse the request: %v", err)
 	}
+	return []byte("{}"), o.change(c)
 }
 
 // allDisks implements admin.Disks.

@@ -69,23 +69,17 @@ func (e eraser) EraseAt(ctx context.Context, address string, call admin.EraseCal
 	return result, err
 }
 
-// wrapHandler returns a handler for node-to-node calls that serves eraseCall and passes all other
-// calls to next.
-func (e eraser) wrapHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
-	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
-		if name != eraseCall {
-			return next(ctx, name, request)
-		}
-		var call admin.EraseCall
-		if err := json.Unmarshal(request, &call); err != nil {
-			return nil, errs.E(name, errs.Invalid, "cannot parse the request: %v", err)
-		}
-		result, err := e.erase(ctx, call)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(result)
+// serveErase serves eraseCall.
+func (e eraser) serveErase(ctx context.Context, request []byte) ([]byte, error) {
+	var call admin.EraseCall
+	if err := json.Unmarshal(request, &call); err != nil {
+		return nil, errs.E(eraseCall, errs.Invalid, "cannot parse the request: %v", err)
 	}
+	result, err := e.erase(ctx, call)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(result)
 }
 
 func (e eraser) erase(ctx context.Context, call admin.EraseCall) (result admin.Erased, err error) {

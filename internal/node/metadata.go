@@ -170,23 +170,17 @@ func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.Sta
 // metadata.
 const scrubCall = "metadata/scrub"
 
-// wrapScrubHandler returns a handler for node-to-node calls that serves scrubCall and passes all
-// other calls to next.
-func (b *backend) wrapScrubHandler(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
-	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
-		if name != scrubCall || b.coord == nil {
-			return next(ctx, name, request)
-		}
-		var q ops.VerifyRequest
-		if err := json.Unmarshal(request, &q); err != nil {
-			return nil, errs.E(name, errs.Invalid, "cannot parse the request: %v", err)
-		}
-		found, err := admin.ScrubMetadata(ctx, b.coord, &q)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(found)
+// serveScrub serves scrubCall.
+func (b *backend) serveScrub(ctx context.Context, request []byte) ([]byte, error) {
+	var q ops.VerifyRequest
+	if err := json.Unmarshal(request, &q); err != nil {
+		return nil, errs.E(scrubCall, errs.Invalid, "cannot parse the request: %v", err)
 	}
+	found, err := admin.ScrubMetadata(ctx, b.coord, &q)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(found)
 }
 
 // ScrubAt implements admin.Scrubs.
