@@ -1,0 +1,72 @@
+package certs
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func caText(t testing.TB) string {
+	ca, err := NewCA("", time.Now(), 0)
+	require.NoError(t, err)
+	return string(ca.Pair().Cert)
+}
+
+func TestSavedBundlesGiveTheCleanPool(t *testing.T) {
+	a, b := caText(t), caText(t)
+	alone, withSystem := x509.NewCertPool(), WithSystem.newPool()
+	alone.AppendCertsFromPEM([]byte(a + b))
+	withSystem.AppendCertsFromPEM([]byte(a + b))
+	wide := func(s string) string { return strings.Join(strings.Split(s, ""), "\x00") }
+	for name, text := range map[string]string{
+		"clean":            a + b,
+		"BOM":              "\ufeff" + a + b,
+		"two BOMs":         "\ufeff" + a + "\ufeff" + b,
+		"CRLF":             strings.ReplaceAll(a+b, "\n", "\r\n"),
+		"CR":               strings.ReplaceAll(a+b, "\n", "\r"),
+		"no last line end": strings.TrimSpace(a) + strings.TrimSpace(b),
+		"comments":         "# Zürich\n" + a + "\nsubject=b\n" + b,
+		"UTF-16LE":         "\xff\xfe" + wide(strings.ReplaceAll(a+b, "\n", "\r\n")) + "\x00",
+		"UTF-16BE":         "\xfe\xff\x00" + wide(a+b),
+		"UTF-16 in JSON":   "\ufffd\ufffd" + wide(a+b) + "\x00",
+		"two encodings":    a + wide(b) + "\x00",
+	} {
+		t.Run(name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "ca.crt")
+			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+			pool, err := LoadPool(file, WithoutSystem)
+			require.NoError(t, err)
+			require.True(t, pool.Equal(alone))
+			for _, path := range []string{file, filepath.Dir(file)} {
+				pool, err = SystemPoolWith(path)
+				require.NoError(t, err)
+				require.True(t, pool.Equal(withSystem), path)
+			}
+		})
+	}
+}
+
+func TestTextWithoutCertificateIsRefused(t *testing.T) {
+	whole := caText(t)
+	der, _ := pem.Decode([]byte(whole))
+	for _, text := range []string{"", "\ufeff", whole[:200], string(der.Bytes)} {
+		_, err := ParsePool(text, WithSystem)
+		require.ErrorIs(t, err, ErrNoCertificate)
+	}
+}
+
+func FuzzTextAfterACertificateKeepsIt(f *testing.F) {
+	ca := caText(f)
+	f.Add("\xff\xfe-\x00\r")
+	f.Add(ca)
+	f.Fuzz(func(t *testing.T, rest string) {
+		_, err := ParsePool(ca+rest, WithoutSystem)
+		require.NoError(t, err)
+	})
+}
