@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -92,4 +93,7 @@ var (
 //
 // A bundle is often a concatenation of files, each with its own encoding and byte order mark, so it
 // cannot be decoded as a whole. Because PEM is ASCII, dropping the zero bytes converts UTF-16.
-func CleanPEM(text string) string { return lineEnds.Replace(encodingMarks.Replace(text)) }
+func CleanPEM(text string) string {
+	// A file of only zeros must stay invalid, because an empty text means that no CA is set.
+	return cmp.Or(lineEnds.Replace(encodingMarks.Replace(text)), text)
+}

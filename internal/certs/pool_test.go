@@ -55,9 +55,10 @@ func TestSavedBundlesGiveTheCleanPool(t *testing.T) {
 func TestTextWithoutCertificateIsRefused(t *testing.T) {
 	whole := caText(t)
 	der, _ := pem.Decode([]byte(whole))
-	for _, text := range []string{"", "\ufeff", whole[:200], string(der.Bytes)} {
+	for _, text := range []string{"", "\ufeff", "\x00\x00", whole[:200], string(der.Bytes)} {
 		_, err := ParsePool(text, WithSystem)
 		require.ErrorIs(t, err, ErrNoCertificate)
+		require.Equal(t, text == "", CleanPEM(text) == "")
 	}
 }
 
