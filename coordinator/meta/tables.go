@@ -2,9 +2,7 @@ package meta
 
 import (
 	"bytes"
-	"encoding/hex"
 	"strconv"
-	"strings"
 
 	"minikv/proto/metapb"
 )
@@ -13,7 +11,7 @@ import (
 type tableSchema struct {
 	prefix []byte
 	name   string
-	value  func(Printer, []byte) string
+	value  func(Printer, []byte) printed
 	key    keyLayout
 }
 
@@ -141,65 +139,65 @@ type keyColumn struct {
 }
 
 // columnDecoder formats the field at the start of b, and returns the bytes that follow it.
-type columnDecoder func(b []byte) (text string, rest []byte, ok bool)
+type columnDecoder func(b []byte) (value printed, rest []byte, ok bool)
 
 // format returns the fields of a key. Bytes that do not fit the layout are appended in hex.
-func (l keyLayout) format(key []byte) string {
-	var fields []string
+func (l keyLayout) format(key []byte) printed {
+	var fields []printedField
 	for _, column := range l {
-		text, rest, ok := column.cut(key)
+		value, rest, ok := column.cut(key)
 		if !ok {
 			break
 		}
-		fields = append(fields, column.name+"="+text)
+		fields = append(fields, printedField{column.name, value})
 		key = rest
 	}
 	if len(key) > 0 {
-		fields = append(fields, "rest="+hex.EncodeToString(key))
+		fields = append(fields, printedField{"rest", formatHex(key)})
 	}
-	return strings.Join(fields, " ")
+	return formatFields(fields)
 }
 
 var (
-	bucketColumn = keyColumn{"bucket", fixedColumn(bucketIDLen, hex.EncodeToString)}
+	bucketColumn = keyColumn{"bucket", fixedColumn(bucketIDLen, formatHex)}
 
-	idColumn       = fixedColumn(idLen, hex.EncodeToString)
-	stampColumn    = fixedColumn(versionLen, hex.EncodeToString)
+	idColumn       = fixedColumn(idLen, formatHex)
+	stampColumn    = fixedColumn(versionLen, formatHex)
 	invertedColumn = fixedColumn(versionLen, formatInverted)
 	uint8Column    = fixedColumn(1, formatBigEndian)
 	uint32Column   = fixedColumn(4, formatBigEndian)
 	uint64Column   = fixedColumn(8, formatBigEndian)
 )
 
-func fixedColumn(length int, format func([]byte) string) columnDecoder {
-	return func(b []byte) (string, []byte, bool) {
+func fixedColumn(length int, format func([]byte) printed) columnDecoder {
+	return func(b []byte) (printed, []byte, bool) {
 		if len(b) < length {
-			return "", nil, false
+			return printed{}, nil, false
 		}
 		return format(b[:length]), b[length:], true
 	}
 }
 
-func textColumn(b []byte) (string, []byte, bool) { return strconv.Quote(string(b)), nil, true }
-func hexColumn(b []byte) (string, []byte, bool)  { return hex.EncodeToString(b), nil, true }
+func textColumn(b []byte) (printed, []byte, bool) { return formatText(string(b)), nil, true }
+func hexColumn(b []byte) (printed, []byte, bool)  { return formatHex(b), nil, true }
 
-func escapedColumn(b []byte) (string, []byte, bool) {
+func escapedColumn(b []byte) (printed, []byte, bool) {
 	text, rest, err := cutEscaped(b)
-	return strconv.Quote(text), rest, err == nil
+	return formatText(text), rest, err == nil
 }
 
-func formatBigEndian(b []byte) string {
+func formatBigEndian(b []byte) printed {
 	var n uint64
 	for _, c := range b {
 		n = n<<8 | uint64(c)
 	}
-	return strconv.FormatUint(n, 10)
+	return printed{strconv.FormatUint(n, 10), n}
 }
 
-func formatInverted(b []byte) string {
+func formatInverted(b []byte) printed {
 	plain := make([]byte, len(b))
 	for i, c := range b {
 		plain[i] = ^c
 	}
-	return hex.EncodeToString(plain)
+	return formatHex(plain)
 }

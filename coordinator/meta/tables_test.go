@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"encoding/json"
 	"os"
 	"regexp"
 	"slices"
@@ -107,5 +108,32 @@ func TestPrinterEscapesKeysAndHidesSecrets(t *testing.T) {
 	} {
 		require.Equal(t, want, Printer{}.Row(row[0], row[1]).String())
 	}
-	require.Equal(t, `{slots=[{sealed="key"}]}`, Printer{ShowSecrets: true}.Message(ring))
+	require.Equal(t, `{slots=[{sealed="key"}]}`, Printer{ShowSecrets: true}.Message(ring).String())
+}
+
+func TestPrintedValuesMarshalAsStructuredJSON(t *testing.T) {
+	var hiding Printer
+	showing := Printer{ShowSecrets: true}
+	inline := &metapb.InlineRow{Data: []byte{0xff}, Crc: 1}
+	ring := &metapb.RingRow{Slots: []*metapb.RingSlot{{Sealed: []byte("key")}}}
+	bucket := &metapb.BucketRow{Id: []byte{10}, Name: "a\n", Versioning: metapb.Versioning_ENABLED}
+	for _, c := range []struct {
+		value any
+		want  string
+	}{
+		{hiding.Message(bucket), `{"id":"0a","name":"a\n","versioning":"ENABLED"}`},
+		{hiding.Message(inline), `{"data":{"hidden":true,"bytes":1},"crc":{"hidden":true}}`},
+		{showing.Message(inline), `{"data":{"base64":"/w=="},"crc":1}`},
+		{hiding.Message(ring), `{"slots":[{"sealed":{"hidden":true,"bytes":3}}]}`},
+		{showing.Message(ring), `{"slots":[{"sealed":"key"}]}`},
+		{hiding.Row(ringKey(7), nil), `{"table":"ring","key":{"number":7},"value":{}}`},
+		{
+			hiding.Row([]byte{tableInline, 1}, []byte{0xff}),
+			`{"table":"inline","key":{"rest":"01"},"value":{"undecodable":{"hidden":true,"bytes":1}}}`,
+		},
+	} {
+		got, err := json.Marshal(c.value)
+		require.NoError(t, err)
+		require.JSONEq(t, c.want, string(got))
+	}
 }

@@ -1,10 +1,12 @@
 package command
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math"
 	"os/signal"
@@ -92,8 +94,12 @@ func (m *metadataCommand) withSources(run func(context.Context, []*inspect.Sourc
 			return err
 		}
 		// A closed pipe or terminal must not end the process before it has removed its copies.
-		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGPIPE, syscall.SIGHUP)
+		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
 		defer stop()
+		// The writer does not watch SIGPIPE, so that a closed pipe always shows as EPIPE.
+		m.out = interruptibleWriter{ctx, m.out}
+		ctx, stopPipe := signal.NotifyContext(ctx, syscall.SIGPIPE)
+		defer stopPipe()
 		sources := make([]*inspect.Source, len(paths))
 		for i, path := range paths {
 			if sources[i], err = inspect.Open(path); err != nil {
@@ -105,6 +111,33 @@ func (m *metadataCommand) withSources(run func(context.Context, []*inspect.Sourc
 			}
 		}
 		return run(ctx, sources)
+	}
+}
+
+// interruptibleWriter stops waiting for a write when ctx ends. A write to a full pipe, such as that
+// of a pager, cannot be canceled, so it is left to end with the process.
+type interruptibleWriter struct {
+	ctx context.Context
+	to  io.Writer
+}
+
+func (w interruptibleWriter) Write(p []byte) (int, error) {
+	if err := w.ctx.Err(); err != nil {
+		return 0, err
+	}
+	data := bytes.Clone(p) // an abandoned write outlasts this call
+	var written int
+	done := make(chan error, 1)
+	go func() {
+		n, err := w.to.Write(data)
+		written = n
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return written, err
+	case <-w.ctx.Done():
+		return 0, w.ctx.Err()
 	}
 }
 

@@ -51,7 +51,9 @@ const (
 
 const exitHelp = `
 Exit codes: 0 done, 1 failed, 2 usage or configuration, 3 not found, 4 a condition is false,
-5 unavailable (try again), 6 access denied, 7 the store or a quota is full, 8 degraded, bad or left over (status, verify, repair, compact, import, export).`
+5 unavailable (try again), 6 access denied, 7 the store or a quota is full, 8 degraded, bad or left over (status, verify, repair, compact, import, export).
+
+The commands diff and metadata diff exit with 8 if they find differences.`
 
 // usageError is an error in the command line, the environment or a configuration file. It causes
 // the exit code ExitUsage.

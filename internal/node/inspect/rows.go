@@ -10,7 +10,6 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
-	"minikv/proto/metapb"
 )
 
 // View selects rows, and says how to print them.
@@ -62,7 +61,7 @@ func (d Difference) String() string {
 	if d.Second != nil {
 		lines = append(lines, "+ "+d.Second.String())
 	}
-	if len(lines) == 2 && *d.First == *d.Second {
+	if len(lines) == 2 && d.First.String() == d.Second.String() {
 		lines = append(lines, "  (the difference is in a hidden field, or in the encoding)")
 	}
 	return strings.Join(lines, "\n")
@@ -166,11 +165,18 @@ func Align(a, b *Source) error {
 	return nil
 }
 
+// clusterID returns the ID of the source's cluster, or an error if its rows have none. Until a
+// database is first flushed, its rows are only in the Raft log, and are lost with that.
 func (s *Source) clusterID() ([]byte, error) {
 	m, err := meta.New(s.db)
 	if err != nil {
 		return nil, err
 	}
-	a, err := m.Read(&metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
-	return a.GetLayout().GetCluster().GetId(), err
+	if id := m.Cluster().GetId(); len(id) > 0 {
+		return id, nil
+	}
+	if s.hasLoss() {
+		return nil, fmt.Errorf("the cluster of %s is unknown, because its Raft log or database is missing or damaged", s.Path)
+	}
+	return nil, fmt.Errorf("%s has no metadata of a cluster yet", s.Path)
 }

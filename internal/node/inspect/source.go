@@ -135,9 +135,13 @@ func (s *Source) unpackBackup() (*kv.DB, error) {
 	return consensus.UnpackDatabase(vfs.OS(), s.scratch, r)
 }
 
+func (s *Source) hasLoss() bool {
+	return s.Loss.Entries > 0 || s.Loss.RowRanges > 0 || s.Loss.EndUnknown
+}
+
 // CheckComplete returns an error if damage has kept rows or entries from being read.
 func (s *Source) CheckComplete() error {
-	if s.Loss.Entries > 0 || s.Loss.RowRanges > 0 || s.Loss.EndUnknown {
+	if s.hasLoss() {
 		return fmt.Errorf("the output is incomplete, and may be wrong, because parts of %s cannot be read", s.Path)
 	}
 	if s.Rebuilt {
