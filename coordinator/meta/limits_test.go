@@ -154,22 +154,37 @@ func TestCompleteIsBounded(t *testing.T) {
 	h.do(u.abort())
 }
 
-// One TickEpoch ends a limited number of idle sessions, and later ticks end the rest (M6).
-func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) {
-	h := harnessAt(t, object.LevelLimits)
-	const full = sessionRowsMax / OutstandingMax
-	batch := h.db.NewBatch()
-	for i := range full + 2 {
-		g := h.gateway(byte(i + 1))
-		for q := range uint64(OutstandingMax) {
-			require.NoError(t, batch.Set(resultKey(g.id, q+1), nil))
-		}
+// Apply must accept what the coordinators of a release without limits accept.
+func TestApplyLimitsNoUploadBelowLevel10(t *testing.T) {
+	h := harnessAt(t, object.LevelSealed)
+	b := h.bucket("b")
+	src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
+	for n := range uint32(40) {
+		h.do(u.copyTail(n+1, src, object.PartBytesMin))
 	}
-	require.NoError(t, batch.Commit())
-	h.tickEpochs(sessionIdleEpochs + 1)
-	require.EqualValues(t, 2, h.stats().Sessions)
-	h.tickEpochs(1)
-	require.Zero(t, h.countRows(tableSessions)+h.countRows(tableResults))
+	u.parts = u.parts[:1]
+	h.overLimit(completeCommand(u.complete()))
+	h.do(completeCommand(u.complete()))
+}
+
+// One TickEpoch ends a limited number of idle sessions, and later ticks end the rest (M6). Below
+// object.LevelLimits, it ends them all.
+func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, h *harness) {
+		const full = sessionRowsMax / OutstandingMax
+		batch := h.db.NewBatch()
+		for i := range full + 2 {
+			g := h.gateway(byte(i + 1))
+			for q := range uint64(OutstandingMax) {
+				require.NoError(t, batch.Set(resultKey(g.id, q+1), nil))
+			}
+		}
+		require.NoError(t, batch.Commit())
+		h.tickEpochs(sessionIdleEpochs + 1)
+		require.EqualValues(t, map[uint32]int{object.LevelSealed: 0, object.LevelLimits: 2}[h.m.cluster.Level], h.stats().Sessions)
+		h.tickEpochs(1)
+		require.Zero(t, h.countRows(tableSessions)+h.countRows(tableResults))
+	})
 }
 
 // From object.LevelLimits on, deleting an object also removes its DueRow.

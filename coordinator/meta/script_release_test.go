@@ -13,7 +13,7 @@ import (
 var scriptRelease = flag.String("script-release", "", "the program that testdata/scripts/record has built from a release")
 
 // releasedMachine is a scriptMachine in a process that runs the code of a release. Only encoded
-// entries and rows pass between the two, so the release needs neither the parser nor the Printer.
+// steps and rows pass between the two, so the release needs neither the parser nor the Printer.
 type releasedMachine struct {
 	level uint32 // the highest format level of the release
 	in    *gob.Encoder
@@ -37,9 +37,8 @@ func startReleasedMachine(t *testing.T) *releasedMachine {
 	return r
 }
 
-func (r *releasedMachine) apply(t *testing.T, raftTerm uint64, entry []byte) (outcome scriptOutcome) {
-	require.NoError(t, r.in.Encode(raftTerm))
-	require.NoError(t, r.in.Encode(entry))
-	require.NoError(t, r.out.Decode(&outcome), "the release cannot apply the entry")
+func (r *releasedMachine) run(t *testing.T, step scriptStep) (outcome scriptOutcome) {
+	require.NoError(t, r.in.Encode(step))
+	require.NoError(t, r.out.Decode(&outcome), "the release cannot run the step")
 	return outcome
 }

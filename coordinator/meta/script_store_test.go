@@ -45,16 +45,38 @@ func (s *scriptStore) apply(t *testing.T, text string) (*metapb.Command, *metapb
 	command := s.parse(t, text)
 	entry, err := EncodeEntry(nil, &metapb.Entry{Level: command.Level, Commands: []*metapb.Command{command}})
 	require.NoError(t, err)
-	outcome := s.machine.apply(t, s.raftTerm, entry)
-	if s.release != nil && command.Level <= s.release.level {
-		outcome = s.release.apply(t, s.raftTerm, entry)
-	} else {
+	if s.release != nil && command.Level > s.release.level {
 		s.release = nil // it cannot continue after an entry that it has missed
 	}
-	s.rows = outcome.Rows
+	outcome := s.run(t, scriptStep{RaftTerm: s.raftTerm, Entry: entry})
 	result := new(metapb.Result)
 	require.NoError(t, proto.Unmarshal(outcome.Result, result))
 	return command, result
+}
+
+// query returns the formatted answer to a query. By default, the gateway has the store's level.
+func (s *scriptStore) query(t *testing.T, text string) string {
+	query := new(metapb.Query)
+	s.unmarshal(t, text, query)
+	query.Asker = cmp.Or(query.Asker, &metapb.Asker{Level: s.level})
+	raw, err := proto.Marshal(query)
+	require.NoError(t, err)
+	outcome := s.run(t, scriptStep{Query: raw})
+	if outcome.Refusal != "" {
+		return fmt.Sprintf("  refused: %s\n", outcome.Refusal)
+	}
+	answer := new(metapb.Answer)
+	require.NoError(t, proto.Unmarshal(outcome.Result, answer))
+	return fmt.Sprintf("  %s\n", scriptPrinter.Message(answer))
+}
+
+func (s *scriptStore) run(t *testing.T, step scriptStep) scriptOutcome {
+	outcome := s.machine.run(t, step)
+	if s.release != nil {
+		outcome = s.release.run(t, step)
+	}
+	s.rows = outcome.Rows
+	return outcome
 }
 
 // parse returns the next command, with the level, time and seed that a proposer and a leader add.
@@ -64,16 +86,21 @@ func (s *scriptStore) parse(t *testing.T, text string) *metapb.Command {
 		s.labels[label[1]] = index
 		text = text[len(label[0]):]
 	}
-	text = scriptMacro.ReplaceAllStringFunc(text, func(call string) string {
-		parts := scriptMacro.FindStringSubmatch(call)
-		return s.expand(t, parts[1], parts[2])
-	})
 	c := new(metapb.Command)
-	require.NoError(t, prototext.Unmarshal([]byte(text), c), text)
+	s.unmarshal(t, text, c)
 	c.Level = cmp.Or(c.Level, LevelOf(c))
 	c.TimeMs = cmp.Or(c.TimeMs, testTime+int64(index)*msPerSecond)
 	c.Seed = scriptSeed(index)
 	return c
+}
+
+// unmarshal expands the macros in text, and parses it into m.
+func (s *scriptStore) unmarshal(t *testing.T, text string, m proto.Message) {
+	text = scriptMacro.ReplaceAllStringFunc(text, func(call string) string {
+		parts := scriptMacro.FindStringSubmatch(call)
+		return s.expand(t, parts[1], parts[2])
+	})
+	require.NoError(t, prototext.Unmarshal([]byte(text), m), text)
 }
 
 func scriptSeed(index uint64) []byte {

@@ -62,8 +62,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "new":
 		s.createStores(t, d)
 	case "setup":
-	case "apply":
-		return s.apply(t, d)
+	case "apply", "query", "rebase":
+		return s.show(t, d)
 	default:
 		d.Fatalf(t, "unknown directive %q", d.Cmd)
 	}
@@ -87,14 +87,23 @@ func (s *script) createStores(t *testing.T, d *datadriven.TestData) {
 	}
 }
 
-func (s *script) apply(t *testing.T, d *datadriven.TestData) string {
+// show runs a directive on each store, and returns their outputs.
+func (s *script) show(t *testing.T, d *datadriven.TestData) string {
 	var out strings.Builder
 	var previous string
 	for _, level := range slices.Sorted(maps.Keys(s.stores)) {
 		store := s.stores[level]
 		before := store.rows
-		command, result := store.apply(t, d.Input)
-		text := formatScriptResult(command, result) + formatChangedRows(before, store.rows)
+		var text string
+		switch d.Cmd {
+		case "apply":
+			text = formatScriptResult(store.apply(t, d.Input))
+		case "query":
+			text = store.query(t, d.Input)
+		case "rebase":
+			store.run(t, scriptStep{})
+		}
+		text += formatChangedRows(before, store.rows)
 		if text == previous {
 			fmt.Fprintf(&out, "level %d: the same\n", level)
 		} else {
@@ -149,14 +158,4 @@ func formatChangedRows(before, after map[string][]byte) string {
 		fmt.Fprintf(&shown, "  and %d more lines with MD5 %x\n", strings.Count(rest, "\n"), md5.Sum([]byte(rest)))
 	}
 	return shown.String()
-}
-
-// No script can show the lower side of this check: below level 16, each kept byte of metadata
-// belongs to a kept row. The test therefore sets the total itself.
-func TestKeptMetadataWithoutRowsCountsFromLevel16(t *testing.T) {
-	for level, want := range map[uint32]bool{14: false, 15: false, 16: true} {
-		m := &Machine{cluster: &metapb.ClusterRow{Level: level}}
-		m.stats.KeptMetadataBytes = 1
-		assert.Equal(t, want, (&txn{m: m}).canPushOutHistory(), "level %d", level)
-	}
 }

@@ -14,10 +14,11 @@ func TestServeScript(t *testing.T) {
 	out := gob.NewEncoder(os.Stdout)
 	require.NoError(t, out.Encode(uint32(Level)))
 	m := newScriptMachine(t)
-	var raftTerm uint64
-	for in.Decode(&raftTerm) == nil {
-		var entry []byte
-		require.NoError(t, in.Decode(&entry))
-		require.NoError(t, out.Encode(m.apply(t, raftTerm, entry)))
+	for {
+		var step scriptStep
+		if in.Decode(&step) != nil {
+			return
+		}
+		require.NoError(t, out.Encode(m.run(t, step)))
 	}
 }
