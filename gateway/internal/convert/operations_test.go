@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/gateway/metadata"
+	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -41,4 +42,20 @@ func TestResumeInterruptsARunningConversionOnlyForANewLimit(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, commands, meta.commands)
 	}
+}
+
+// missingBucket is the metadata of a store that lacks the bucket of every query.
+type missingBucket struct{ runningConversion }
+
+func (*missingBucket) Read(context.Context, *metapb.Query) (*metapb.Answer, error) {
+	return nil, errs.E("", errs.NoSuchBucket, "there is no such bucket")
+}
+
+func TestPlanReportsNoProgressAfterAFailedRead(t *testing.T) {
+	progress := func(event any) error {
+		t.Errorf("unexpected progress: %+v", event)
+		return nil
+	}
+	_, err := New(new(missingBucket), nil, nil, 0, 0).plan(t.Context(), &ops.ConvertPlanRequest{Bucket: "none"}, progress)
+	require.Equal(t, errs.NoSuchBucket, errs.KindOf(err))
 }
