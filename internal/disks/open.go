@@ -327,6 +327,9 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 		}
 		// A majority reserves the epoch before a record uses it, so that no later start reuses it.
 		reserve := func(d *Disk) error { return d.write(nil, epoch+1) }
+		// The marker is written even if the record is not: the store may start without this write,
+		// and a release for single disks must then refuse the directory. That hides no single-disk
+		// store, because openFound has refused those.
 		record := func(d *Disk) error { return errors.Join(d.write(next, epoch+1), d.writeMarker(&s.opt)) }
 		if !writeAll(counted, voters, need, true, reserve) || !writeAll(s.InUse(), voters, need, true, record) {
 			return s.errTooFewDisks(len(s.InUse()), voters)

@@ -69,6 +69,8 @@ func (s *Set) rebuildRecord(found []*Disk) error {
 		s.opt.Logf("writing a new file %s for %s (disks.lost); writes that only other disks had are gone", RecordName, strings.Join(paths, ", "))
 		var all []error
 		for _, d := range disks {
+			// The marker does not depend on the record. With only the marker, lacksRecord still
+			// holds, so the next start treats the disk as it would have without it.
 			all = append(all, d.write(r, r.Generation.Epoch), d.writeMarker(&s.opt))
 		}
 		return errors.Join(all...)
