@@ -1,5 +1,5 @@
 // Package meta is the metadata state machine of minikv. It applies the commands of Raft log entries
-// to rows in a key-value store, and answers queries about those rows. proto/meta.proto defines the
+// to rows in a key-value store, and answers queries about those rows. proto/meta*.proto define the
 // commands, rows and queries.
 //
 // The state machine is deterministic. It does not use Raft, clocks, randomness, networks or

@@ -31,7 +31,7 @@ import (
 const Level = object.LevelHoles
 
 // LevelOf returns the format level that a command needs, which is the highest needs_level in
-// proto/meta.proto among the fields that are set.
+// proto/meta*.proto among the fields that are set.
 //
 // Before proposing a command above the cluster's level, the caller must make sure that every
 // coordinator supports the level, because one that does not would stop permanently (M7). Most such

@@ -17,7 +17,7 @@ type Grant struct {
 	Permission Permission
 }
 
-// Group is a predefined group of grantees. The numbers match proto/meta.proto.
+// Group is a predefined group of grantees. The numbers match proto/meta_common.proto.
 type Group uint32
 
 // These are the values of Group.
@@ -28,7 +28,7 @@ const (
 	BucketOwner        Group = 4 // the owner of the object's bucket; stored as a grant to its ID
 )
 
-// Permission is a bit mask of ACL permissions. The numbers match proto/meta.proto.
+// Permission is a bit mask of ACL permissions. The numbers match proto/meta_common.proto.
 type Permission uint32
 
 // These are the values of Permission.

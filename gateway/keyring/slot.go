@@ -9,7 +9,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Kinds of slots. The numbers are those of proto/meta.proto.
+// Kinds of slots. The numbers are those of proto/meta_identity.proto.
 const (
 	kindFile   = 1
 	kindSecret = 2

@@ -5,7 +5,7 @@ import "minikv/proto/metapb"
 // LevelSealed is the format level that encrypted objects require.
 const LevelSealed = 9
 
-// Kinds of server-side encryption (metapb.Seal). The numbers are those of proto/meta.proto.
+// Kinds of server-side encryption (metapb.Seal). The numbers are those of proto/meta_common.proto.
 const (
 	SealedByStore    = 1 // SSE-S3
 	SealedByMaster   = 2 // SSE-KMS

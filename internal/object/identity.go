@@ -10,7 +10,7 @@ import (
 // LevelIdentity is the format level that accounts, users and stored access keys require.
 const LevelIdentity = 8
 
-// Kinds of identities. The numbers are those of proto/meta.proto.
+// Kinds of identities. The numbers are those of proto/meta_identity.proto.
 const (
 	KindAccount  = 1
 	KindUser     = 2

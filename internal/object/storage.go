@@ -21,7 +21,8 @@ func StreamOf(r *metapb.Run) (blob uint32, length uint64) {
 	return r.GetBlobSize(), r.GetLength()
 }
 
-// Compression selects which new objects are compressed. The numbers are those of proto/meta.proto.
+// Compression selects which new objects are compressed. The numbers are those of
+// proto/meta_bucket.proto.
 type Compression uint32
 
 // The settings of compression.
