@@ -16,11 +16,13 @@ export GOFLAGS ?= -trimpath
 # The binary is static. Checks and tests also disable cgo, so that they reuse its compiled packages.
 export CGO_ENABLED := 0
 # The tiers of tests are selected by build tags; see docs/testing.md. The first tier is every package
-# with untagged tests, except the tools, which `make check` tests. The slowest start first.
-LONGEST   = ./e2e/s3api ./e2e/iam ./e2e/nodes ./e2e/simulator ./e2e/sim
+# with tests that need no tag, except the tools, which `make check` tests. The slowest start first.
+LONGEST   = ./e2e/s3 ./e2e/iam ./e2e/cluster ./e2e/simulator ./e2e/simulator/races ./e2e/storage ./e2e/replication ./e2e/migration
 PACKAGES  = $(LONGEST) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKGS) | \
 	sed 's,^minikv,.,' | grep -v /internal/tools/ | grep -vxF $(addprefix -e ,$(LONGEST)))
 E2E_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build e2e' . | sed 's,/[^/]*$$,,' | sort -u)
+# These packages have first-tier tests that the tag e2e hides, so the checks read them twice.
+MIXED_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build !e2e' ./e2e | sed 's,/[^/]*$$,,' | sort -u)
 TESTENV   = GO=$(GO) MINIKV_BIN=$(CURDIR)/bin/minikv
 
 PREFIX   ?= /usr/local
@@ -115,15 +117,17 @@ bin/testreport: $(wildcard internal/tools/testreport/*.go)
 # The first run recompiles everything for the race detector, which takes longer than the tests. With
 # -short, property tests try a fifth of their random cases, because races depend on timing and not
 # on the data. The short run also skips slow packages whose code is sequential or is covered by
-# e2e/s3api, and the clusters of e2e/nodes and e2e/simulator, which take minutes. `make race RACE=`
-# runs everything. It runs the tests of e2e/nodes last and one at a time, because their clusters
+# e2e/s3, the simulator, and the tests that use e2e/internal/site, which take minutes. `make race
+# RACE=` runs everything. It runs the latter tests last and one at a time, because their clusters
 # use real time: a leader steps down if the other nodes get no processor time for half a second.
 RACE ?= -short
-RACE_SKIP = ./e2e/nodes $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference)
+REAL_TIME_FILES = $$(grep -rl --include='*_test.go' --exclude-dir=node_modules '"minikv/e2e/internal/site"' ./e2e)
+REAL_TIME_TESTS = ^($$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)[(]t .*/\1/p' $(REAL_TIME_FILES) | paste -sd '|' -))\$$
+RACE_SKIP = ./e2e/cluster ./e2e/softdelete $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference)
 RACE_TEST = $(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m
 race: binary ## run the tests under the race detector; needs a C compiler
-	@$(RACE_TEST) $$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
-	@[ -n "$(RACE)" ] || $(RACE_TEST) -parallel 1 ./e2e/nodes
+	@$(RACE_TEST) -skip "$(REAL_TIME_TESTS)" $$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
+	@[ -n "$(RACE)" ] || $(RACE_TEST) -p 1 -parallel 1 -run "$(REAL_TIME_TESTS)" $$(dirname $(REAL_TIME_FILES) | sort -u)
 
 check: fmt vet staticcheck flow arch generated ## run the static checks: gofmt, vet, staticcheck, control flow, import rules and generated files
 
@@ -133,10 +137,12 @@ fmt:
 
 vet: shared
 	$(GO) vet -tags e2e,long $(PKGS)
+	$(GO) vet $(MIXED_PACKAGES)
 	$(GO) vet -tags faults ./internal/vfs
 
 staticcheck:
 	$(GO) tool staticcheck -tags e2e,long $(PKGS)
+	$(GO) tool staticcheck $(MIXED_PACKAGES)
 
 flow:
 	$(GO) run ./internal/tools/flowcheck $$($(GO) list $(PKGS) | grep -v ^minikv/e2e/)

@@ -36,8 +36,6 @@ func openMirror(fs vfs.FS) (*disks.Set, *disks.Mirror, error) {
 // One disk fails under load, so the spare gets a copy while the log, the snapshots and Pebble are
 // being written. After each cut, a start with all disks must have every acknowledged key. A start
 // without one disk must have them too, or be refused.
-//
-//ci:part crashes
 func TestPowerCutsOnAMirror(t *testing.T) {
 	mem, seed := vfs.NewMem(), rand.Uint64()
 	t.Logf("seed %d", seed)

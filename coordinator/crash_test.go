@@ -65,8 +65,6 @@ func crashConfig(t testing.TB, fs vfs.FS) coordinator.Config {
 // TestPowerCuts cuts the power under the Raft log, the snapshots and Pebble together, at many
 // moments. After reopening, every acknowledged write must exist, new commands must succeed, and a
 // second cut must lose nothing either. Use -crash.clones to test more cuts.
-//
-//ci:part crashes
 func TestPowerCuts(t *testing.T) {
 	mem := vfs.NewMem()
 	seed := rand.Uint64()

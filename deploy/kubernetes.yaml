@@ -1,5 +1,5 @@
 # The chart in deploy/helm/minikv, rendered with its defaults. See docs/guides/kubernetes.md.
-# Written by: cd e2e/chart && go test -run TestManifest -update
+# Written by: cd e2e/deploy/chart && go test -run TestManifest -update
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -8,8 +8,6 @@ import (
 
 // TestHistoryModelAtLength runs the checks of TestHistoryModel as many times as -rapid.checks
 // specifies.
-//
-//ci:part undo
 func TestHistoryModelAtLength(t *testing.T) {
 	checkHistoryModel(t)
 }

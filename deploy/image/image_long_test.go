@@ -15,8 +15,6 @@ import (
 
 // TestImageRunsInDocker loads the image into a Docker engine, and starts and stops a container
 // twice. It is skipped without an engine.
-//
-//ci:part image
 func TestImageRunsInDocker(t *testing.T) {
 	binary := harness.Binary(t)
 	docker := func(args ...string) (string, error) {

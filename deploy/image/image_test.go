@@ -113,8 +113,6 @@ func eventually(t *testing.T, what string, ok func() (string, bool)) {
 
 // TestStartsInAnEmptyRoot runs the image's command as the image's user, in a chroot that has only
 // the image's files.
-//
-//ci:part image
 func TestStartsInAnEmptyRoot(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to change the root directory: run .ci/run full image")

@@ -22,8 +22,6 @@ import (
 
 // TestMinIOImageRunsMinIOCommands runs commands that are typical of compose files for MinIO, in a
 // chroot that has only the image's files.
-//
-//ci:part image
 func TestMinIOImageRunsMinIOCommands(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to change the root directory")

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/operator"
 	"minikv/internal/ops"
 )
 
@@ -236,17 +237,7 @@ func metricsOf(t *testing.T, n *harness.Node) string {
 // work changes the values.
 func awaitMetrics(t *testing.T, n *harness.Node, texts ...string) {
 	t.Helper()
-	harness.Eventually(t, 2*time.Minute, "metrics", func() error { return containsAll(metricsOf(t, n), texts...) })
-}
-
-// containsAll returns an error that names the first of the texts that the output lacks.
-func containsAll(output string, texts ...string) error {
-	for _, text := range texts {
-		if !strings.Contains(output, text) {
-			return fmt.Errorf("no %q in\n%s", text, output)
-		}
-	}
-	return nil
+	harness.Eventually(t, 2*time.Minute, "metrics", func() error { return operator.ContainsAll(metricsOf(t, n), texts...) })
 }
 
 // TestNodeListOfSingleProcess checks that minikv node list and minikv status report the same volume

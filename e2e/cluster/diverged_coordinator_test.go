@@ -13,6 +13,7 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/operator"
 	"minikv/internal/ops"
 	"minikv/internal/vfs"
 )
@@ -61,8 +62,8 @@ func TestStatusReportsDivergedCoordinator(t *testing.T) {
 			return err
 		}
 		return errors.Join(
-			containsAll(leader.Log(), "the metadata of a coordinator differs from that of the others"),
-			containsAll(metricsOf(t, leader),
+			operator.ContainsAll(leader.Log(), "the metadata of a coordinator differs from that of the others"),
+			operator.ContainsAll(metricsOf(t, leader),
 				`minikv_coordinator_metadata_differs{coordinator="n1"} 0`,
 				`minikv_coordinator_metadata_differs{coordinator="n3"} 1`))
 	})

@@ -1,10 +1,10 @@
 //go:build e2e
 
-// Package cluster tests clusters of real minikv processes: forming, restarts, repair, TLS between
-// nodes, and the admin commands.
+// Package cluster tests clusters: forming, restarts, changes of the leader, repair, TLS and the
+// secret between nodes, and every admin operation.
 //
-// The package has only tests. Begin reading at TestClusterForms in cluster_test.go. Package harness
-// starts the processes.
+// The files with the build tag !e2e run nodes in the test's own process, and the others run the
+// real binary. Begin reading at TestEveryAdminOperation or TestClusterForms.
 package cluster
 
 import (

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package docs tests the documentation. It runs the commands of each page (see
 // TestDocumentedCommands), and checks the links, the line widths and the names of cited tests.
 package docs

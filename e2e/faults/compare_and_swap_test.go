@@ -80,8 +80,6 @@ func (g *generations) doubleReplacements() (all []string) {
 // TestClusterCAS runs fifty writers on three gateways while the leader is killed repeatedly. Each
 // writer replaces the current generation of one key with If-Match. No generation may be replaced by
 // more than one attempt.
-//
-//ci:part faults
 func TestClusterCAS(t *testing.T) {
 	t.Parallel() // the test mostly waits
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 3})

@@ -39,8 +39,6 @@ const (
 // TestFailover checks that writes and reads succeed again within 5 s after each loss of the leader
 // (I13), and logs the distribution of those times. A slower measurement is repeated if the test
 // machine stalled during it.
-//
-//ci:part faults
 func TestFailover(t *testing.T) {
 	t.Parallel() // the test mostly waits
 	cuts := *failoverCuts

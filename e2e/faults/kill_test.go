@@ -56,9 +56,6 @@ func (h *history) acknowledge(key string, seed uint64) {
 // TestKill kills the server with SIGKILL at random times while several writers run, and restarts
 // it. Every acknowledged object must be intact (I1), a write without a response must have taken
 // effect completely or not at all (I3), and listings must be complete (I4).
-//
-//ci:part limits
-//ci:part tiers
 func TestKill(t *testing.T) {
 	t.Parallel()
 	// A fifth of the values are then inline, and three fifths are staged.

@@ -30,8 +30,6 @@ var (
 // (I2 to I5, I13, I14). The clients read, write, compare and swap, delete, copy, list and send
 // batches, while nodes are killed, frozen, and cut off in one or both directions. With
 // -fault.machines, clocks also jump and disks are slow.
-//
-//ci:part histories
 func TestClusterLinearizable(t *testing.T) {
 	t.Parallel() // the test mostly waits
 	seed := *faultSeed

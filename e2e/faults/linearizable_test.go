@@ -39,8 +39,6 @@ const (
 // TestLinearizable checks that a history of concurrent reads, writes, conditional writes, deletes,
 // copies, listings and batches is linearizable while the server is killed with SIGKILL and
 // restarted (I2 to I5).
-//
-//ci:part histories
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -7,8 +7,6 @@ import (
 )
 
 // TestRollingUpgrades runs the scripts that upgrade a cluster from an earlier release.
-//
-//ci:part promise
 func TestRollingUpgrades(t *testing.T) {
 	t.Parallel()
 	runScripts(t, "upgrade*", true)

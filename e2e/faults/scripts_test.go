@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/disktest"
 )
 
 var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not only those marked short")
@@ -117,8 +118,6 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 //	blobs                       count the blobs on all volumes
 //	kept DURATION               check that this count does not fall for that long
 //	collected                   wait up to two minutes for this count to fall
-//
-//ci:part faults
 func TestFaults(t *testing.T) {
 	t.Parallel() // the test mostly waits
 	runScripts(t, "*", *faultAll)
@@ -193,7 +192,7 @@ func planOf(t *testing.T, words []string) (p harness.Plan) {
 		if d := strings.Split(w, ":"); d[0] == "disk" {
 			mib, err := strconv.Atoi(d[2])
 			require.NoError(t, err, "%q", w)
-			disks[d[1]] = mountSmall(t, int64(mib)<<20)
+			disks[d[1]] = disktest.MountSmall(t, int64(mib)<<20)
 			continue
 		}
 		switch w {

@@ -16,8 +16,6 @@ import (
 // TestTheShippedBinaryHasNoFaults checks that the released binary has no switches for clock jumps
 // or slow disks. Only the build for fault injection has them, through a build tag and a modified
 // time package.
-//
-//ci:part limits
 func TestTheShippedBinaryHasNoFaults(t *testing.T) {
 	shipped, err := os.ReadFile(harness.Binary(t))
 	require.NoError(t, err)

@@ -14,8 +14,6 @@ import (
 // TestThawedLeaderInMixedCluster is TestThawedLeaderServesNoStaleReads during a rolling upgrade.
 // The first frozen leader runs release 2790657. The last one runs the current version, and has a
 // follower of the old release.
-//
-//ci:part faults
 func TestThawedLeaderInMixedCluster(t *testing.T) {
 	t.Parallel()
 	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true, ReleaseCommit: harness.SecondRelease})
@@ -30,8 +28,6 @@ func TestThawedLeaderInMixedCluster(t *testing.T) {
 
 // TestThawedLeaderKeepsRunning freezes all nodes in the middle of Raft log appends, for longer than
 // an append may take. No node may mistake the pause for a hung disk and exit.
-//
-//ci:part faults
 func TestThawedLeaderKeepsRunning(t *testing.T) {
 	t.Parallel()
 	r := newFaultRun(t, harness.Plan{Nodes: 3})

@@ -25,8 +25,6 @@ const staleReaders, staleWriters = 48, 16
 // write. Reads are already waiting when the old leader thaws, before it can know that it was
 // replaced. Each read must return the new value or fail (I2, I14). Half of the reads are spread
 // over all nodes, because a follower may forward a read to the old leader along with its term.
-//
-//ci:part faults
 func TestThawedLeaderServesNoStaleReads(t *testing.T) {
 	t.Parallel() // the test mostly waits
 	thawLeaders(t, newFaultRun(t, harness.Plan{Nodes: 3}), nil)

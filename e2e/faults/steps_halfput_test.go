@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/s3test"
 )
 
 // halfPut is a PUT that has sent half of its body and waits to send the rest.
@@ -60,7 +61,7 @@ func (r *faultRun) beginPut(key string, size int, at *harness.Node) {
 	halfRead := h.halfRead
 	r.mayContain(key, v)
 	r.puts[key] = p
-	go func() { p.done <- putStream(r.t.Context(), at, r.bucket, key, h, int64(size)) }()
+	go func() { p.done <- s3test.PutStream(r.t.Context(), at, r.bucket, key, h, int64(size)) }()
 	select {
 	case <-halfRead:
 	case err := <-p.done:

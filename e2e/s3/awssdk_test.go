@@ -44,7 +44,6 @@ var awkwardKeys = []string{
 	strings.Repeat("k", 1024), "new\nline", "<xml>&amp;</xml>", "trailing ", " leading",
 }
 
-//ci:part tiers
 func TestAWSSDKRoundTrips(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {
@@ -87,7 +86,6 @@ func TestAWSSDKRoundTrips(t *testing.T) {
 	})
 }
 
-//ci:part tiers
 func TestAWSSDKLargeOverTLS(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{TLS: true})
@@ -101,7 +99,6 @@ func TestAWSSDKLargeOverTLS(t *testing.T) {
 	require.True(t, bytes.Equal(body, harness.Get(t, c, bucket, "big")))
 }
 
-//ci:part tiers
 func TestAWSSDKStreamsOfUnknownLength(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{TLS: true})
@@ -117,7 +114,6 @@ func TestAWSSDKStreamsOfUnknownLength(t *testing.T) {
 	require.True(t, bytes.Equal(body, w.Bytes()))
 }
 
-//ci:part tiers
 func TestAWSSDKChecksums(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {
@@ -143,7 +139,6 @@ func TestAWSSDKChecksums(t *testing.T) {
 	})
 }
 
-//ci:part tiers
 func TestAWSSDKConditions(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -192,7 +187,6 @@ func TestAWSSDKConditions(t *testing.T) {
 	require.Equal(t, 1, won)
 }
 
-//ci:part tiers
 func TestAWSSDKMultipart(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {
@@ -250,7 +244,6 @@ func TestAWSSDKMultipart(t *testing.T) {
 	})
 }
 
-//ci:part tiers
 func TestAWSSDKDeleteObjectsAndTags(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -279,7 +272,6 @@ func TestAWSSDKDeleteObjectsAndTags(t *testing.T) {
 	harness.RequireStatus(t, err, 404, "")
 }
 
-//ci:part tiers
 func TestConfiguredUsersAreSeparateAccounts(t *testing.T) {
 	t.Parallel()
 	cfg := harness.WriteConfig(t, `
@@ -318,7 +310,6 @@ users:
 	harness.RequireStatus(t, err, 403, "InvalidAccessKeyId")
 }
 
-//ci:part tiers
 func TestPresignedURLs(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {

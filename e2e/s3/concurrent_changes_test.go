@@ -52,8 +52,6 @@ const slowSize = 6 << 20
 
 // The outcome of an upload depends on the state of its bucket, multipart upload and part when the
 // body ends, and not when it begins.
-//
-//ci:part tiers
 func TestS3APIConcurrentChangesDuringUpload(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -95,8 +93,6 @@ func TestS3APIConcurrentChangesDuringUpload(t *testing.T) {
 
 // A GET that has begun returns the original object, even if the key is overwritten or deleted
 // during the transfer.
-//
-//ci:part tiers
 func TestS3APIReadSurvivesOverwriteAndDelete(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

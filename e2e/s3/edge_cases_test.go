@@ -16,8 +16,6 @@ import (
 
 // Copying an object onto itself is valid only if the request replaces the metadata or tags, or
 // specifies a checksum algorithm or a storage class, even the current one.
-//
-//ci:part tiers
 func TestS3APICopyInPlace(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -58,8 +56,6 @@ func TestS3APICopyInPlace(t *testing.T) {
 
 // The SDK sends a CRC32 with every part and returns it to the caller, who may include it in
 // CompleteMultipartUpload even if the upload was created without a checksum algorithm.
-//
-//ci:part tiers
 func TestS3APICompleteWithUnrequestedChecksums(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -81,8 +77,6 @@ func TestS3APICompleteWithUnrequestedChecksums(t *testing.T) {
 
 // ListObjectsV2 with an empty continuation token returns the first page, because some clients begin
 // that way.
-//
-//ci:part tiers
 func TestS3APIEmptyContinuationToken(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -106,8 +100,6 @@ func TestS3APIEmptyContinuationToken(t *testing.T) {
 
 // A part is refused if its checksum algorithm differs from that of its upload. An upload without an
 // algorithm accepts any algorithm, because SDKs add checksums by default.
-//
-//ci:part tiers
 func TestS3APIChecksumOfAPart(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

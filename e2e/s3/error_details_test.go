@@ -42,8 +42,6 @@ func sendAsRoot(t *testing.T, n *harness.Node, method, target, body string, head
 
 // A 412 response names the condition that failed, even if a copy has conditions on both its source
 // and its destination.
-//
-//ci:part tiers
 func TestS3APIFalseConditionIsNamed(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -84,8 +82,6 @@ func TestS3APIFalseConditionIsNamed(t *testing.T) {
 //
 // Source:
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/checking-object-integrity-upload.html
-//
-//ci:part tiers
 func TestS3APIChecksumOfACopyOfParts(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -129,8 +125,6 @@ func TestS3APIChecksumOfACopyOfParts(t *testing.T) {
 }
 
 // If CompleteMultipartUpload is refused because of one part, the error names that part, as on AWS.
-//
-//ci:part tiers
 func TestS3APIRefusedPartIsNamed(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -50,7 +50,6 @@ func versionRows(t *testing.T, c *s3.Client, in *s3.ListObjectVersionsInput) (ou
 	return out, pages
 }
 
-//ci:part tiers
 func TestS3APIVersionsPaging(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -80,7 +79,6 @@ func TestS3APIVersionsPaging(t *testing.T) {
 	}
 }
 
-//ci:part tiers
 func TestS3APIVersionsDetails(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -130,8 +128,6 @@ func TestS3APIVersionsDetails(t *testing.T) {
 
 // Cleanup tools empty a bucket by listing its versions page by page, and deleting each version by
 // the ID in the listing.
-//
-//ci:part tiers
 func TestS3APIVersionsEmptyBucket(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -1,8 +1,11 @@
 //go:build e2e
 
-// Package s3 tests the S3 API of the real binary with real clients: the AWS SDK, minio-go, curl, a
-// browser and OpenTofu. The tests need the build tag e2e, and start the server with package
-// harness. Start with awssdk_test.go.
+// Package s3 tests the S3 operations and bucket features, also with real clients: the AWS SDK,
+// minio-go, curl, a browser and OpenTofu.
+//
+// The files with the build tag !e2e run nodes in the test's own process, and the others run the
+// real binary. Begin reading at copy_test.go or awssdk_test.go. The files whose names begin with
+// replay send the requests of other programs without running them.
 package s3
 
 import (

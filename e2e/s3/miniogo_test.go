@@ -19,7 +19,6 @@ import (
 	"minikv/e2e/harness"
 )
 
-//ci:part tiers
 func TestMinioGo(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {

@@ -28,8 +28,6 @@ import (
 // TestOpenTofu applies a bucket module with the real AWS provider, configured as
 // docs/guides/terraform.md describes. It checks that the next plan is empty, and that destroy
 // removes the buckets and the user.
-//
-//ci:part terraform
 func TestOpenTofu(t *testing.T) {
 	binary, err := filepath.EvalSymlinks(testenv.Need(t, "tofu"))
 	require.NoError(t, err)

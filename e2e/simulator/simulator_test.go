@@ -45,9 +45,6 @@ type result struct {
 }
 
 // TestSimulator runs each seed in its own child process.
-//
-//ci:part simulator
-//ci:part hangs
 func TestSimulator(t *testing.T) {
 	if seed, err := strconv.ParseUint(os.Getenv(childVariable), 10, 64); err == nil {
 		runChild(t, seed)

@@ -12,8 +12,6 @@ import (
 
 // The body has more than offsetsMax frames, so the reader must fetch the frame offsets in several
 // reads.
-//
-//ci:part stripes
 func TestCompressedBodyWithMoreOffsetsThanOneRead(t *testing.T) {
 	const size = (offsetsMax + 10) * frameLen
 	s := codedStore(t, newCluster(1, 1, 4, 4<<20), Options{})

@@ -6,7 +6,6 @@ import (
 	"testing"
 )
 
-//ci:part stripes
 func TestEverySubsetOfLostPiecesAtEveryBoundary(t *testing.T) {
 	testLostPieceSubsets(t, true)
 }

@@ -35,8 +35,6 @@ type powerCut struct {
 // failure, a start with any subset of the disks must either have every acknowledged write and the
 // key file, or be refused. If no disk was out of use, the store must survive the loss of any one
 // disk. Use -crash.every 1 to cut the power at every write.
-//
-//ci:part mirror
 func TestPowerCuts(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // Each start allocates much short-lived memory.
 	for _, disks := range []int{2, 3, 4} {

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The suite in e2e/minio runs the methods of Bucket against real servers. This file covers the
+// The suite in e2e/migration runs the methods of Bucket against real servers. This file covers the
 // responses that those servers do not send.
 
 const someETag = "0123456789abcdef0123456789abcdef"

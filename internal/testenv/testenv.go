@@ -1,6 +1,6 @@
 // Package testenv decides whether a test can run on this machine. A test calls [Need] for each
 // external program that it uses. If the program is missing, the test is skipped with a hint on how
-// to install it. Under CI it fails instead, because .ci/run installs everything. `make test` ends
+// to install it. Under CI it fails instead, because .ci/run installs them. `make test` ends
 // with the list of skipped tests. [RefusingAddress] stands in for a server that is down.
 package testenv
 
@@ -39,7 +39,7 @@ var sources = map[string]string{
 	"zfs-fuse":       "apt install zfs-fuse",
 	"nginx":          "apt install nginx",
 	"openssl":        "apt install openssl",
-	"jaeger":         "go build github.com/jaegertracing/jaeger/cmd/jaeger in e2e/jaeger",
+	"jaeger":         "go build github.com/jaegertracing/jaeger/cmd/jaeger in e2e/tools/jaeger",
 	"prometheus":     "apt install prometheus",
 	"promtool":       "apt install prometheus",
 	"rclone":         "apt install rclone",
@@ -47,9 +47,9 @@ var sources = map[string]string{
 	"samba":          "apt install samba samba-ad-provision samba-dsdb-modules samba-vfs-modules",
 	"slapd":          "apt install slapd",
 	"tofu":           "conda-forge's opentofu and terraform-provider-aws",
-	"versitygw":      "go build in e2e/versitygw",
+	"versitygw":      "go build in e2e/tools/versitygw",
 
-	"brokers":         "go build in e2e/brokers",
+	"brokers":         "go build in e2e/tools/brokers",
 	"epmd":            "apt install rabbitmq-server",
 	"rabbitmq-server": "apt install rabbitmq-server",
 }
@@ -87,7 +87,7 @@ func withSource(t testing.TB, program string) string {
 	t.Helper()
 	source, known := sources[program]
 	if !known {
-		t.Fatalf("add %s to the sources in internal/testenv, and install it in .ci/run", program)
+		t.Fatalf("add %s to the sources in internal/testenv, and to .ci/tools and .ci/parts", program)
 	}
 	return program + " (" + source + ")"
 }

@@ -316,8 +316,6 @@ func (w *worker) step(base, span int) error {
 
 // TestCrashScripted runs a fixed sequence of prepares, commits, aborts and deletes, and simulates
 // crashes after its file operations (I1).
-//
-//ci:part crashes
 func TestCrashScripted(t *testing.T) {
 	c := newCrasher(t, 1, tinyOptions(nil), 1<<30)
 	c.every = *crashEvery
@@ -361,8 +359,6 @@ func (c *crasher) crashNow(t *testing.T) {
 
 // TestCrashRandom simulates crashes during random workloads (I1). It covers one and several
 // writers, every fsync policy, spare segments, zero filling, timers and clean restarts.
-//
-//ci:part crashes
 func TestCrashRandom(t *testing.T) {
 	plain := tinyOptions(nil)
 	busy := tinyOptions(nil)

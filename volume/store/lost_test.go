@@ -304,8 +304,6 @@ func TestBlobsInReadableAgainGapAreRecovered(t *testing.T) {
 
 // TestCrashWhileSavingGaps simulates a crash after every file operation of the compaction of a
 // damaged segment. Recovery must find all intact blobs and report the damage exactly once.
-//
-//ci:part crashes
 func TestCrashWhileSavingGaps(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, gap, _ := damagedStore(t, mem, false)

@@ -1,6 +1,6 @@
 // Package fakeldap is an LDAP server in memory, for the tests that cannot start slapd: the
 // simulator, and those that need only Go. It understands only the requests that minikv sends with
-// the settings of [Server.Env]. The tests in e2e/minio use a real server.
+// the settings of [Server.Env]. The tests in e2e/iam/ldap use a real server.
 package fakeldap
 
 import (
