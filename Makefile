@@ -11,8 +11,10 @@ DATA     ?= ./data
 FUZZTIME ?= 5s
 BENCH    ?= .
 PKGS     := ./...
-# With -trimpath, builds and tests share the build cache regardless of the clone's location.
-export GOFLAGS ?= -trimpath
+# Builds, tests and scripts use the same flags, so that they share the build cache, and with
+# -trimpath all clones do. To be faster, the compiler leaves out debug data that the linker would
+# strip, and collects its garbage less often. -toolexec keeps that GOGC away from the tests.
+export GOFLAGS ?= $(shell cat .ci/goflags)
 # The binary is static. Checks and tests also disable cgo, so that they reuse its compiled packages.
 export CGO_ENABLED := 0
 # The tiers of tests are selected by build tags; see docs/testing.md. The first tier is every package
@@ -99,9 +101,9 @@ packages: manual ## build deb, rpm and tar.gz packages for TARGETS, the Homebrew
 		-targets '$(TARGETS)' -home '$(HOMEPAGE)' -from '$(RELEASE)'
 
 # The target shared compiles the common packages first, because two concurrent go commands would
-# each compile them. GOGC=400 uses more memory to compile large packages faster.
+# each compile them.
 shared:
-	@GOGC=400 $(GO) build $(TAGS) ./cmd/minikv/command ./e2e/harness
+	@$(GO) build $(TAGS) ./cmd/minikv/command ./e2e/harness
 
 test: shared binary bin/testreport ## run the unit tests, the simulation, and the tests of whole nodes in one process; needs only Go
 	@$(TESTENV) bin/testreport $(TAGS) -vet=off -timeout 20m $(PACKAGES)
@@ -109,7 +111,7 @@ test: shared binary bin/testreport ## run the unit tests, the simulation, and th
 # The packages run one at a time, because tests that measure time or memory must not run beside
 # other servers.
 e2e: binary bin/testreport ## test the real binary, as one process and as clusters, with real clients
-	@$(TESTENV) bin/testreport -tags e2e -vet=off -count=1 -p 1 -parallel 4 -timeout 20m $(E2E_PACKAGES)
+	@$(TESTENV) bin/testreport $(TAGS),e2e -vet=off -count=1 -p 1 -parallel 4 -timeout 20m $(E2E_PACKAGES)
 
 bin/testreport: $(wildcard internal/tools/testreport/*.go)
 	@$(GO) build -o $@ ./internal/tools/testreport
@@ -136,12 +138,12 @@ fmt:
 	if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 
 vet: shared
-	$(GO) vet -tags e2e,long $(PKGS)
+	$(GO) vet $(TAGS),e2e,long $(PKGS)
 	$(GO) vet $(MIXED_PACKAGES)
 	$(GO) vet -tags faults ./internal/vfs
 
 staticcheck:
-	$(GO) tool staticcheck -tags e2e,long $(PKGS)
+	$(GO) tool staticcheck $(TAGS),e2e,long $(PKGS)
 	$(GO) tool staticcheck $(MIXED_PACKAGES)
 
 flow:
