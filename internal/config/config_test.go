@@ -97,6 +97,7 @@ func TestInvalidSettingsAreRefused(t *testing.T) {
 		"quotes left":          {environ: []string{`MINIKV_ROOT_USER="root"`, "MINIKV_ROOT_PASSWORD=secret-of-root"}, want: []string{"root-user", "MINIKV_ROOT_USER begins and ends with a quote"}, hidden: "secret"},
 		"short password":       {environ: []string{"MINIKV_ROOT_USER=root", "MINIKV_ROOT_PASSWORD=s3cr3t"}, want: []string{"root-password", "8 to 1024"}, hidden: "s3cr3t"},
 		"user without secret":  {environ: []string{"MINIKV_ROOT_USER=root"}, want: []string{"only one is set"}},
+		"unused CA of Vault":   {args: []string{"--vault.ca", "c.pem"}, want: []string{"vault.ca", "c.pem", "https"}},
 		"one TLS file":         {args: []string{"--tls-cert", "c.pem"}, want: []string{"tls-cert", "c.pem", "both or neither"}},
 		"one domain for both":  {args: []string{"--domain", "a.lan,b.lan", "--website-domain", "b.lan"}, want: []string{"website-domain", "b.lan"}},
 		"dev off loopback":     {args: []string{"--dev", "--s3", ":9000"}, want: []string{"dev", ":9000", "loopback"}},

@@ -35,6 +35,9 @@ func (c *Config) validateVault() error {
 	if (c.VaultAddress == "") != (c.VaultTokenFile == "") {
 		return fmt.Errorf("vault.address: %q with vault.token-file: %q; allowed: both or neither", c.VaultAddress, c.VaultTokenFile)
 	}
+	if c.VaultCA != "" && !strings.HasPrefix(strings.ToLower(c.VaultAddress), "https://") {
+		return fmt.Errorf("vault.ca: %q; allowed: only with an https URL in vault.address", c.VaultCA)
+	}
 	return nil
 }
 
