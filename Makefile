@@ -35,7 +35,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 HOMEPAGE ?= $(shell git config remote.origin.url | sed -En -e 's,^git@([^:]+):,https://\1/,' -e 's,^https://([^/@]*@)?(.*[^/])$$,https://\2,' -e 's,\.git$$,,' -e '/^https:/p')
 RELEASE  ?= $(or $(and $(HOMEPAGE),$(HOMEPAGE)/releases/download/$(VERSION)),file://$(CURDIR)/bin/packages)
 
-.PHONY: help run build binary image image-minio install uninstall manual packages shared test race check fmt vet staticcheck flow arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
+.PHONY: help run build binary image image-minio install uninstall manual packages shared test race check fmt vet staticcheck lint flow arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
 
 build: binary bin/share/man/man1/minikv.1 ## build the static binary bin/minikv, and its man pages in bin/share
 
@@ -131,7 +131,7 @@ race: binary ## run the tests under the race detector; needs a C compiler
 	@$(RACE_TEST) -skip "$(REAL_TIME_TESTS)" $$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
 	@[ -n "$(RACE)" ] || $(RACE_TEST) -p 1 -parallel 1 -run "$(REAL_TIME_TESTS)" $$(dirname $(REAL_TIME_FILES) | sort -u)
 
-check: fmt vet staticcheck flow arch generated ## run the static checks: gofmt, vet, staticcheck, control flow, import rules and generated files
+check: fmt vet staticcheck lint flow arch generated ## run the static checks: gofmt, vet, linters, control flow, import rules and generated files
 
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '^proto/metapb/')); \
@@ -145,6 +145,15 @@ vet: shared
 staticcheck:
 	$(GO) tool staticcheck $(TAGS),e2e,long $(PKGS)
 	$(GO) tool staticcheck $(MIXED_PACKAGES)
+
+LINT_VERSION = v2.12.2
+LINT = bin/tools/golangci-lint-$(LINT_VERSION)/golangci-lint
+lint: $(LINT)
+	$(LINT) run --build-tags grpcnotrace,e2e,long $(PKGS)
+	$(LINT) run $(MIXED_PACKAGES)
+
+$(LINT):
+	GOBIN=$(CURDIR)/$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
 flow:
 	$(GO) run ./internal/tools/flowcheck $$($(GO) list $(PKGS) | grep -v ^minikv/e2e/)

@@ -1,0 +1,14 @@
+# The linters of `make lint`. vet and staticcheck have their own targets, which check all code.
+version: "2"
+run:
+  allow-parallel-runners: true
+linters:
+  default: none
+  enable: [errcheck, errorlint, nilerr, unparam]
+  exclusions:
+    presets: [std-error-handling]
+issues:
+  # Only the lines that were added or changed after this commit are reported.
+  new-from-rev: 501113e1
+  max-issues-per-linter: 0
+  max-same-issues: 0
