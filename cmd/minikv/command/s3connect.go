@@ -6,10 +6,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/spf13/cobra"
@@ -17,11 +17,12 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/internal/objects"
 	"minikv/cmd/minikv/transfer"
+	"minikv/internal/errs"
 	"minikv/internal/s3client"
 )
 
 // s3Port is the default port of the S3 API (the setting s3).
-const s3Port = "9000"
+const s3Port = objects.S3Port
 
 // describeS3Endpoint changes the help of --endpoint for a command that connects to the S3 API
 // instead of the REST API.
@@ -46,7 +47,13 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 		}
 		web := s3client.NewHTTP(trust, 1)
 		defer web.CloseIdleConnections()
-		endpoint = findS3OrDefault(ctx, web.Do, rest)
+		endpoint, err = objects.FindS3OrDefault(ctx, web.Do, rest)
+		if errs.Is(err, errs.Unavailable) {
+			return nil, &client.Error{Status: http.StatusServiceUnavailable, Message: errs.Plain(err)}
+		}
+		if err != nil {
+			return nil, usageError{err}
+		}
 	}
 	cfg, err := c.resolve(endpoint, file)
 	if err != nil {
@@ -54,21 +61,6 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 	}
 	keys := transfer.Keys{AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, SessionToken: cfg.SessionToken}
 	return openS3(ctx, endpoint, keys.Provider(), cfg.CACert, parallel)
-}
-
-// findS3Timeout limits the delay that a firewall in front of the REST port causes.
-const findS3Timeout = 5 * time.Second
-
-// findS3OrDefault asks the node at a REST endpoint for the URL of its S3 API. It falls back to the
-// default port, because older releases name none, and a transfer does not need the REST API.
-func findS3OrDefault(ctx context.Context, send s3client.HTTP, rest string) string {
-	ctx, cancel := context.WithTimeout(ctx, findS3Timeout)
-	defer cancel()
-	found, err := objects.FindS3(ctx, send, rest)
-	if err != nil {
-		return defaultS3Endpoint(rest)
-	}
-	return found
 }
 
 // openStore connects to this store for the commands of package objects. Unless the user names the

@@ -4,11 +4,19 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/url"
 	"sync/atomic"
 
 	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/internal/s3client"
+)
+
+const (
+	restHealthPath = "/health/live"
+	s3HealthPath   = "/minio/health/live"
+
+	endpointRemedy = "set MINIKV_S3_ENDPOINT or --endpoint to the URL of the S3 API"
 )
 
 // Connect connects to a store. cfg.URL is the address of its S3 API or of its REST API.
@@ -42,27 +50,30 @@ func FindS3(ctx context.Context, send s3client.HTTP, endpoint string) (string, e
 	if err != nil {
 		return "", err
 	}
-	const remedy = "set MINIKV_S3_ENDPOINT or --endpoint to the URL of the S3 API"
-	rest, err := checkHealth(ctx, send, u.String()+"/health/live")
+	rest, err := checkHealth(ctx, send, u.String()+restHealthPath)
 	if err != nil {
 		return "", err
 	}
 	port, store := rest.Header.Get(ops.S3PortHeader), rest.Header.Get(ops.StoreHeader)
 	switch {
 	case port == "":
-		return "", usagef("%s answers %s and names no S3 port; %s", u, rest.Status, remedy)
+		return "", usagef("%s answers %s and names no S3 port; %s", u, rest.Status, endpointRemedy)
 	case store == "":
 		return "", errs.E("", errs.Unavailable, "%s is starting and has not reached the store yet; see minikv status", u)
 	}
-	found := u.Scheme + "://" + net.JoinHostPort(u.Hostname(), port)
-	s3, err := checkHealth(ctx, send, found+"/minio/health/live")
+	found := withPort(u, port)
+	s3, err := checkHealth(ctx, send, found+s3HealthPath)
 	if err != nil {
 		return "", err
 	}
 	if s3.Header.Get(ops.StoreHeader) != store {
-		return "", usagef("%s names the S3 port %s, but the server at %s is not the same store; %s", u, port, found, remedy)
+		return "", usagef("%s names the S3 port %s, but the server at %s is not the same store; %s", u, port, found, endpointRemedy)
 	}
 	return found, nil
+}
+
+func withPort(u *url.URL, port string) string {
+	return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), port)
 }
 
 // checkHealth sends a GET without credentials, and returns the response with its body closed.
