@@ -86,8 +86,12 @@ func (l *Load) Check(ctx context.Context, i int) error {
 		return fmt.Errorf("reading object %d: %w", i, err)
 	}
 	defer out.Body.Close()
-	if got, err := io.ReadAll(out.Body); err != nil || !bytes.Equal(got, Body(i)) {
-		return fmt.Errorf("object %d has other bytes: %v", i, err)
+	got, err := io.ReadAll(out.Body)
+	if err != nil {
+		return fmt.Errorf("reading the body of object %d: %w", i, err)
+	}
+	if !bytes.Equal(got, Body(i)) {
+		return fmt.Errorf("object %d has other bytes", i)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,7 +64,7 @@ func AwaitDisks(t *testing.T, n *harness.Node, what string, ok func([]ops.Disk) 
 		a = ops.DiskListAnswer{}
 		if err := n.Operate("disk/list", ops.None{}, &a); err != nil || !ok(a.Disks) {
 			harness.Pause(t.Context(), 100*time.Millisecond)
-			return fmt.Errorf("%+v: %v", a.Disks, err)
+			return errors.Join(fmt.Errorf("the disks are %+v", a.Disks), err)
 		}
 		return nil
 	})

@@ -71,7 +71,7 @@ func testPageWithStatus200(t *testing.T, r *replicated.Bucket) {
 	r.RequireEqual()
 }
 
-func testPageWithStatus404(t *testing.T, r *replicated.Bucket) {
+func testPageWithStatus404(_ *testing.T, r *replicated.Bucket) {
 	var down atomic.Bool
 	r.Intercept(func(*http.Request) (int, string) {
 		if down.Load() {
@@ -136,7 +136,7 @@ func testTransient400(t *testing.T, r *replicated.Bucket) {
 	}
 }
 
-func testQuotedIfMatch(t *testing.T, r *replicated.Bucket) {
+func testQuotedIfMatch(_ *testing.T, r *replicated.Bucket) {
 	r.Intercept(func(q *http.Request) (int, string) {
 		if q.Method != http.MethodGet && strings.HasPrefix(q.Header.Get("If-Match"), `"`) {
 			return refusal(http.StatusPreconditionFailed, "PreconditionFailed")
@@ -153,7 +153,7 @@ func testQuotedIfMatch(t *testing.T, r *replicated.Bucket) {
 	r.RequireEqual()
 }
 
-func testClassOfEncrypted(t *testing.T, r *replicated.Bucket) {
+func testClassOfEncrypted(_ *testing.T, r *replicated.Bucket) {
 	r.Intercept(func(q *http.Request) (int, string) {
 		if q.Header.Get("X-Amz-Storage-Class") != "" {
 			return refusal(http.StatusBadRequest, "InvalidStorageClass")
