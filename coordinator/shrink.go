@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/internal/pace"
+	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
 
@@ -71,7 +72,8 @@ func (c *Coordinator) crowdingHistory() uint64 {
 }
 
 // awaitShrink delays a client's delete on a full disk while earlier ones are being digested. It
-// never refuses one, and stops delaying them when that has not helped.
+// never refuses one, and stops delaying them when that has not helped. A compaction that is merely
+// slow does not count as that, because a flood of deletes would take the space that it needs.
 func (c *Coordinator) awaitShrink(ctx context.Context, cmd *metapb.Command) {
 	if cmd.GetDeleteObjects() == nil && cmd.GetBatch() == nil {
 		return
@@ -80,9 +82,13 @@ func (c *Coordinator) awaitShrink(ctx context.Context, cmd *metapb.Command) {
 		return
 	}
 	deadline := time.Now().Add(deleteWaitMax)
+	sawCompaction := false
 	for c.shrinking.Load() || c.shrinkIsDue() || c.crowdingHistory() > 0 {
+		sawCompaction = sawCompaction || c.shrinking.Load()
 		if time.Now().After(deadline) {
-			c.shrinkStalled.Store(true)
+			if !sawCompaction {
+				c.shrinkStalled.Store(true)
+			}
 			return
 		}
 		if pace.Sleep(ctx, reclaimAheadEvery) != nil {
@@ -131,6 +137,9 @@ func (c *Coordinator) shrink(ctx context.Context) error {
 	defer cancel()
 	c.trimmedMetadata.Store(0)
 	err := c.node.Shrink(ctx)
+	if vfs.IsNoSpace(err) { // the failed attempt has freed the tables that only snapshots kept
+		err = c.node.Shrink(ctx)
+	}
 	c.shrinkStalled.Store(err != nil)
 	c.measureMetadata()
 	c.space.check()
