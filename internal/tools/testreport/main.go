@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 )
@@ -26,7 +27,10 @@ func main() {
 }
 
 func run(args []string) error {
-	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append([]string{"test", "-json"}, args...)...)
+	// Some packages mostly wait for timers, so one more than Go's default keeps the processors busy.
+	// A -p in args overrides this.
+	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)
+	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append([]string{"test", "-json", packages}, args...)...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
