@@ -187,7 +187,13 @@ func (s *store) checkOnlyCopy(t *testing.T, path string) {
 	s.launch(t)
 	refusal := refusalOf(t, n, from)
 	if filepath.Base(path) == "ring.key" {
-		require.Contains(t, n.Log()[from:], path+" is damaged")
+		// The server checks its key ring in the background, possibly after it is ready.
+		harness.Eventually(t, time.Minute, "a report of the damage", func() error {
+			if !strings.Contains(n.Log()[from:], path+" is damaged") {
+				return fmt.Errorf("the log does not name %s", path)
+			}
+			return nil
+		})
 		return
 	}
 	if refusal == "" {
