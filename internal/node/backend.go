@@ -135,6 +135,7 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 		b.member.Group = b.coord
 		b.leader.Own(b.coord)
 		b.remote.SendTerm(b.coord.CurrentTerm)
+		b.remote.UseOwnMembers(b.memberAddresses)
 	}
 	if err = b.watchDisks(); err != nil {
 		return err

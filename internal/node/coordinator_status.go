@@ -63,3 +63,17 @@ func digestsReply(all []consensus.Digest) []*coordpb.Digest {
 	}
 	return out
 }
+
+// memberAddresses returns the RPC addresses in the Raft configuration of this node's coordinator.
+func (b *backend) memberAddresses() (addresses []string) {
+	members, err := b.coord.Members()
+	if err != nil {
+		return nil
+	}
+	for _, m := range members {
+		if address, _, err := raftnet.SplitAddress(m.Address); err == nil {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
+}

@@ -56,6 +56,15 @@ func NewCoordinatorClient(p *Pool, cfg CoordinatorConfig, addrs ...string) *Coor
 // Addresses returns the RPC addresses of the known coordinators, both configured and discovered.
 func (c *CoordinatorClient) Addresses() []string { return c.finder.all() }
 
+// UseOwnMembers makes the client also look for the leader at the RPC addresses that members
+// returns, so that a coordinator finds its group when all configured addresses are down. members
+// must not block.
+func (c *CoordinatorClient) UseOwnMembers(members func() []string) {
+	c.finder.mu.Lock()
+	defer c.finder.mu.Unlock()
+	c.finder.ownMembers = members
+}
+
 func (c *CoordinatorClient) peer(addr string) (*Peer, error) {
 	return c.pool.Peer(addr, secure.Expect{Roles: certs.Roles(certs.Coordinator)})
 }
@@ -274,6 +283,7 @@ func (c *CoordinatorClient) StatusOf(ctx context.Context, addr string) (*coordpb
 	if err != nil {
 		return nil, err
 	}
+	c.finder.learnFromLeader(addr, a)
 	return a, nil
 }
 

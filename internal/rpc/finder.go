@@ -46,6 +46,9 @@ type leaderFinder struct {
 	current      string     // the leader's address, or empty if it is unknown
 	round        *findRound
 	majoritySeen time.Time // when a majority of the voters last responded to a round
+	// ownMembers returns the addresses in the Raft configuration of this node's coordinator. It is nil
+	// if the node has none.
+	ownMembers func() []string
 }
 
 // findRound is one round of status requests to all known coordinators.
@@ -68,6 +71,7 @@ func (f *leaderFinder) set(addrs []string) {
 func (f *leaderFinder) all() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.addOwnMembers()
 	return slices.Clone(f.addrs)
 }
 
@@ -87,6 +91,7 @@ func (f *leaderFinder) leader(ctx context.Context) (string, error) {
 		defer f.mu.Unlock()
 		return f.current, nil
 	}
+	f.addOwnMembers()
 	if len(f.addrs) == 1 { // the call itself shows whether the only coordinator leads
 		defer f.mu.Unlock()
 		return f.addrs[0], nil
@@ -135,6 +140,7 @@ func (f *leaderFinder) awaitReplacement(ctx context.Context, addr string) bool {
 	defer t.Stop()
 	for {
 		f.mu.Lock()
+		f.addOwnMembers()
 		if len(f.addrs) == 1 {
 			f.mu.Unlock()
 			return false
@@ -273,6 +279,29 @@ func (f *leaderFinder) learn(members []string) {
 		return
 	}
 	f.addrs = slices.Clone(f.seeds)
+	f.add(members)
+}
+
+// learnFromLeader records the members in a status, if it came from the presumed leader. Without it,
+// a client whose calls succeed would never search, and would not know whom to ask after a failure.
+func (f *leaderFinder) learnFromLeader(addr string, s *coordpb.StatusReply) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	presumed := addr == f.current || slices.Equal(f.addrs, []string{addr})
+	if presumed && s.Ready {
+		f.learn(addressesOf(s))
+	}
+}
+
+// addOwnMembers adds the members that this node's coordinator knows. The caller must hold f.mu.
+func (f *leaderFinder) addOwnMembers() {
+	if f.ownMembers != nil {
+		f.add(f.ownMembers())
+	}
+}
+
+// add adds the addresses that are not known yet. The caller must hold f.mu.
+func (f *leaderFinder) add(members []string) {
 	for _, m := range members {
 		if m != "" && !slices.Contains(f.addrs, m) && len(f.addrs) < findAddrsMax {
 			f.addrs = append(f.addrs, m)
