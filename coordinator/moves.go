@@ -296,8 +296,8 @@ func (t *Topology) leavesQuorum(l *metapb.Layout, removing func(uint32) bool) (b
 		switch quorum := meta.Quorum(len(s.Members)); {
 		case !affected || voting >= quorum:
 		case works:
-			return false, errs.E("", errs.Conflict, "shard %d would have %d live replicas; a quorum is %d: drain a volume that works instead",
-				s.Shard, voting, quorum)
+			return false, errs.E("", errs.Conflict, "shard %d would have %d live replicas; a quorum is %d: drain a volume that works instead. "+
+				"If the volume has just stopped or the leader is new, try again in %v", s.Shard, voting, quorum, suspectAfter)
 		case live == 0:
 			return false, errs.E("", errs.Conflict, "shard %d would have no live replica: bring one of its volumes back", s.Shard)
 		default:
