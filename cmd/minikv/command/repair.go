@@ -183,7 +183,7 @@ func (j *jobPrinter) printVerifyResult(a *ops.VerifyAnswer, read *contentsResult
 	if perr := j.print(a, "verdict     %s\n"+
 		"references  %d objects, %d parts; %d dangling\n"+
 		"checksums   %d compared, %d wrong, %d could not be read\n"+
-		"replicas    %d of %d blobs in %d runs; %d bad, %d blobs lost, %d not checked, %s read\n"+
+		"replicas    %d for %d blobs in %d runs; %d bad, %d blobs lost, %d not checked, %s read\n"+
 		"repair      %d replicas to repair, %d of them new\n"+
 		"volumes     hold %d blobs; %d without a run, %d deleted and waiting",
 		verdict, a.Objects, a.Parts, a.Dangling, a.Sums, a.WrongSums, a.SumsUnread,
