@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"strconv"
+	"syscall"
 	"time"
 
 	"minikv/gateway"
@@ -58,8 +59,19 @@ func (s *sim) fillFolder() *bucket {
 	return b
 }
 
-// slowDrive delays the opening of each key.
-type slowDrive struct{ *foldertest.WritableDrive }
+// slowDrive is the folder as one process sees it. It delays the opening of each key.
+type slowDrive struct {
+	*foldertest.WritableDrive
+	process *process
+}
+
+// Remove fails for a killed process, which may go on copying to disks that nothing reads.
+func (d slowDrive) Remove(name string) error {
+	if d.process.dead.Load() {
+		return syscall.EIO
+	}
+	return d.WritableDrive.Remove(name)
+}
 
 func (d slowDrive) Open(name string) (fs.File, error) {
 	if path.Base(name) == "xl.meta" {
@@ -69,14 +81,14 @@ func (d slowDrive) Open(name string) (fs.File, error) {
 }
 
 // folderOptions takes over no bucket at the first start, or the copy would end before any fault.
-func (s *sim) folderOptions() *gateway.MinIOFolder {
+func (s *sim) folderOptions(p *process) *gateway.MinIOFolder {
 	if s.folder == nil {
 		return nil
 	}
 	return &gateway.MinIOFolder{
 		Move: s.plan.has(folderMove),
 		Open: func() (*miniofolder.Deployment, error) {
-			return miniofolder.OpenFS([]miniofolder.Drive{{Name: "/minio", FS: slowDrive{s.folder}}}, miniofolder.Secrets{})
+			return miniofolder.OpenFS([]miniofolder.Drive{{Name: "/minio", FS: slowDrive{s.folder, p}}}, miniofolder.Secrets{})
 		},
 		Prepare: func(context.Context, *miniofolder.Deployment, takeover.Store) (*takeover.Result, error) {
 			return new(takeover.Result), nil

@@ -170,7 +170,7 @@ func (p *process) adjustGateway(o *gateway.Options) {
 		o.RingSlots = clusterSlots
 	}
 	if m := p.machine; m.site == m.home {
-		o.MinIOFolder = m.folderOptions()
+		o.MinIOFolder = m.folderOptions(p)
 	}
 }
 
