@@ -289,3 +289,37 @@ func TestRestoreWithUnmatchedFilterListsCallers(t *testing.T) {
 	operator.Run(t, n, 0, "undo", "restore", "photos", "--to", then, "--user", "root", "--yes")
 	require.Equal(t, []string{"by-app", "by-root", "by-rule"}, harness.ListKeys(t, c, "photos"))
 }
+
+// A leaked key can open a bucket, so that its thief goes on without credentials. The restore of
+// that key's changes must not report success then.
+func TestRestoreNamesAnonymousChanges(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	key, secret := addUser(t, n, "app", "readwrite")
+	cases := []struct {
+		bucket, method, key string
+		exitCode            int
+	}{
+		{"read", http.MethodGet, "a", 0},
+		{"deleted", http.MethodDelete, "a", 8},
+		{"overwritten", http.MethodPut, "a", 8},
+		{"added", http.MethodPut, "b", 8},
+	}
+	for _, c := range cases {
+		makeBucket(t, n.AWS(), c.bucket, map[string]string{"a": "a"})
+	}
+	then := nextSecond(t)
+	for _, c := range cases {
+		putPolicyFor(t, n.AWSAs(key, secret), c.bucket, "Allow", "s3:*Object")
+		response, body := sendUnsigned(t, n, c.method, "/"+c.bucket+"/"+c.key)
+		require.Less(t, response.StatusCode, 300, body)
+
+		out := operator.Run(t, n, c.exitCode, "undo", "restore", c.bucket, "--to", then, "--user", "app", "--yes")
+		require.Equal(t, c.exitCode != 0, strings.Contains(out, "anonymous"), out)
+		require.Empty(t, configOf(t, n.AWS(), c.bucket))
+
+		operator.Run(t, n, 0, "undo", "restore", c.bucket, "--to", then, "--yes")
+		require.Equal(t, []string{"a"}, harness.ListKeys(t, n.AWS(), c.bucket))
+		require.Equal(t, "a", string(harness.Get(t, n.AWS(), c.bucket, "a")))
+	}
+}

@@ -125,6 +125,10 @@ func (u undo) restoreName(q *ops.RestoreRequest, sameName []*metapb.BucketHistor
 		out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "that caller has changed the lifecycle rules, and rules have " +
 			"deleted objects: repeat the command with --lifecycle instead of the caller to bring them back"})
 	}
+	if t.settings.changedAnonymously {
+		out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "that caller has changed the policy or ACL, and anonymous " +
+			"requests or TTLs have changed objects: to revert those too, restore the bucket without --key and --user, after reading that plan"})
+	}
 	revertsCaller := t.actors != nil && q.Filtered()
 	createdAfterMoment := q.To != "" && t.Complete && t.NotKept != "" && !t.Deleted
 	if revertsCaller && createdAfterMoment && t.bucket.Rules.Public() {

@@ -28,6 +28,9 @@ type settings struct {
 	// expiredByCallerRules is true if the caller whose changes are reverted has changed the lifecycle
 	// rules, and lifecycle rules have deleted objects.
 	expiredByCallerRules bool
+	// changedAnonymously is true if that caller has changed the policy or the ACL, and objects have
+	// changes without a caller.
+	changedAnonymously bool
 }
 
 // revertsSettings reports whether a restore also reverts the bucket's configuration. It does so if
@@ -77,6 +80,11 @@ func (u undo) planSettings(q *ops.RestoreRequest, t target) (s settings, err err
 			if s.expiredByCallerRules, err = u.lifecycleHasDeleted(t); err != nil {
 				return s, err
 			}
+		}
+	}
+	if byCaller && slices.ContainsFunc(page.Settings, controlsAccess) {
+		if s.changedAnonymously, err = u.hasChangesWithoutCaller(t); err != nil {
+			return s, err
 		}
 	}
 	// A setting that stays changes the result, and the caller's permissions if it is the policy. The
@@ -132,6 +140,20 @@ func (u undo) lifecycleHasDeleted(t target) (some bool, err error) {
 	t.spec.AccessKey, t.spec.User = "", object.LifecycleUser
 	err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
 		some = page.Counts.GetUndeleted()+page.Counts.GetVersions() > 0
+		return !some
+	})
+	return some, err
+}
+
+func controlsAccess(c *metapb.SettingChange) bool {
+	return c.Was.Name == "policy" || c.Was.Name == "acl"
+}
+
+// hasChangesWithoutCaller reports whether anonymous requests or TTLs have changed objects within
+// the keys and the time range of t.
+func (u undo) hasChangesWithoutCaller(t target) (some bool, err error) {
+	err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
+		some = page.Actors[""] > 0
 		return !some
 	})
 	return some, err
