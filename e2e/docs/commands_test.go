@@ -145,6 +145,7 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 		replacements = append(replacements, fmt.Sprintf("127.0.0.1:900%d", n), s3[n],
 			fmt.Sprintf("127.0.0.1:50%d0", n), rest[n], fmt.Sprintf("127.0.0.1:50%d1", n), at(16+4*n))
 	}
+	replacements = append(replacements, "--sftp-port 9003", "--sftp-port "+strings.TrimPrefix(s3[3], "127.0.0.1:"))
 	prelude, err := os.ReadFile("testdata/docs.sh")
 	require.NoError(t, err)
 
