@@ -147,6 +147,8 @@ spec:
               value: "0.0.0.0:9000"
             - name: MINIKV_SHUTDOWN_DELAY
               value: "10s"
+            - name: TMPDIR
+              value: "/data/minikv"
           ports:
             - {name: s3, containerPort: 9000}
             - {name: rest, containerPort: 5000}
@@ -172,9 +174,6 @@ spec:
             readOnlyRootFilesystem: true
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: tmp, mountPath: /tmp}
-      volumes:
-        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -135,4 +135,4 @@ minReadySeconds: 30
 extraEnv: []
 extraEnvFrom: []
 extraVolumes: []
-extraVolumeMounts: []     # one at /tmp replaces the chart's emptyDir
+extraVolumeMounts: []     # one at /tmp keeps temporary files off the data volume

@@ -45,7 +45,7 @@ func TestBackupValuesReachThePod(t *testing.T) {
 	require.NotContains(t, env, "MINIKV_BACKUP_ACCESS_KEY")
 
 	pod, env = podOf("backup: null") // as in the reused values of an older chart
-	require.Equal(t, []corev1.Volume{mountedAt(t, pod, "/tmp")}, pod.Volumes)
+	require.Empty(t, pod.Volumes)
 	require.NotContains(t, env, "MINIKV_BACKUP_TO")
 }
 

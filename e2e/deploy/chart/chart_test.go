@@ -2,7 +2,6 @@ package chart
 
 import (
 	"flag"
-	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -179,23 +178,25 @@ func TestManifest(t *testing.T) {
 	require.Equal(t, want, string(got), "go test -run TestManifest -update writes it")
 }
 
-// TestPodsHaveOneWritableTmp checks the directory that repo verify needs, also with values that
-// already provide it.
-func TestPodsHaveOneWritableTmp(t *testing.T) {
-	podOf := func(values string) corev1.PodSpec {
-		return findOne[*appsv1.StatefulSet](t, install(t, values, nil), "").Spec.Template.Spec
+// TestPodsHaveOneTemporaryDirectory checks the directory that repo verify needs, also with values
+// that already provide it. The chart must add no emptyDir, which blocks kubectl drain.
+func TestPodsHaveOneTemporaryDirectory(t *testing.T) {
+	const volume = "extraVolumes: [{name: mine, persistentVolumeClaim: {claimName: mine}}]\n"
+	for _, c := range []struct{ values, dir string }{
+		{values: "", dir: "/data/minikv"},
+		{values: "storage: {disks: 2}", dir: "/data/minikv"},
+		{values: "extraEnv: [{name: TMPDIR, value: /scratch}]", dir: "/scratch"},
+		{values: volume + "extraVolumeMounts: [{name: mine, mountPath: /tmp}]"},
+		{values: volume + "extraVolumeMounts: [{name: mine, mountPath: /tmp/}]"},
+	} {
+		template := findOne[*appsv1.StatefulSet](t, install(t, c.values, nil), "").Spec.Template
+		env := environment(t, template.ObjectMeta, template.Spec, func(string) *corev1.Secret { return new(corev1.Secret) })
+		require.Equal(t, c.dir, env["TMPDIR"], c.values)
+		require.Len(t, template.Spec.Containers[0].Env, len(env), "a variable is set twice: %s", c.values)
+		for _, v := range template.Spec.Volumes {
+			require.Nil(t, v.EmptyDir, c.values)
+		}
 	}
-	withVolume := func(name, path string) corev1.PodSpec {
-		return podOf(fmt.Sprintf("extraVolumes: [{name: %s, emptyDir: {}}]\nextraVolumeMounts: [{name: %[1]s, mountPath: %s}]", name, path))
-	}
-	tmp := mountedAt(t, podOf(""), "/tmp")
-	require.NotNil(t, tmp.EmptyDir)
-	for _, path := range []string{"/tmp", "/tmp/"} {
-		pod := withVolume("mine", path)
-		require.Len(t, pod.Volumes, 1)
-		require.Len(t, pod.Containers[0].VolumeMounts, 2)
-	}
-	require.NotEqual(t, tmp.Name, mountedAt(t, withVolume(tmp.Name, "/scratch"), "/tmp").Name)
 }
 
 // TestIngressAsksForTrustedProxies checks that the chart trusts only the proxies that the values

@@ -151,7 +151,7 @@ func (k *kubelet) startPod(o *corev1.Pod) {
 	p.env = environment(k.t, o.ObjectMeta, o.Spec, secret)
 	for _, m := range o.Spec.Containers[0].VolumeMounts {
 		switch v := mountedAt(k.t, o.Spec, m.MountPath); {
-		case m.SubPath != "", v.EmptyDir != nil:
+		case m.SubPath != "":
 			k.mountClaim(o.Name, m.MountPath)
 		case v.Name == "backup":
 			k.mountShared(o.Name, m.MountPath, v.PersistentVolumeClaim.ClaimName)

@@ -42,7 +42,7 @@ func TestBackupIsRestoredIntoNewReleases(t *testing.T) {
 	load.finish()
 	run("repo", "init")
 	run("repo", "backup")
-	run("repo", "verify") // It needs /tmp.
+	run("repo", "verify") // It needs a directory for temporary files.
 
 	for _, shape := range []struct{ pods, disks int }{{1, 1}, {3, 2}} {
 		stop()

@@ -46,16 +46,19 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 data{{ range untilStep 2 (add1 (include "minikv.disks" .) | int) 1 }} data{{ . }}{{ end }}
 {{- end }}
 
-{{/* The name of the volume for /tmp; empty if the values mount one of their own there. */}}
+{{/*
+The directory for temporary files; empty if the values provide one. An emptyDir would make
+kubectl drain refuse to evict the pod.
+*/}}
 {{- define "minikv.tmp" -}}
-{{- $name := "tmp" }}
-{{- range .Values.extraVolumes }}
-{{- if eq .name "tmp" }}{{ $name = "minikv-chart-tmp" }}{{ end }}
+{{- $dir := "/data/minikv" }}
+{{- range .Values.extraEnv }}
+{{- if eq .name "TMPDIR" }}{{ $dir = "" }}{{ end }}
 {{- end }}
 {{- range .Values.extraVolumeMounts }}
-{{- if eq (clean .mountPath) "/tmp" }}{{ $name = "" }}{{ end }}
+{{- if eq (clean .mountPath) "/tmp" }}{{ $dir = "" }}{{ end }}
 {{- end }}
-{{- $name }}
+{{- $dir }}
 {{- end }}
 
 {{/* A value as the environment takes it; large numbers must not become 1e+06. */}}
@@ -120,6 +123,10 @@ that more nodes leave those that run alone.
 {{- range $key, $value := merge (deepCopy .Values.settings) $own }}
 - name: MINIKV_{{ $key | upper | replace "-" "_" | replace "." "_" }}
   value: {{ include "minikv.text" $value | quote }}
+{{- end }}
+{{- with include "minikv.tmp" . }}
+- name: TMPDIR
+  value: {{ quote . }}
 {{- end }}
 {{- with $backup.env }}
 {{ toYaml . }}

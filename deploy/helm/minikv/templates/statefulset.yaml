@@ -1,6 +1,5 @@
 {{- $name := include "minikv.name" . }}
 {{- $tls := include "minikv.tls" . }}
-{{- $tmp := include "minikv.tmp" . }}
 {{- $backup := include "minikv.backup" . | fromYaml }}
 {{- $claims := splitList " " (include "minikv.claims" .) }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
@@ -150,9 +149,6 @@ spec:
             - {name: {{ . }}, mountPath: /{{ . }}/minikv, subPath: minikv}
             {{- end }}
             {{- end }}
-            {{- if $tmp }}
-            - {name: {{ $tmp }}, mountPath: /tmp}
-            {{- end }}
             {{- if $tls }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
@@ -165,11 +161,8 @@ spec:
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-      {{- if or $tmp $tls .Values.clusterTLS.secretName $backup.volumes .Values.extraVolumes }}
+      {{- if or $tls .Values.clusterTLS.secretName $backup.volumes .Values.extraVolumes }}
       volumes:
-        {{- if $tmp }}
-        - {name: {{ $tmp }}, emptyDir: {}}
-        {{- end }}
         {{- if $tls }}
         - {name: tls, secret: {secretName: {{ $tls }}}}
         {{- end }}
