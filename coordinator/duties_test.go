@@ -353,7 +353,9 @@ func TestFullDiskReclaimsDeletedInlineData(t *testing.T) {
 	}
 	_, err := m.Do(t.Context(), &metapb.Command{Op: &metapb.Command_DeleteObjects{DeleteObjects: &metapb.DeleteObjects{Bucket: b, Keys: keys}}})
 	must(t, err)
-	deadline := time.Now().Add(20 * time.Second)
+	// If a compaction runs just before the collector, the space returns only with the next one, 30
+	// seconds later.
+	deadline := time.Now().Add(2 * time.Minute)
 	for now := used(); now > before/4; now = used() {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d bytes before, %d now", before, now)
