@@ -166,7 +166,7 @@ generated: ## check that proto/metapb, the MD5 assembly and the generated pages 
 	if [ "$$before" != "$$(cksum blocks_amd64.s)" ]; then echo "$$PWD/blocks_amd64.s was stale: commit the new file"; exit 1; fi
 	$(GO) test -vet=off ./internal/tools/... ./cmd/internal/reference
 
-bench: binary bin/minikv-e603bd8 ## benchmark clusters and single processes against a release and other servers (about 20 minutes); see docs/benchmarks.md
+bench: binary bin/minikv-e603bd8 ## benchmark clusters and single processes against a release and other servers; see docs/benchmarks.md
 	$(GO) run ./e2e/bench $(BENCHFLAGS)
 
 bin/minikv-2790657 bin/minikv-599c349 bin/minikv-e603bd8: bin/minikv-%:
@@ -177,7 +177,7 @@ bin/minikv-2790657 bin/minikv-599c349 bin/minikv-e603bd8: bin/minikv-%:
 microbench: ## run the Go benchmarks that match BENCH
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(PKGS)
 
-enginebench: ## benchmark the volume engine (about 5 minutes); MINIKV_BENCH_DIR selects the disk
+enginebench: ## benchmark the volume engine; MINIKV_BENCH_DIR selects the disk
 	$(GO) test ./volume/store -run '^$$' -bench 'Put|Sequential|Get|CompactionUnderLoad' -benchtime 0.3s -timeout 20m
 	$(GO) test ./volume/store -run '^$$' -bench Reopen -benchtime 20x
 	$(GO) test ./volume/store -run '^$$' -bench Reopen -benchtime 20x -blobs 10000000 -timeout 20m
