@@ -355,7 +355,7 @@ func TestFullDiskReclaimsDeletedInlineData(t *testing.T) {
 	must(t, err)
 	// If a compaction runs just before the collector, the space returns only with the next one, 30
 	// seconds later.
-	deadline := time.Now().Add(2 * time.Minute)
+	deadline := time.Now().Add(50 * time.Second)
 	for now := used(); now > before/4; now = used() {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d bytes before, %d now", before, now)
