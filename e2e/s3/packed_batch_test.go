@@ -25,7 +25,7 @@ type batchOp struct {
 	ContentType string  `json:"content_type,omitempty"`
 }
 
-// sendBatch returns the results of a batch without their version IDs, and those IDs.
+// sendBatch returns the results of a batch without their times and version IDs, and those IDs.
 func sendBatch(t *testing.T, n *harness.Node, ops []batchOp) (results []map[string]any, versions []string) {
 	t.Helper()
 	body, err := json.Marshal(ops)
@@ -35,7 +35,7 @@ func sendBatch(t *testing.T, n *harness.Node, ops []batchOp) (results []map[stri
 	for _, result := range response.Results {
 		versions = append(versions, fmt.Sprint(result["version"]))
 		delete(result, "version")
-		delete(result, "last_modified")
+		delete(result, "modified")
 	}
 	return response.Results, versions
 }
