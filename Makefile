@@ -166,10 +166,10 @@ generated: ## check that proto/metapb, the MD5 assembly and the generated pages 
 	if [ "$$before" != "$$(cksum blocks_amd64.s)" ]; then echo "$$PWD/blocks_amd64.s was stale: commit the new file"; exit 1; fi
 	$(GO) test -vet=off ./internal/tools/... ./cmd/internal/reference
 
-bench: binary bin/minikv-e603bd8 ## benchmark clusters and single processes against a release and other servers; see docs/benchmarks.md
+bench: binary bin/minikv-09fae68 ## benchmark clusters and single processes against a release and other servers; see docs/benchmarks.md
 	$(GO) run ./e2e/bench $(BENCHFLAGS)
 
-bin/minikv-2790657 bin/minikv-599c349 bin/minikv-e603bd8: bin/minikv-%:
+bin/minikv-2790657 bin/minikv-599c349 bin/minikv-e603bd8 bin/minikv-09fae68: bin/minikv-%:
 	rm -rf $@.src && mkdir -p $@.src && git archive $* | tar -xC $@.src
 	cd $@.src && $(GO) build -trimpath -ldflags '-s -w -X minikv/internal/buildinfo.Version=$*' -o ../$(@F) ./cmd/minikv
 	rm -rf $@.src

@@ -12,10 +12,10 @@ import (
 	"minikv/e2e/harness"
 )
 
-func TestLastReleaseSharesARepositoryUntilABackupIsHeld(t *testing.T) {
+func TestFourthReleaseSharesARepositoryUntilABackupIsHeld(t *testing.T) {
 	t.Parallel()
 	r := inDirectory(t)
-	n := harness.Start(t, harness.Options{Release: true, Args: r.serveFlags("--encrypt")})
+	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.FourthRelease, Args: r.serveFlags("--encrypt")})
 	run(t, n, 0, "repo", "init")
 	putMany(t, n, "data", 1, 100_000)
 	want := objectsIn(t, n, "data")
@@ -30,9 +30,9 @@ func TestLastReleaseSharesARepositoryUntilABackupIsHeld(t *testing.T) {
 
 	data := t.TempDir()
 	restore := r.command("restore", "--data", data)
-	restore.Path = harness.ReleaseBinary(t)
+	restore.Path = harness.BinaryOfRelease(t, harness.FourthRelease)
 	require.NoError(t, restore.Run())
-	old := harness.Start(t, harness.Options{Release: true, Data: data, Args: r.serveFlags("--backup.keep=last=2")})
+	old := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.FourthRelease, Data: data, Args: r.serveFlags("--backup.keep=last=2")})
 	require.Equal(t, want, objectsIn(t, old, "data"))
 	run(t, old, 0, "repo", "adopt")
 	last := backUp(t, old).Backup.ID

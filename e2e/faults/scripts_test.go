@@ -38,6 +38,7 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 //	first-release               like release, with harness.FirstRelease
 //	second-release              like release, with harness.SecondRelease
 //	third-release               like release, with harness.ThirdRelease
+//	fourth-release              like release, with harness.FourthRelease
 //	faults                      the nodes run harness.FaultBinary
 //
 // In the other steps, NODE is a node's name, or "leader", "follower", "followers" or "all". These
@@ -209,6 +210,9 @@ func planOf(t *testing.T, words []string) (p harness.Plan) {
 			continue
 		case "third-release":
 			p.Release, p.ReleaseCommit = true, harness.ThirdRelease
+			continue
+		case "fourth-release":
+			p.Release, p.ReleaseCommit = true, harness.FourthRelease
 			continue
 		case "release":
 			p.Release = true

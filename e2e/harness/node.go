@@ -133,7 +133,7 @@ func (n *Node) Launch() error {
 		binary = FaultBinary
 	}
 	if n.release() {
-		binary = func(t testing.TB) string { return releaseBinary(t, n.opts.ReleaseCommit) }
+		binary = func(t testing.TB) string { return BinaryOfRelease(t, n.opts.ReleaseCommit) }
 	}
 	cmd := exec.Command(binary(n.t), n.args...)
 	cmd.Env = append(os.Environ(), "MINIKV_ROOT_USER="+RootUser, "MINIKV_ROOT_PASSWORD="+RootPassword)

@@ -18,6 +18,7 @@ const (
 	FirstRelease  = "1df4e69" // format level 3
 	SecondRelease = "2790657" // format level 9
 	ThirdRelease  = "599c349" // format level 14
+	FourthRelease = "e603bd8" // format level 19
 )
 
 // releases caches the paths of the release binaries that have been built, by commit.
@@ -30,12 +31,12 @@ var releases = struct {
 // that e2e/release/COMMIT names.
 func ReleaseBinary(t testing.TB) string {
 	t.Helper()
-	return releaseBinary(t, "")
+	return BinaryOfRelease(t, "")
 }
 
-// releaseBinary returns the path of the binary for a commit, which it builds once. An empty commit
+// BinaryOfRelease returns the path of the binary for a commit, which it builds once. An empty commit
 // means the latest release.
-func releaseBinary(t testing.TB, commit string) string {
+func BinaryOfRelease(t testing.TB, commit string) string {
 	t.Helper()
 	releases.Lock()
 	defer releases.Unlock()

@@ -18,9 +18,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestTheLastReleaseVerifiesAStoreWithDeletedObjects checks that an upgraded store gets no holes
-// before minikv format raise, because the last release takes them for damage.
-func TestTheLastReleaseVerifiesAStoreWithDeletedObjects(t *testing.T) {
+// TestTheFourthReleaseVerifiesAStoreWithDeletedObjects checks that an upgraded store gets no holes
+// before minikv format raise, because release e603bd8 takes them for damage.
+func TestTheFourthReleaseVerifiesAStoreWithDeletedObjects(t *testing.T) {
 	t.Parallel()
 	const (
 		objects     = 64
@@ -28,7 +28,7 @@ func TestTheLastReleaseVerifiesAStoreWithDeletedObjects(t *testing.T) {
 		deleteEvery = 4 // leaves too little garbage for a compaction, which would remove any holes
 	)
 	args := []string{"--soft-delete.period=off", "--queue.delay=1s", "--collect.interval=1s"}
-	n := harness.Start(t, harness.Options{Release: true, Args: args})
+	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.FourthRelease, Args: args})
 	client, bucket := n.AWS(harness.Retries), n.Bucket(t)
 	live := map[string][]byte{}
 	for i := range objects {
@@ -58,7 +58,7 @@ func TestTheLastReleaseVerifiesAStoreWithDeletedObjects(t *testing.T) {
 	n.Kill() // the recovery of a segment frees its unused end
 	n.Run()
 	require.NoError(t, n.Stop())
-	out, err := verifyWith(harness.ReleaseBinary(t))
+	out, err := verifyWith(harness.BinaryOfRelease(t, harness.FourthRelease))
 	require.NoError(t, err, "%s", out)
 	n.SetRelease(true)
 	n.Run()
@@ -77,7 +77,7 @@ func TestTheLastReleaseVerifiesAStoreWithDeletedObjects(t *testing.T) {
 	out, err = verifyWith(harness.Binary(t))
 	require.NoError(t, err, "%s", out)
 	if punches, _ := vfs.CanPunch(vfs.OS(), n.Data); punches {
-		out, err = verifyWith(harness.ReleaseBinary(t))
+		out, err = verifyWith(harness.BinaryOfRelease(t, harness.FourthRelease))
 		require.Error(t, err, "%s", out)
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // These are the highest format levels of the last release and of harness.ThirdRelease.
 const (
-	releaseLevel      = 19
+	releaseLevel      = 22
 	thirdReleaseLevel = 14
 )
 

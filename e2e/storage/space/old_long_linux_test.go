@@ -25,7 +25,7 @@ func startOneDisk(t *testing.T) *harness.Node {
 
 // startUpgraded returns a store whose format level allows no holes.
 func startUpgraded(t *testing.T) *harness.Node {
-	n := harness.Start(t, harness.Options{Data: smallDisk(t, diskSize), Release: true, ReleaseCommit: "e603bd8"})
+	n := harness.Start(t, harness.Options{Data: smallDisk(t, diskSize), Release: true, ReleaseCommit: harness.FourthRelease})
 	n.SetRelease(false)
 	n.Restart()
 	return n
