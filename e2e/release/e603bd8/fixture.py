@@ -6,7 +6,8 @@
 Every store has all that the fixture of 599c349 stores, here in the rows of format level 19, and the
 features that this release added.
 """
-import importlib.util, json, os, subprocess, sys, tempfile, urllib.error, urllib.request
+import contextlib, importlib.util, json, os, subprocess, sys, tempfile, urllib.error, urllib.request
+from collections.abc import Iterator
 from typing import Any
 
 from s3lite import S3
@@ -29,28 +30,34 @@ MINIO = "127.0.0.8"
 PASSPHRASE = "the passphrase of the fixture's repository"
 USER_PASSWORD = 4711081547110815  # a number, because Server.cli sends its input as JSON
 
-def import_versions(s: Server) -> None:
-    """Imports a data folder of MinIO, whose versions keep their UUIDs, times and ETags."""
+@contextlib.contextmanager
+def minio_with_bucket(folder: str, bucket: str) -> Iterator[S3]:
+    """Runs MinIO on a new data folder."""
     address = f"{MINIO}:{base.S3_PORT}"
     client = S3(address, base.ROOT, base.PASSWORD)
     def created() -> bool:
         try:
-            return client.call("PUT", "imported").status == 200
+            return client.call("PUT", bucket).status == 200
         except OSError:
             return False
     with tempfile.TemporaryDirectory() as home:
-        folder = os.path.join(home, "data")
         env = base.env(HOME=home, MINIO_ROOT_USER=base.ROOT, MINIO_ROOT_PASSWORD=base.PASSWORD, MINIO_UPDATE="off", MINIO_BROWSER="off")
         with subprocess.Popen(["minio", "server", "--quiet", "--address", address, folder], env=env) as minio:
             try:
                 until("MinIO", created)
-                client.must("PUT", "imported", "o", body=b"the null version")
-                configure(client, "imported", "versioning", "VersioningConfiguration", {"Status": "Enabled"})
-                for key, size in ("o", 100), ("o", 9000), ("marked", 10):
-                    client.must("PUT", "imported", key, body=body(key, size))
-                client.must("DELETE", "imported", "marked")
+                yield client
             finally:
                 minio.terminate()
+
+def import_versions(s: Server) -> None:
+    """Imports a data folder of MinIO, whose versions keep their UUIDs, times and ETags."""
+    with tempfile.TemporaryDirectory() as folder:
+        with minio_with_bucket(folder, "imported") as client:
+            client.must("PUT", "imported", "o", body=b"the null version")
+            configure(client, "imported", "versioning", "VersioningConfiguration", {"Status": "Enabled"})
+            for key, size in ("o", 100), ("o", 9000), ("marked", 10):
+                client.must("PUT", "imported", key, body=body(key, size))
+            client.must("DELETE", "imported", "marked")
         s.cli("import", "--from", folder, "--versions")
 
 def fill_additions(s: Server) -> None:
@@ -99,8 +106,8 @@ def fill(s: Server, name: str, remote: Server) -> Values:
 def state(s: Server, known: Values) -> Values:
     return previous.state(s, known) | state_of_additions(s) | {"converted": s.cli("storage", "stat", "converted", "o")}
 
-def start_with_repository(binary: str, work: str, name: str, disks: int) -> Server:
-    flags = ["--backup.to", os.path.join(work, "repository"), "--backup.password-file", os.path.join(work, "passphrase")]
+def start_with_repository(binary: str, work: str, name: str, disks: int, *more: str) -> Server:
+    flags = ["--backup.to", os.path.join(work, "repository"), "--backup.password-file", os.path.join(work, "passphrase"), *more]
     for number in range(2, disks + 1):
         flags += ["--data", os.path.join(work, f"{name}-{number}")]
     return base.Server(binary, os.path.join(work, name), extra=flags).ready()
