@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"io"
+	"math"
 	"net"
 	"time"
 
@@ -28,7 +29,7 @@ func (p *Peer) startData(ctx context.Context, q *dataRequest) (*dataCall, bool) 
 	if !ok {
 		return nil, false
 	}
-	if !p.circuit.allow() {
+	if !p.allow(q.method()) {
 		p.data.put(d)
 		return nil, false
 	}
@@ -36,7 +37,7 @@ func (p *Peer) startData(ctx context.Context, q *dataRequest) (*dataCall, bool) 
 	end, _ := k.ctx.Deadline()
 	_ = d.SetDeadline(end) // if the connection is closed, its next use fails
 	k.stop = context.AfterFunc(k.ctx, func() { _ = d.SetDeadline(time.Unix(1, 0)) })
-	q.millis = uint32(max(1, time.Until(end).Milliseconds()))
+	q.millis = uint32(min(max(1, time.Until(end).Milliseconds()), math.MaxUint32))
 	return k, true
 }
 
@@ -74,6 +75,10 @@ func (c *VolumeClient) prepareData(ctx context.Context, h frameHeader, data [][]
 
 // prepare sends the request and the blob in checksummed pieces, and reads the answer.
 func (k *dataCall) prepare(q *dataRequest, h frameHeader, data [][]byte) (durable bool, err error) {
+	// The deadline may be hours away, so a connection that stands still is closed. The blob is then
+	// sent again over gRPC.
+	stalled := time.AfterFunc(dataStallMax, func() { closeNow(k.conn.Conn) })
+	defer stalled.Stop()
 	var b dataHead
 	head := b[:len(k.head(&b, q))+pieceHeaderLen]
 	in := sliceReader{data: data}
@@ -86,6 +91,7 @@ func (k *dataCall) prepare(q *dataRequest, h frameHeader, data [][]byte) (durabl
 		if err := k.conn.write(out); err != nil {
 			return false, brokenConn(err)
 		}
+		stalled.Reset(dataStallMax)
 	}
 	var scratch [dataAnswerLen]byte
 	return readAnswer(k.conn, &scratch)

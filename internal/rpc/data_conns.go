@@ -34,6 +34,9 @@ const (
 	dataDialMax  = time.Second // after this dial timeout, the call uses gRPC
 	// dataDrain is how long running calls may continue after the gRPC connection is lost.
 	dataDrain = 5 * time.Second
+	// dataStallMax limits the time in which a prepare sends one piece, or gets its response after the
+	// last one. It is longer than the server waits for its disk.
+	dataStallMax = 40 * time.Second
 )
 
 // dataConn is the client's end of a data connection.

@@ -21,9 +21,12 @@ import (
 // are refused fall back to gRPC.
 const dataServerConns = 4096
 
-// dataPieceTimeout limits the time to receive one piece of a blob. All senders share one memory
-// budget, and a frozen sender must not hold its part for long.
-const dataPieceTimeout = 5 * time.Second
+// A sender must deliver dataProgressMin bytes of a blob within each dataPieceTimeout. All senders
+// share one memory budget, and a frozen sender must not hold its part for long.
+const (
+	dataPieceTimeout = 5 * time.Second
+	dataProgressMin  = 16 << 10
+)
 
 // dataServer serves the data connections, which creds.ServerHandshake separates from gRPC's.
 type dataServer struct {
@@ -178,7 +181,10 @@ func (c *dataServerConn) authorize(q *dataRequest) error {
 
 // call serves a request within its timeout. It reports whether the connection is still usable.
 func (c *dataServerConn) call(q *dataRequest, trace tracing.Ref) bool {
-	left := min(time.Duration(q.millis)*time.Millisecond, timeoutOf(q.method()))
+	left := time.Duration(q.millis) * time.Millisecond
+	if q.kind != dataPrepare { // a prepare has a limit for each of its steps
+		left = min(left, timeoutOf(q.method()))
+	}
 	ctx, cancel := context.WithTimeout(context.WithValue(c.d.ctx, callerKey{}, c.session.Peer), left)
 	defer cancel()
 	ctx = tracing.WithRemote(ctx, trace)
@@ -203,6 +209,7 @@ func (c *dataServerConn) prepare(ctx context.Context, q *dataRequest) bool {
 	if err == errConnLost {
 		return false
 	}
+	c.closeTimer.Reset(min(timeoutOf(methodPrepare), time.Until(c.deadline)))
 	if rest > 0 && !c.skip(rest) { // the client reads the response only after sending all data
 		return false
 	}
@@ -218,8 +225,8 @@ func (c *dataServerConn) prepareFrom(ctx context.Context, q *dataRequest) (durab
 	if err != nil {
 		return false, rest, err
 	}
-	if err := c.v.budget.Acquire(ctx, int64(q.length)); err != nil {
-		return false, rest, errs.WrapKind("rpc.Prepare", errs.SlowDown, err)
+	if err := c.reserve(ctx, int64(q.length)); err != nil {
+		return false, rest, err
 	}
 	defer c.v.budget.Release(int64(q.length))
 	in := incomingBlob{dataServerConn: c, id: q.id}
@@ -229,8 +236,25 @@ func (c *dataServerConn) prepareFrom(ctx context.Context, q *dataRequest) (durab
 	if err != nil {
 		return false, rest, err
 	}
+	ctx, end := c.v.beginStoring(ctx, v)
+	defer end()
 	durable, err = v.Volume.Prepare(ctx, q.id, q.epochs, in.data)
 	return durable, 0, err
+}
+
+// reserve takes memory for a blob from the receive budget. The server cannot see a client leave, so
+// it waits only as long as one does, and then closes the connection.
+func (c *dataServerConn) reserve(ctx context.Context, bytes int64) error {
+	if c.v.budget.TryAcquire(bytes) {
+		return nil
+	}
+	wait, cancel := context.WithTimeout(ctx, dataStallMax)
+	defer cancel()
+	err := c.v.budget.Acquire(wait, bytes)
+	if err != nil && ctx.Err() == nil {
+		return errConnLost
+	}
+	return errs.WrapKind("rpc.Prepare", errs.SlowDown, err)
 }
 
 // incomingBlob is a blob that is being received. Each of its buffers holds up to FrameMax bytes,
@@ -295,12 +319,17 @@ func (in *incomingBlob) receive(left int) (int, error) {
 	}
 }
 
-// fill reads exactly len(b) bytes within the timeout for one piece, and reports whether it
-// succeeded.
+// fill reads exactly len(b) bytes, and reports whether it succeeded. It fails if the sender stalls.
 func (in *incomingBlob) fill(b []byte) bool {
-	in.closeTimer.Reset(min(in.d.pieceTimeout, time.Until(in.deadline)))
-	_, err := io.ReadFull(in.conn, b)
-	return err == nil
+	for len(b) > 0 {
+		in.closeTimer.Reset(min(in.d.pieceTimeout, time.Until(in.deadline)))
+		n, err := io.ReadAtLeast(in.conn, b, min(len(b), dataProgressMin))
+		if err != nil {
+			return false
+		}
+		b = b[n:]
+	}
+	return true
 }
 
 // skip discards the left bytes of a refused blob and their piece headers. No part of the blob may

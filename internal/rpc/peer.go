@@ -48,6 +48,7 @@ type Pool struct {
 type peerKey struct {
 	addr   string
 	expect secure.Expect
+	probes bool // the connection carries only the probes of VolumeClient.Progress
 }
 
 // NewPool returns an empty pool. Connections are dialed on first use.
@@ -76,13 +77,17 @@ func (p *Pool) SetDialer(dial func(ctx context.Context, network, address string)
 // Peer returns the Peer for the node at addr (host:port). The handshake checks the node's identity
 // against e.
 func (p *Pool) Peer(addr string, e secure.Expect) (*Peer, error) {
+	return p.peer(peerKey{addr: addr, expect: e})
+}
+
+func (p *Pool) peer(k peerKey) (*Peer, error) {
 	const op = "rpc.Peer"
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		return nil, errs.E(op, errs.Unavailable, "closed")
 	}
-	k := peerKey{addr, e}
+	addr, e := k.addr, k.expect
 	if peer := p.peers[k]; peer != nil {
 		return peer, nil
 	}
@@ -231,13 +236,23 @@ func (p *Peer) admit(ctx context.Context, method string) (*call, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, errs.Wrap(opOf(method), err)
 	}
-	if !p.circuit.allow() {
+	if !p.allow(method) {
 		if why := p.authError(method); why != nil {
 			return nil, why
 		}
 		return nil, errs.E(opOf(method)+" "+p.addr, errs.Unavailable, "%s%s", SilentText, p.lastFailure())
 	}
 	return p.begin(ctx, method), nil
+}
+
+// allow reports whether the circuit breaker lets a call through. After its pause, it admits one
+// call at a time, but any number of prepares: one of them can take minutes, and a refusal of the
+// others would leave their blobs out of a zone that has recovered.
+func (p *Peer) allow(method string) bool {
+	if method == methodPrepare || method == methodSmall {
+		return !p.circuit.isOpen()
+	}
+	return p.circuit.allow()
 }
 
 // begin returns a call with a deadline. The circuit breaker must already have allowed the call.

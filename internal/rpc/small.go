@@ -139,6 +139,12 @@ func (c *VolumeClient) prepareSmall(ctx context.Context, f outFrame) (bool, erro
 
 // prepareOnce makes a call whose only message is f, and releases f.
 func (c *VolumeClient) prepareOnce(ctx context.Context, method string, f outFrame) (bool, callStatus, error) {
+	// A small message needs no more than the method's timeout, which lets its call reuse a stream.
+	if len(*f.buf) <= frameHeaderLen+smallMax {
+		var cancel context.CancelFunc
+		ctx, cancel = withMethodTimeout(ctx, method)
+		defer cancel()
+	}
 	frames := mem.NewBuffer(f.buf, &buffers)
 	defer frames.Free()
 	var reply volumepb.PrepareReply

@@ -47,6 +47,8 @@ func (s *volumeServer) prepareSmall(ctx context.Context, v *LocalVolume, frames 
 		return false, errs.WrapKind(op, errs.SlowDown, err)
 	}
 	defer s.budget.Release(bytes)
+	ctx, end := s.beginStoring(ctx, v)
+	defer end()
 	traces := incomingTraces(ctx)
 	// A traced PrepareMany call has one trace for all blobs. Blobs that have traces of their own are
 	// prepared one by one.

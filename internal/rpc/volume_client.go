@@ -24,16 +24,25 @@ type VolumeClient struct {
 	peer  *Peer
 	ref   VolumeRef
 	small share.Turns[*smallBlob]
+
+	probePeer *Peer // connects only when Progress is called
+	progress  progress
 }
 
 // NewVolumeClient returns a client for the volume ref at addr (host:port). If node is not empty and
 // TLS is in use, the server's certificate must have that node name.
 func NewVolumeClient(p *Pool, addr, node string, ref VolumeRef) (*VolumeClient, error) {
-	peer, err := p.Peer(addr, secure.Expect{Roles: certs.Roles(certs.Volume), Node: node})
+	const op = "rpc.NewVolumeClient"
+	expect := secure.Expect{Roles: certs.Roles(certs.Volume), Node: node}
+	peer, err := p.Peer(addr, expect)
 	if err != nil {
-		return nil, errs.Wrap("rpc.NewVolumeClient", err)
+		return nil, errs.Wrap(op, err)
 	}
-	return &VolumeClient{peer: peer, ref: ref}, nil
+	probePeer, err := p.peer(peerKey{addr: addr, expect: expect, probes: true})
+	if err != nil {
+		return nil, errs.Wrap(op, err)
+	}
+	return &VolumeClient{peer: peer, probePeer: probePeer, ref: ref}, nil
 }
 
 // Peer returns the Peer for the volume's node.

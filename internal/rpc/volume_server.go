@@ -46,6 +46,7 @@ func RegisterChangingVolumes(s *Server, volumes func() []LocalVolume) {
 type volumeServer struct {
 	volumes func() []LocalVolume
 	budget  *semaphore.Weighted
+	storing sync.Map // see storingCalls
 }
 
 var volumeDesc = grpc.ServiceDesc{
@@ -173,6 +174,8 @@ func (s *volumeServer) prepare(ctx context.Context, ss grpc.ServerStream) (*volu
 			return nil, err
 		}
 		if got += f.length; got == total {
+			ctx, end := s.beginStoring(ctx, v)
+			defer end()
 			durable, err := v.Volume.Prepare(ctx, first.id, first.epochs, r.data)
 			return &volumepb.PrepareReply{Durable: durable}, err
 		}
@@ -317,5 +320,6 @@ func (s *volumeServer) stats(ctx context.Context, _ *volumepb.StatsRequest) (*vo
 		r = v.Stats()
 	}
 	r.Number, r.Incarnation = v.number(), v.Incarnation
+	r.Storing = s.storingCalls(v).Load() > 0
 	return r, nil
 }

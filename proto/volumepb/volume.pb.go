@@ -694,6 +694,7 @@ type StatsReply struct {
 	Load          *DiskLoad `protobuf:"bytes,140,opt,name=load,proto3" json:"load,omitempty"`
 	// The error with which writes keep failing, unless it is a lack of space. Empty if they work.
 	WriteError    string `protobuf:"bytes,141,opt,name=write_error,json=writeError,proto3" json:"write_error,omitempty"`
+	Storing       bool   `protobuf:"varint,142,opt,name=storing,proto3" json:"storing,omitempty"` // blobs from other nodes have arrived, and wait for the disk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -908,6 +909,13 @@ func (x *StatsReply) GetWriteError() string {
 		return x.WriteError
 	}
 	return ""
+}
+
+func (x *StatsReply) GetStoring() bool {
+	if x != nil {
+		return x.Storing
+	}
+	return false
 }
 
 // DiskLoad counts the reads and writes of a volume's disk since the volume was opened. Times are in
@@ -1744,7 +1752,7 @@ const file_volume_proto_rawDesc = "" +
 	"\rcluster_epoch\x18\x04 \x01(\x04R\fclusterEpoch\x12\x1f\n" +
 	"\vshard_epoch\x18\x05 \x01(\x04R\n" +
 	"shardEpoch\"\x0e\n" +
-	"\fStatsRequest\"\x96\x06\n" +
+	"\fStatsRequest\"\xb1\x06\n" +
 	"\n" +
 	"StatsReply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12 \n" +
@@ -1777,7 +1785,8 @@ const file_volume_proto_rawDesc = "" +
 	"\x10in_doubt_seen_ms\x18* \x01(\x03R\rinDoubtSeenMs\x12/\n" +
 	"\x04load\x18\x8c\x01 \x01(\v2\x1a.minikv.volume.v1.DiskLoadR\x04load\x12 \n" +
 	"\vwrite_error\x18\x8d\x01 \x01(\tR\n" +
-	"writeError\"\xde\x01\n" +
+	"writeError\x12\x19\n" +
+	"\astoring\x18\x8e\x01 \x01(\bR\astoring\"\xde\x01\n" +
 	"\bDiskLoad\x12\x17\n" +
 	"\aopen_ns\x18\x01 \x01(\x03R\x06openNs\x12\x17\n" +
 	"\abusy_ns\x18\x02 \x01(\x03R\x06busyNs\x12\x14\n" +
