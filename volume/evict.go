@@ -31,6 +31,9 @@ type Placement struct {
 	// RunStates, if not nil, looks up runs as Runs.RunStates does. Blobs whose run is not alive are
 	// then evicted without calling Check.
 	RunStates func(ctx context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error)
+	// Spans, if not nil, reports whether the holders of a blob are in two zones, or on two nodes, as
+	// far as the members of its shard are. A replica is kept until they are.
+	Spans func(members, holders []uint32) bool
 }
 
 // Evict forgets the blobs below the horizon whose shards do not belong on this volume (invariant 4
@@ -137,7 +140,7 @@ func splitDead(ctx context.Context, p *Placement, strays []stray) (dead []object
 // responds within siblingTimeout.
 const deepCheckBytes = 16 << 20
 
-// heldElsewhere returns the strays of which a majority of their shard's members has a good copy.
+// heldElsewhere returns the strays of which a write quorum of their shard has a good copy.
 // Any other stray may be the only copy, for example after an older shard table was restored. If a
 // shard has only one member, that member must read and verify the data. Members that do not respond
 // are added to unresponsive, and are not asked again.
@@ -153,7 +156,7 @@ func heldElsewhere(ctx context.Context, p *Placement, strays []stray, unresponsi
 			questions[q] = append(questions[q], s.BlobInfo)
 		}
 	}
-	good := map[object.BlobID]int{}
+	holders := map[object.BlobID][]uint32{}
 	for q, blobs := range questions {
 		for len(blobs) > 0 && p.Check != nil && !unresponsive[q.member] {
 			c := object.Check{Deep: q.deep}
@@ -172,13 +175,14 @@ func heldElsewhere(ctx context.Context, p *Placement, strays []stray, unresponsi
 			}
 			for i, verdict := range got.Verdicts {
 				if verdict == object.Good {
-					good[c.IDs[i]]++
+					holders[c.IDs[i]] = append(holders[c.IDs[i]], q.member)
 				}
 			}
 		}
 	}
 	for _, s := range strays {
-		if good[s.ID] > len(s.members)/2 {
+		majority := len(holders[s.ID]) > len(s.members)/2
+		if majority && (p.Spans == nil || p.Spans(s.members, holders[s.ID])) {
 			held = append(held, s.ID)
 		}
 	}

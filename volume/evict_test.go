@@ -2,6 +2,7 @@ package volume
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -78,7 +79,7 @@ func TestShortDiskEvictsCommittedBlobs(t *testing.T) {
 // TestEvictionNeedsAnotherCopy checks that a live blob is evicted only if a majority of its shard's
 // members has it, because a volume outside the shard may hold the only copy.
 func TestEvictionNeedsAnotherCopy(t *testing.T) {
-	const good, lacking, rotten, silent = 1, 2, 3, 4 // numbers of member volumes; good+10 also has an intact copy
+	const good, lacking, rotten, silent = 1, 2, 3, 4 // numbers of member volumes; those above 10 are good, and in another zone
 	check := func(_ context.Context, member uint32, c object.Check) (object.Checked, error) {
 		switch {
 		case member == silent:
@@ -96,6 +97,7 @@ func TestEvictionNeedsAnotherCopy(t *testing.T) {
 		evicted int
 	}{
 		"a majority has it":              {[]uint32{silent, good, good + 10}, object.RunAlive, 1},
+		"only one zone has it":           {[]uint32{lacking, good + 10, good + 11}, object.RunAlive, 0},
 		"a minority has it":              {[]uint32{silent, lacking, good}, object.RunAlive, 0},
 		"the sole member has it":         {[]uint32{good}, object.RunAlive, 1},
 		"the sole member has it damaged": {[]uint32{rotten}, object.RunAlive, 0},
@@ -111,6 +113,7 @@ func TestEvictionNeedsAnotherCopy(t *testing.T) {
 			require.NoError(t, err)
 			n, err := s.Evict(t.Context(), Placement{
 				Epochs: []uint64{1}, Mine: []bool{false}, Horizon: 2, Members: [][]uint32{c.members}, Check: check,
+				Spans: func(_, holders []uint32) bool { return slices.Min(holders) < 10 },
 				RunStates: func(context.Context, []object.RunBase) ([]object.RunState, uint64, error) {
 					return []object.RunState{{Life: c.life, Ranges: []object.CounterRange{{Count: 1}}}}, 2, nil
 				},

@@ -10,6 +10,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/register"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -25,6 +26,7 @@ type Placement struct {
 	Check     func(ctx context.Context, volume uint32, c object.Check) (object.Checked, error) // set by Volume.Evict
 	Members   [][]uint32
 	RunStates func(ctx context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error) // set by Volume.Evict
+	Spans     func(members, holders []uint32) bool
 }
 
 // evictEvery is how often a volume looks for blobs that moves have left behind, even if the layout
@@ -91,6 +93,9 @@ func (n *Node) evict(v Volume) {
 		}
 		p, kept := placementOf(l, missing.GetMissingCounts().GetCounts(), number)
 		p.Short = short && !l.GetCluster().GetKeep()
+		p.Spans = func(members, holders []uint32) bool {
+			return layout.SpreadOf(l, holders, nil) == layout.SpreadOf(l, members, nil)
+		}
 		deleted, err := v.Evict(n.ctx, p)
 		switch {
 		case err != nil && n.ctx.Err() == nil:

@@ -30,6 +30,9 @@
 //     buffer, which is never reused, and the bytes are returned to the budget.
 //   - P8: A stripe counts as written when all its pieces are confirmed. Otherwise the blob is
 //     written as replicas. Reconstructed bytes are verified against the writer's checksums.
+//   - P9: The majority of P1 includes two zones, or otherwise two nodes, if the shard has them.
+//     Only new data is accepted without the second, after its replicas there have refused, or have
+//     made no progress for 3 s. Blobs prefer the shards that can reach it (spread.go).
 //
 // A body is compressed, split into blobs, encrypted and erasure-coded, in that order. A blob's
 // parity counts as part of its memory. Compression, decompression and the reconstruction of pieces
@@ -40,8 +43,8 @@
 //
 // An upload acquires memory chunk by chunk while it fills a blob. It releases the blob's chunks
 // when the blob is hashed and its last prepare has returned. Neither step needs more memory, and
-// both end in bounded time (VolumeTimeout). Memory can therefore be stuck only in blobs that are
-// being filled.
+// a prepare ends after VolumeTimeout without progress. Memory can therefore be stuck only in blobs
+// that are being filled.
 //
 // A part of the budget as large as one blob, the reserve, belongs to one such blob at a time. When
 // the rest of the budget is used up, the first waiter in the queue becomes the reserve's owner

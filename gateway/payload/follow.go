@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -101,9 +102,8 @@ func (w *Write) follow(ctx context.Context, t table, moved []*attempt) (*attempt
 // replicas of its shard.
 func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 	row := t.shard(a.id)
-	has := func(v uint32) bool { return contains(a.confirmed, v) }
 	w.mu.Lock()
-	done := t.hasQuorum(row, has)
+	done := a.isSafeIn(t)
 	from := readers(append([]uint32(nil), a.confirmed...), row)
 	w.mu.Unlock()
 	if done {
@@ -119,21 +119,42 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 	worst := errs.E("", errs.Unavailable, "too few replicas of shard %d are reachable", row.Shard)
 	for _, number := range writers(nil, row) {
 		w.mu.Lock()
-		had := has(number)
+		had := a.hasConfirmed(number)
+		hasMajority := t.hasMajority(row, a.hasConfirmed)
 		w.mu.Unlock()
 		if had {
 			continue
 		}
-		if err := w.copyToVolume(ctx, a, row.Epoch, number, buf); err != nil {
+		patience := w.s.opt.VolumeTimeout
+		if hasMajority {
+			patience = min(patience, layout.ZoneSilence)
+		}
+		if err := w.copyToVolume(ctx, a, row.Epoch, number, buf, patience); err != nil {
 			worst = err
+			w.excuseAfter(ctx, number, err)
 		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !t.hasQuorum(row, has) {
+	if !a.isSafeIn(t) {
 		return worst
 	}
 	return nil
+}
+
+// excuseAfter excuses a volume to which a copy has failed with err, if that is the volume's fault.
+func (w *Write) excuseAfter(ctx context.Context, volume uint32, err error) {
+	if w.relocates || ctx.Err() != nil || isStale(err) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.excuse(volume)
+}
+
+// isStale reports whether a volume has refused a blob because the gateway's layout is outdated.
+func isStale(err error) bool {
+	return errs.Is(err, errs.StaleShardEpoch) || errs.Is(err, errs.StaleEpoch)
 }
 
 // reread reads a whole blob from the first of the volumes that can serve it.
@@ -151,21 +172,21 @@ func (w *Write) reread(ctx context.Context, id object.BlobID, size int, from []u
 }
 
 // copyToVolume prepares a blob on one volume, and records the result in the attempt.
-func (w *Write) copyToVolume(ctx context.Context, a *attempt, epoch uint64, number uint32, data []byte) error {
+func (w *Write) copyToVolume(ctx context.Context, a *attempt, epoch uint64, number uint32, data []byte, patience time.Duration) error {
 	v, ok := w.s.placement.Volume(number)
 	if !ok {
 		return errs.E("", errs.Unavailable, "volume %d is not reachable", number)
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.s.opt.VolumeTimeout)
+	ctx, end := whileProgressing(ctx, v, patience)
 	_, err := callOrAbandon(ctx, func() error { return a.prepareOn(ctx, v, number, epoch, [][]byte{data}) })
-	cancel()
+	err = end(err)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
 	case err == nil:
 		a.confirmed = append(a.confirmed, number)
 		a.hint(number)
-	case !errs.Is(err, errs.StaleShardEpoch) && !errs.Is(err, errs.StaleEpoch):
+	case !isStale(err):
 		a.doubtful = append(a.doubtful, number)
 	}
 	return err

@@ -2,7 +2,9 @@ package payload
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -43,7 +45,8 @@ type attempt struct {
 	err       error // the first error, unless a stale-epoch error replaced it
 	decided   bool
 	written   bool
-	abandoned bool // the blob is retried under another id
+	abandoned bool        // the blob is retried under another id
+	recheck   *time.Timer // see recheckLater
 
 	backing struct { // backing arrays that save allocations for up to three replicas
 		lanes              [3]*lane
@@ -110,6 +113,9 @@ func (w *Write) settle(ctx context.Context, b *blob, a *attempt) (*attempt, erro
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
+		}
+		if errors.Is(err, errConfined) {
+			return nil, err
 		}
 		if a.pieces != nil {
 			if err := w.giveUpStripe(ctx, a, err); err != nil {
@@ -184,9 +190,10 @@ func (w *Write) choose(t table, b *blob) (*attempt, error) {
 		}
 		row := t.shard(id)
 		switch {
-		case !t.hasQuorum(row, func(v uint32) bool { return w.lane(v).err == nil }):
-		case slices.ContainsFunc(row.Members, w.s.claimed) || slices.ContainsFunc(row.Joining, w.s.claimed):
+		case !t.hasMajority(row, w.uses):
+		case w.s.hasClaimed(row):
 			claimed = true
+		case w.confinesNeedlessly(t, row):
 		default:
 			w.mu.Unlock()
 			return w.newAttempt(t, b, id, nil), nil
@@ -200,6 +207,14 @@ func (w *Write) choose(t table, b *blob) (*attempt, error) {
 }
 
 func (s *Store) claimed(volume uint32) bool { return s.opt.Claimed != nil && s.opt.Claimed(volume) }
+
+// hasClaimed reports whether a rebuild needs the free space of one of a shard's volumes.
+func (s *Store) hasClaimed(row *metapb.ShardRow) bool {
+	return slices.ContainsFunc(row.Members, s.claimed) || slices.ContainsFunc(row.Joining, s.claimed)
+}
+
+// uses reports whether the write sends blobs to a volume. The caller must hold w.mu.
+func (w *Write) uses(volume uint32) bool { return w.lane(volume).err == nil }
 
 // noQuorum returns the error that explains why no shard is writable. The caller must hold w.mu.
 func (w *Write) noQuorum() error {
@@ -259,6 +274,7 @@ func (w *Write) lane(number uint32) *lane {
 func (w *Write) newAttempt(t table, b *blob, id object.BlobID, old *attempt) *attempt {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.reviveLanes(t, t.shard(id))
 	a := w.newAttemptLocked(t, b, id, make(chan error, 1))
 	a.old = old
 	w.setLatest(a)
@@ -322,7 +338,7 @@ func (a *attempt) prepare(l *lane) { a.prepareData(l.ctx, l, a.b.data) }
 // parent cancels the call.
 func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	w := a.w
-	ctx, cancel := context.WithTimeout(parent, w.s.opt.VolumeTimeout)
+	ctx, end := whileProgressing(parent, l.volume, w.s.opt.VolumeTimeout)
 	size := a.b.size
 	if a.id.Coded() {
 		size = a.storedLen()
@@ -335,11 +351,11 @@ func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	} else {
 		err = a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data)
 	}
+	err = end(err)
 	span.End(err)
-	cancel()
 	switch {
 	case err == nil:
-		w.s.stalled.remove(l.number)
+		w.s.stored(l.number)
 	case parent.Err() == nil:
 		w.s.report(l.number, a.id, err)
 	case a.id.Coded():
@@ -425,6 +441,9 @@ func (a *attempt) recordResult(l *lane, err error) {
 	// stripe says nothing about the volume.
 	if l.err == nil && err != errStripeGivenUp {
 		l.err = err
+		if l.ctx.Err() == nil {
+			a.w.s.failing.add(l.number, failingFor)
+		}
 	}
 	if a.err == nil {
 		a.err = err // becomes the verdict if the quorum fails
@@ -434,21 +453,37 @@ func (a *attempt) recordResult(l *lane, err error) {
 // checkQuorum sends the attempt's verdict as soon as a quorum has confirmed the blob or has become
 // impossible. The caller must hold w.mu.
 func (a *attempt) checkQuorum() {
-	if a.t.hasQuorum(a.row, func(v uint32) bool { return contains(a.confirmed, v) }) {
-		a.decided, a.written = true, true
-		a.verdict <- nil
-		a.chargeLag()
+	if a.t.hasMajority(a.row, a.hasConfirmed) {
+		a.checkSpread()
 		return
 	}
 	if len(a.pending) > 0 && errs.Is(a.err, errs.StaleEpoch) {
 		return // rebase needs the results of all replicas
 	}
-	if !a.t.hasQuorum(a.row, func(v uint32) bool { return contains(a.confirmed, v) || contains(a.pending, v) }) {
+	if !a.t.hasMajority(a.row, a.mayConfirm) {
 		if a.err == nil {
 			a.err = errs.E("payload.place", errs.Unavailable, "too few replicas of shard %d are reachable", a.row.Shard)
 		}
-		a.decided = true
-		a.verdict <- a.err
+		a.decide(a.err)
+	}
+}
+
+func (a *attempt) hasConfirmed(volume uint32) bool { return contains(a.confirmed, volume) }
+
+// mayConfirm reports whether a volume has confirmed the blob, or its call is pending.
+func (a *attempt) mayConfirm(volume uint32) bool {
+	return a.hasConfirmed(volume) || contains(a.pending, volume)
+}
+
+// decide sends the attempt's verdict. The caller must hold w.mu.
+func (a *attempt) decide(verdict error) {
+	a.decided, a.written = true, verdict == nil
+	if a.recheck != nil {
+		a.recheck.Stop()
+	}
+	a.verdict <- verdict
+	if a.written {
+		a.chargeLag()
 	}
 }
 
@@ -465,13 +500,14 @@ func (a *attempt) chargeLag() {
 	}
 }
 
-// drop stops using a lagging replica for the rest of the write, and cancels the calls to it. The
-// caller must hold w.mu.
+// drop stops using a lagging replica until a blob needs it for its zone, and cancels the calls to
+// it. The caller must hold w.mu.
 func (w *Write) drop(l *lane) {
 	if l.err != nil {
 		return
 	}
 	l.err = errs.E("payload.place", errs.Timeout, "volume %d is %d bytes behind", l.number, l.lag)
+	l.lagged = !contains(w.excused, l.number)
 	w.s.suspect(l.number)
 	w.s.report(l.number, object.BlobID(w.base), l.err)
 	l.cancel()

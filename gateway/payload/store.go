@@ -71,6 +71,8 @@ type Store struct {
 
 	suspects expiringSet // volumes that recently responded late
 	stalled  expiringSet // volumes on which the write of a piece recently hung
+	failing  expiringSet // volumes that recently refused a blob or were silent
+	silences silences
 	counts   counts
 }
 
@@ -191,6 +193,13 @@ func (h *holder) acquireWithFallback(ctx context.Context, other *Budget, small b
 func (s *Store) suspect(volume uint32) { s.suspects.add(volume, suspectFor) }
 
 func (s *Store) suspected(volume uint32) bool { return s.suspects.has(volume) }
+
+// stored records that a volume has confirmed a blob.
+func (s *Store) stored(volume uint32) {
+	s.stalled.remove(volume)
+	s.failing.remove(volume)
+	s.silences.end(volume)
+}
 
 func (s *Store) isDown(volume uint32) bool { return s.opt.Away != nil && s.opt.Away(volume) }
 

@@ -1,6 +1,8 @@
 package payload
 
 import (
+	"slices"
+
 	"minikv/internal/errs"
 	"minikv/internal/layout"
 	"minikv/internal/object"
@@ -57,11 +59,10 @@ func (t *table) epoch() uint64 { return t.l.GetCluster().GetEpoch() }
 // multiVolume reports whether blobs may have more than one replica, now or before the write ends.
 func (t *table) multiVolume() bool { return t.pool.Replication > 1 || len(t.l.Volumes) > 1 }
 
-// hasQuorum reports whether the volumes for which has returns true are a write quorum of the shard.
-// A quorum is a majority of the current members and, during a move, also a majority of the members
-// after the move. The counts come from the shard's row and not from the pool, because shards adopt
-// a new replication factor one at a time.
-func (t *table) hasQuorum(row *metapb.ShardRow, has func(volume uint32) bool) bool {
+// hasMajority reports whether the volumes for which has returns true are a majority of the shard's
+// current members and, during a move, also of its members after the move. The counts come from the
+// shard's row and not from the pool, because shards adopt a new replication factor one at a time.
+func (t *table) hasMajority(row *metapb.ShardRow, has func(volume uint32) bool) bool {
 	var now, then int // the volumes that count, among the current and the future members
 	var stay int      // the number of future members
 	for _, v := range row.Members {
@@ -85,6 +86,20 @@ func (t *table) hasQuorum(row *metapb.ShardRow, has func(volume uint32) bool) bo
 		}
 	}
 	return now >= quorum(len(row.Members)) && then >= quorum(stay)
+}
+
+// spans is layout.Spans for the shard's current members, and for its members after a move. Both
+// count, because the move may either end or be canceled.
+func (t *table) spans(row *metapb.ShardRow, has, could func(volume uint32) bool) bool {
+	if !layout.Spans(t.l, row.Members, has, could) {
+		return false
+	}
+	if len(row.Joining)+len(row.Leaving) == 0 {
+		return true
+	}
+	leaves := func(v uint32) bool { return contains(row.Leaving, v) }
+	next := slices.DeleteFunc(writers(make([]uint32, 0, 4), row), leaves)
+	return layout.Spans(t.l, next, has, could)
 }
 
 // quorum returns how many of n replicas must have a blob.

@@ -31,7 +31,7 @@ type Options struct {
 	// BudgetWait is how long a request waits for memory before it gets errs.SlowDown. The default is
 	// 30 s.
 	BudgetWait    time.Duration
-	VolumeTimeout time.Duration // limit for one call to a volume; the default is 30 s
+	VolumeTimeout time.Duration // limit for a read, and for a prepare without progress; the default is 30 s
 	// CodedBytesMin is the size in bytes below which a blob that is not full is replicated instead of
 	// erasure-coded. It is raised to stripe.BlobMin.
 	CodedBytesMin int
@@ -42,7 +42,7 @@ type Options struct {
 	// volumes are equally near.
 	Distance func(*metapb.VolumeRow) int
 	// Slow, if not nil, reports whether the leader has found a volume to be slow. Reads try such a
-	// volume last, and writes do not wait for it once they have a quorum.
+	// volume last, and writes do not wait for it once they have a quorum (P1, P9).
 	Slow func(volume uint32) bool
 	// Away and Full, if not nil, report whether the leader has found a volume to be down, or out of
 	// space. Stripes avoid such volumes.

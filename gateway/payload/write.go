@@ -60,6 +60,8 @@ type Write struct {
 	account      string
 	interrupt    func()
 	batched      bool // part of a WriteMany: one small blob, so no lane is dropped for lag
+	// relocates is set if the data is already stored elsewhere. It is then never accepted in one zone.
+	relocates bool
 
 	ctx      context.Context // parent context of the calls to volumes
 	cancel   context.CancelFunc
@@ -68,6 +70,7 @@ type Write struct {
 
 	mu           sync.Mutex
 	lanes        []*lane
+	excused      []uint32   // see excuse
 	reportedFull []uint32   // the result of fullVolumes for the latest stripe
 	attempts     []*attempt // the latest attempt of each blob, indexed by position in the body
 	counter      uint32     // the next blob counter to try
@@ -96,7 +99,11 @@ type lane struct {
 	err     error // if not nil, the reason why the write no longer uses the volume
 	lag     int64 // bytes that a quorum has confirmed but this volume has not
 	pending int
+	lagged  bool // err only says that the write did not wait for the volume
 }
+
+// refused reports whether the write has given up the volume for good.
+func (l *lane) refused() bool { return l.err != nil && !l.lagged }
 
 // Write splits r into blobs and prepares each on a write quorum (P1).
 //
@@ -122,6 +129,7 @@ func (s *Store) write(ctx context.Context, r io.Reader, opt WriteOptions, origin
 	if original != nil {
 		blob, _ := object.StoredRun(original)
 		w.original, w.blobBytes = original, int(blob)
+		w.relocates = true
 	}
 	if opt.Key != nil {
 		if w.cipherParams, w.cipher, err = opt.Key.New(); err != nil {

@@ -59,7 +59,7 @@ func (s *Store) Small(body []byte, opt WriteOptions) (*Write, error) {
 // Stored is like Small for the data of an inline object from the metadata. Encrypted data is used
 // as it is, so no key is needed. Stored returns errs.Corrupt if the data fails its checksum.
 func (s *Store) Stored(row *metapb.InlineRow) (*Write, error) {
-	w := &Write{s: s, inline: object.InlineBytes(row), cipherParams: row.GetCipher()}
+	w := &Write{s: s, inline: object.InlineBytes(row), cipherParams: row.GetCipher(), relocates: true}
 	if len(w.inline) == 0 || crc32c.Checksum(w.inline) != row.Crc {
 		return nil, errs.E("payload.Stored", errs.Corrupt, "the inline bytes are damaged")
 	}
@@ -166,7 +166,7 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 		data[i] = a.b.data[0]
 		bytes += len(data[i])
 	}
-	callCtx, cancel := context.WithTimeout(ctx, s.opt.VolumeTimeout)
+	callCtx, end := whileProgressing(ctx, l.volume, s.opt.VolumeTimeout)
 	callCtx, span := tracing.StartBlob(callCtx, "blob.write", first.id, l.number, bytes)
 	_, err := callOrAbandon(callCtx, func() error {
 		durable, err := v.PrepareMany(callCtx, ids, epochs, data)
@@ -175,9 +175,11 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 		}
 		return err
 	})
+	err = end(err)
 	span.Int("minikv.blobs", int64(n)).End(err)
-	cancel()
-	if err != nil && ctx.Err() == nil {
+	if err == nil {
+		s.stored(l.number)
+	} else if ctx.Err() == nil {
 		s.report(l.number, first.id, err)
 	}
 	for i, a := range c.attempts {

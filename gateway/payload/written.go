@@ -77,12 +77,11 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 		byShard = make(map[uint32]*metapb.ShardWrite, min(len(w.attempts), len(t.l.Shards)))
 	}
 	for a := range w.each {
-		row := t.shard(a.id)
-		volumes := a.confirmedMembers(row)
-		if !t.hasQuorum(row, func(v uint32) bool { return contains(volumes, v) }) {
+		if !a.isSafeIn(t) {
 			moved = append(moved, a)
 			continue
 		}
+		row := t.shard(a.id)
 		s := byShard[row.Shard]
 		if s == nil {
 			s = &metapb.ShardWrite{Shard: row.Shard, Epoch: row.Epoch}
@@ -91,7 +90,7 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 			}
 			out.Shards = append(out.Shards, s)
 		}
-		confirm(s, volumes, a.id.Counter())
+		confirm(s, a.confirmedMembers(row), a.id.Counter())
 	}
 	return out, moved
 }

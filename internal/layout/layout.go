@@ -60,6 +60,16 @@ func Pool(l *metapb.Layout, pool uint32) *metapb.PoolRow {
 	return nil
 }
 
+// Volume returns the row of a volume, or nil.
+func Volume(l *metapb.Layout, number uint32) *metapb.VolumeRow {
+	for _, v := range l.GetVolumes() {
+		if v.Number == number {
+			return v
+		}
+	}
+	return nil
+}
+
 // Coded returns the erasure-coded pools.
 func Coded(l *metapb.Layout) []*metapb.PoolRow { return l.GetPools()[min(1, len(l.GetPools())):] }
 

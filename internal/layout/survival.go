@@ -94,14 +94,14 @@ func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool,
 		} else { // at worst, all incomplete members lack the same blob or stripe
 			spare = max(0, spare-incomplete)
 		}
-		h.Survival = h.Min(Survival{spare, tolerated(nodes, spare), tolerated(zones, spare)})
+		h.Survival = h.Min(Survival{spare, Tolerated(nodes, spare), Tolerated(zones, spare)})
 	}
 	return h
 }
 
-// tolerated returns how many failure domains can be lost, largest first, without losing more than
+// Tolerated returns how many failure domains can be lost, largest first, without losing more than
 // spare members. It returns -1 if spare is negative.
-func tolerated(members map[domain]int, spare int) (n int) {
+func Tolerated[D comparable](members map[D]int, spare int) (n int) {
 	if spare < 0 {
 		return -1
 	}

@@ -16,6 +16,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/disks"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/node/datadir"
 	"minikv/internal/pace"
 	"minikv/proto/metapb"
@@ -148,7 +149,7 @@ func (b *backend) settleDisks() {
 			b.diskSet.SetCopiesWanted(b.copiesWanted(l))
 		}
 		for _, v := range b.own() {
-			if row := volumeRow(l, v.number.Load()); row != nil {
+			if row := layout.Volume(l, v.number.Load()); row != nil {
 				b.diskSet.SetRank(v.disk.ID, rankOf(row, v))
 			}
 		}
@@ -188,7 +189,7 @@ func rowWithID(l *metapb.Layout, id string) *metapb.VolumeRow {
 // leader has removed its volume. Otherwise, a single process that had too few disks for its
 // configured replication gets one more replica.
 func (b *backend) settleAdded(l *metapb.Layout, e disks.Entry) error {
-	if old := volumeRow(l, e.Replaces); old != nil {
+	if old := layout.Volume(l, e.Replaces); old != nil {
 		if old.State != meta.VolumeRemoved {
 			return nil
 		}

@@ -16,6 +16,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/config"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/metaclient"
 	"minikv/internal/object"
 	"minikv/internal/rpc"
@@ -95,17 +96,8 @@ func (v *volumes) Refresh(ctx context.Context) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for number, at := range v.clients {
-		if row := volumeRow(l, number); row == nil || string(row.Id) != at.id || row.Address != at.address || row.Node != at.node {
+		if row := layout.Volume(l, number); row == nil || string(row.Id) != at.id || row.Address != at.address || row.Node != at.node {
 			delete(v.clients, number)
-		}
-	}
-	return nil
-}
-
-func volumeRow(l *metapb.Layout, number uint32) *metapb.VolumeRow {
-	for _, row := range l.GetVolumes() {
-		if row.Number == number {
-			return row
 		}
 	}
 	return nil
@@ -146,7 +138,7 @@ func (v *volumes) client(number uint32) (*rpc.VolumeClient, error) {
 	if at, ok := v.clients[number]; ok {
 		return at.client, nil
 	}
-	row := volumeRow(v.Known(), number)
+	row := layout.Volume(v.Known(), number)
 	if row == nil {
 		return nil, errs.E(op, errs.Unavailable, "there is no volume %d", number)
 	}
@@ -231,7 +223,7 @@ func sourcesOf(l *metapb.Layout, wants []object.Want) (out []rpc.VolumeAt) {
 		}
 	}
 	for _, n := range numbers {
-		if row := volumeRow(l, n); row != nil && len(row.Id) == 16 {
+		if row := layout.Volume(l, n); row != nil && len(row.Id) == 16 {
 			out = append(out, rpc.VolumeAt{Number: n, Incarnation: [16]byte(row.Id), Node: row.Node, Address: row.Address})
 		}
 	}
@@ -334,7 +326,7 @@ func (v memberVolume) TakePart(number uint32) {
 
 func (v memberVolume) Evict(ctx context.Context, p member.Placement) (int, error) {
 	p.Check = func(ctx context.Context, number uint32, c object.Check) (object.Checked, error) {
-		row := volumeRow(v.Known(), number)
+		row := layout.Volume(v.Known(), number)
 		if row == nil {
 			return object.Checked{}, errs.E("node.Evict", errs.Unavailable, "there is no volume %d", number)
 		}

@@ -1,0 +1,170 @@
+package payload
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/proto/metapb"
+)
+
+// This file makes a write quorum span two zones, or otherwise two nodes (P9). Where its comments
+// speak of zones, they also mean the nodes of a shard that has only one zone.
+
+// failingFor is how long new blobs avoid depending on a volume that refused one or was silent. A
+// successful write to the volume ends that period early.
+const failingFor = 30 * time.Second
+
+var (
+	errPlaceAgain = errs.E("payload.place", errs.Unavailable, "the blob has not reached a second zone")
+	errConfined   = errs.E("payload.place", errs.Unavailable,
+		"the data stays where it is until a second zone or node accepts it: see minikv status")
+)
+
+// checkSpread decides an attempt that a majority has confirmed, unless a replica in another zone is
+// still worth waiting for. The caller must hold w.mu.
+func (a *attempt) checkSpread() {
+	if a.t.spans(a.row, a.hasConfirmed, nil) {
+		a.decide(nil)
+		return
+	}
+	silent := a.silentVolumes()
+	awaited := func(v uint32) bool { return a.mayConfirm(v) && !contains(silent, v) }
+	if !a.t.spans(a.row, a.hasConfirmed, awaited) {
+		a.recheckLater()
+		return
+	}
+	if err := a.checkConfinement(len(silent) > 0); err != nil {
+		a.decide(err)
+		return
+	}
+	for _, v := range writers(nil, a.row) {
+		if contains(silent, v) || a.hasRefused(v) {
+			a.w.excuse(v)
+		}
+	}
+	a.decide(nil)
+}
+
+// checkConfinement returns an error if a blob must not count as written in one zone, although no
+// call to another zone is awaited. The caller must hold w.mu.
+func (a *attempt) checkConfinement(afterSilence bool) error {
+	w := a.w
+	if err := w.ctx.Err(); err != nil {
+		return err
+	}
+	// A replica has not refused if the write has dropped it for lag, or has sent it an old epoch.
+	willing := func(v uint32) bool { return !contains(a.pending, v) && !a.hasRefused(v) }
+	if !a.t.spans(a.row, a.hasConfirmed, willing) {
+		return cmp.Or(a.err, errPlaceAgain)
+	}
+	// A client does not wait for one silent volume of a zone after the other.
+	if afterSilence && !w.relocates {
+		return nil
+	}
+	if layout.SpreadOf(a.t.l, a.row.Members, a.hasConfirmed) < w.widestSpread(a.t) {
+		return errPlaceAgain
+	}
+	if w.relocates {
+		return errConfined
+	}
+	return nil
+}
+
+// silentVolumes returns the volumes whose calls are pending without progress. The caller must hold
+// w.mu.
+func (a *attempt) silentVolumes() (silent []uint32) {
+	s := a.w.s
+	for _, l := range a.lanes {
+		if contains(a.pending, l.number) && s.silences.check(l) {
+			silent = append(silent, l.number)
+			s.failing.add(l.number, failingFor)
+		}
+	}
+	return silent
+}
+
+// hasRefused reports whether a volume lacks the blob because a call to it has failed. The caller
+// must hold w.mu.
+func (a *attempt) hasRefused(volume uint32) bool {
+	return !a.mayConfirm(volume) && a.w.lane(volume).refused()
+}
+
+// recheckLater calls checkSpread again after silenceCheckEvery. The caller must hold w.mu.
+func (a *attempt) recheckLater() {
+	if a.recheck != nil {
+		return
+	}
+	a.recheck = time.AfterFunc(silenceCheckEvery, func() {
+		a.w.mu.Lock()
+		defer a.w.mu.Unlock()
+		a.recheck = nil
+		if !a.decided {
+			a.checkSpread()
+		}
+	})
+}
+
+// excuse records that the write goes on without a volume, even if its zone then lacks blobs. The
+// caller must hold w.mu.
+func (w *Write) excuse(volume uint32) {
+	if !contains(w.excused, volume) {
+		w.excused = append(w.excused, volume)
+	}
+}
+
+// isSafeIn reports whether the blob's confirmations are a write quorum in the table t, which may be
+// newer than the attempt. The caller must hold w.mu.
+func (a *attempt) isSafeIn(t table) bool {
+	row := t.shard(a.id)
+	expected := func(v uint32) bool { return a.hasConfirmed(v) || !contains(a.w.excused, v) }
+	return t.hasMajority(row, a.hasConfirmed) && t.spans(row, a.hasConfirmed, expected)
+}
+
+// promising reports whether a volume is likely to accept a blob. The caller must hold w.mu.
+func (w *Write) promising(volume uint32) bool {
+	return !w.lane(volume).refused() && !w.s.isDown(volume) && !w.s.failing.has(volume)
+}
+
+// widestSpread returns the widest spread that a new blob is likely to get in any shard. The caller
+// must hold w.mu.
+func (w *Write) widestSpread(t table) (widest layout.Spread) {
+	var numbers []uint32
+	for _, v := range t.l.Volumes {
+		if w.promising(v.Number) {
+			numbers = append(numbers, v.Number)
+		}
+	}
+	promising := func(v uint32) bool { return contains(numbers, v) }
+	inUse := func(v uint32) bool { return promising(v) && w.uses(v) }
+	limit := layout.SpreadOf(t.l, numbers, nil)
+	for _, row := range t.l.Shards {
+		if widest == limit {
+			break
+		}
+		if t.hasMajority(row, inUse) && !w.s.hasClaimed(row) {
+			widest = max(widest, layout.SpreadOf(t.l, row.Members, promising))
+		}
+	}
+	return widest
+}
+
+// confinesNeedlessly reports whether a blob in this shard is likely to miss a second zone, which it
+// would reach in another shard. The caller must hold w.mu.
+func (w *Write) confinesNeedlessly(t table, row *metapb.ShardRow) bool {
+	if layout.Spans(t.l, row.Members, w.promising, nil) || !t.hasMajority(row, w.promising) {
+		return false
+	}
+	return layout.SpreadOf(t.l, row.Members, w.promising) < w.widestSpread(t)
+}
+
+// reviveLanes uses the replicas of a shard that were dropped for lag again, if the others are in
+// one zone. The caller must hold w.mu.
+func (w *Write) reviveLanes(t table, row *metapb.ShardRow) {
+	dropped := func(l *lane) bool { return l.lagged && contains(writers(nil, row), l.number) }
+	if slices.ContainsFunc(w.lanes, dropped) && !t.spans(row, w.uses, nil) {
+		w.lanes = slices.DeleteFunc(w.lanes, dropped)
+	}
+}
