@@ -120,11 +120,29 @@ func (d *damageCount) countSnapshots() error {
 func (d *damageCount) countRun() error {
 	defer clear(d.lacking)
 	for id, rows := range d.lacking {
+		d.countConfined(id, rows)
 		if err := d.countBlob(id, rows); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// countConfined counts a replicated blob whose missing rows leave it in one zone, or on one node.
+func (d *damageCount) countConfined(id object.BlobID, rows []missingAt) {
+	members := layout.Of(d.layout, id).GetMembers()
+	lacks := func(volume uint32) bool { return slices.Contains(rows, missingAt{id, volume}) }
+	holders := slices.DeleteFunc(slices.Clone(members), lacks)
+	possible := layout.SpreadOf(d.layout, members, nil)
+	if len(holders) == 0 || layout.SpreadOf(d.layout, holders, nil) == possible {
+		return
+	}
+	switch {
+	case possible == layout.SeveralZones && layout.Volume(d.layout, holders[0]).GetZone() != "":
+		d.answer.OneZone++
+	case len(holders) > 1: // PoolDamage already describes a last replica
+		d.answer.OneNode++
+	}
 }
 
 // countBlob classifies a replicated blob or a stripe that lacks some replicas or pieces as

@@ -99,6 +99,8 @@ type Pool struct {
 	Degraded    int          `json:"degraded"`          // shards or groups with a volume that is unavailable or lacks blobs
 	Whole       PoolSurvival `json:"whole"`             // failures that the pool's objects survive when all volumes are up and complete
 	Present     PoolSurvival `json:"present"`           // failures that the pool's objects survive at present
+
+	Acknowledged PoolSurvival `json:"acknowledged"` // like whole, for a write that was just acknowledged, and that only a quorum has
 }
 
 // PoolSurvival is the number of disks, nodes or zones that can fail, in the worst case, without

@@ -335,8 +335,12 @@ type Damage struct {
 	Pools            []*PoolDamage `protobuf:"bytes,4,rep,name=pools,proto3" json:"pools,omitempty"`             // the pools that have repairable blobs
 	Volumes          []uint32      `protobuf:"varint,5,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // the volumes that lack repairable blobs
 	More             bool          `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`              // the scan hit its limit, so the counts are incomplete
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The number of replicated blobs that exist in only one zone, although their shard has others.
+	OneZone uint64 `protobuf:"varint,7,opt,name=one_zone,json=oneZone,proto3" json:"one_zone,omitempty"`
+	// The number of further ones whose replicas share a node, although their shard has others.
+	OneNode       uint64 `protobuf:"varint,8,opt,name=one_node,json=oneNode,proto3" json:"one_node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Damage) Reset() {
@@ -409,6 +413,20 @@ func (x *Damage) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *Damage) GetOneZone() uint64 {
+	if x != nil {
+		return x.OneZone
+	}
+	return 0
+}
+
+func (x *Damage) GetOneNode() uint64 {
+	if x != nil {
+		return x.OneNode
+	}
+	return 0
 }
 
 type PoolDamage struct {
@@ -1143,7 +1161,7 @@ const file_meta_recovery_proto_rawDesc = "" +
 	"\fClearMissing\x12.\n" +
 	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"?\n" +
 	"\rReportMissing\x12.\n" +
-	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"\xde\x01\n" +
+	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"\x94\x02\n" +
 	"\x06Damage\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x01 \x01(\x04R\n" +
@@ -1152,7 +1170,9 @@ const file_meta_recovery_proto_rawDesc = "" +
 	"\x11unrepairable_rows\x18\x03 \x01(\x04R\x10unrepairableRows\x120\n" +
 	"\x05pools\x18\x04 \x03(\v2\x1a.minikv.meta.v1.PoolDamageR\x05pools\x12\x18\n" +
 	"\avolumes\x18\x05 \x03(\rR\avolumes\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\bR\x04more\"6\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\x12\x19\n" +
+	"\bone_zone\x18\a \x01(\x04R\aoneZone\x12\x19\n" +
+	"\bone_node\x18\b \x01(\x04R\aoneNode\"6\n" +
 	"\n" +
 	"PoolDamage\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\rR\x04pool\x12\x14\n" +

@@ -171,16 +171,25 @@ func (n *Node) Kill() {
 	n.Node, n.Host = nil, n.Host.Replace()
 	n.FS = n.FS.CrashClone(vfs.Survival{})
 	// The old node shuts down in the background, on a host and a disk that nothing else uses.
-	closingNodes.Go(func() { _ = running.Close() })
+	closingNodes.Add(1)
+	go func() {
+		defer closingNodes.Add(-1)
+		_ = running.Close()
+	}()
 }
 
 // closingNodes tracks the killed nodes that are still being closed to free their memory. Closing
-// takes seconds, because the nodes wait for a leader.
-var closingNodes sync.WaitGroup
+// takes seconds, because the nodes wait for a leader. Tests in simulated time cannot share a
+// sync.WaitGroup.
+var closingNodes atomic.Int64
 
 // AwaitKilled waits until all killed nodes have closed. Call it after the tests and before checking
 // for leaked goroutines.
-func AwaitKilled() { closingNodes.Wait() }
+func AwaitKilled() {
+	for tick := time.Tick(10 * time.Millisecond); closingNodes.Load() > 0; {
+		<-tick
+	}
+}
 
 // Log returns everything that the node has logged, across all its starts.
 func (n *Node) Log() string { return n.log.String() }

@@ -14,6 +14,9 @@ import (
 // bufferBytes is the buffer size of one direction of a connection.
 const bufferBytes = 256 << 10
 
+// packetBytes is the size of the parts in which a write arrives over a link with a ByteTime.
+const packetBytes = 16 << 10
+
 // pipe is one direction of a connection. Existing implementations do not work here: net.Pipe has no
 // buffer, so it blocks when both sides write first, and in gRPC's bufconn a deadline can still fire
 // after it has been cleared.
@@ -21,7 +24,8 @@ type pipe struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	data    bytes.Buffer
-	packets []packet // the boundaries and arrival times of the bytes in data
+	packets []packet  // the boundaries and arrival times of the bytes in data
+	sent    time.Time // when the link will have sent the last packet
 
 	link, back     Link // the links toward the reader and toward the writer
 	reader, writer endpoint
@@ -126,12 +130,29 @@ func (p *pipe) Write(b []byte) (n int, err error) {
 		}
 		if room := min(len(b)-n, bufferBytes-p.data.Len()); room > 0 {
 			p.data.Write(b[n : n+room])
-			p.packets = append(p.packets, packet{room, time.Now().Add(p.link.Delay - rand.N(p.link.Delay/2+1))})
+			p.schedule(room)
 			p.changed.Broadcast()
 			n += room
 		}
 		if n == len(b) {
 			return n, nil
 		}
+	}
+}
+
+// schedule adds the packets for the last n bytes of p.data.
+func (p *pipe) schedule(n int) {
+	if now := time.Now(); p.sent.Before(now) {
+		p.sent = now
+	}
+	delay := p.link.Delay - rand.N(p.link.Delay/2+1)
+	for n > 0 {
+		length := n
+		if p.link.ByteTime > 0 {
+			length = min(n, packetBytes)
+		}
+		p.sent = p.sent.Add(time.Duration(length) * p.link.ByteTime)
+		p.packets = append(p.packets, packet{length, p.sent.Add(delay)})
+		n -= length
 	}
 }

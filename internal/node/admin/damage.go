@@ -39,6 +39,8 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 		Unreadable:     d.Unreadable,
 		UnreadableKept: d.UnreadableKept,
 		Partial:        d.More,
+		OneZone:        d.OneZone,
+		OneNode:        d.OneNode,
 		RepairFailed:   slices.ContainsFunc(replies, func(r *coordpb.StatusReply) bool { return r.Ready && r.Unrepairable > 0 }),
 		Refused:        slices.ContainsFunc(replies, func(r *coordpb.StatusReply) bool { return r.Ready && r.Refused > 0 }),
 	}
@@ -78,6 +80,7 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	if d.UnreadableKept > 0 {
 		a.Notes = append(a.Notes, fmt.Sprintf("%s of deleted objects cannot be read: do not undelete those objects", ops.CountText(d.UnreadableKept, "blob")))
 	}
+	judgeConfined(d, r)
 	if d.Repairable == 0 {
 		return
 	}
@@ -98,13 +101,30 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	r.addWithRemedy(ops.ProblemReplicasMissing, remedy, missing, d.Repairable, detail)
 }
 
+// judgeConfined reports the data that would be lost with one zone or node (I38).
+func judgeConfined(d *ops.StatusDamage, r *report) {
+	if d.OneZone > 0 {
+		r.add(ops.ProblemDataInOneZone, "the data of %s exists in only one zone, and would be lost with it, "+
+			"until repair has copied it to another zone", blobsText(d, d.OneZone))
+	}
+	if d.OneNode > 0 {
+		r.add(ops.ProblemDataOnOneNode, "the data of %s exists on only one node, and would be lost with it, "+
+			"until repair has copied it to another node", blobsText(d, d.OneNode))
+	}
+}
+
+// blobsText formats one of the counts of d.
+func blobsText(d *ops.StatusDamage, count uint64) string {
+	if d.Partial {
+		return "at least " + ops.CountText(count, "blob")
+	}
+	return ops.CountText(count, "blob")
+}
+
 // judgeUnreadable reports blobs with too few intact replicas or pieces. It calls them lost only if
 // repair has failed and no unreachable volume may still have them.
 func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
-	blobs := ops.CountText(a.Damage.Unreadable, "blob")
-	if a.Damage.Partial {
-		blobs = "at least " + blobs
-	}
+	blobs := blobsText(a.Damage, a.Damage.Unreadable)
 	mayReturn := func(row *metapb.VolumeRow) bool {
 		return row.State != meta.VolumeRemoved && !meta.DeclaredLost(row) &&
 			slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Number == row.Number && !v.Up })

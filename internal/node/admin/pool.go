@@ -66,9 +66,7 @@ func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops
 	if code := coordinator.SuggestCode(l); code != 0 {
 		a.Suggested = code.String()
 	}
-	survival := func(s layout.Survival) ops.PoolSurvival {
-		return ops.PoolSurvival{Disks: s.Volumes, Nodes: s.Nodes, Zones: s.Zones, Text: survivalText(s, l)}
-	}
+	quorum := layout.QuorumSurvival(l)
 	for _, r := range reports {
 		code, replicas := object.Code(r.Row.Pool), &reports[0]
 		inOtherPool := func(s *metapb.ShardRow) bool { return layout.PoolOf(s.Shard) != r.Row.Pool }
@@ -80,7 +78,9 @@ func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops
 		x.Bytes = r.Stats.GetBytes()
 		x.UsableBytes = r.Usable
 		x.Degraded = r.Present.Degraded
-		x.Whole, x.Present = survival(r.Whole), survival(r.Present.Survival)
+		x.Whole = poolSurvival(r.Whole, l)
+		x.Present = poolSurvival(r.Present.Survival, l)
+		x.Acknowledged = poolSurvival(r.Whole.Min(quorum), l)
 		a.Pools = append(a.Pools, x)
 		if r.Whole != r.Code {
 			a.Notes = append(a.Notes, fmt.Sprintf("The code %v alone %s. Small blobs and the ends of large objects have only %s; "+
@@ -94,7 +94,35 @@ func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops
 	if note := coordinatorNote(coord, l); note != "" {
 		a.Notes = append(a.Notes, note)
 	}
-	return a, limitByMetadata(ctx, a, l, coord, v)
+	if err := limitByMetadata(ctx, a, l, coord, v); err != nil {
+		return nil, err
+	}
+	a.Notes = append(a.Notes, acknowledgementNotes(a, l)...)
+	return a, nil
+}
+
+func poolSurvival(s layout.Survival, l *metapb.Layout) ops.PoolSurvival {
+	return ops.PoolSurvival{Disks: s.Volumes, Nodes: s.Nodes, Zones: s.Zones, Text: survivalText(s, l)}
+}
+
+func survivalOf(s ops.PoolSurvival) layout.Survival {
+	return layout.Survival{Volumes: s.Disks, Nodes: s.Nodes, Zones: s.Zones}
+}
+
+// acknowledgementNotes returns the notes on what a new write survives, if that can be less than
+// what its pool survives (I38).
+func acknowledgementNotes(a *ops.PoolListAnswer, l *metapb.Layout) (notes []string) {
+	if len(a.Pools) == 0 {
+		return nil
+	}
+	if replicas := a.Pools[0]; replicas.Acknowledged != replicas.Whole {
+		notes = append(notes, fmt.Sprintf("From its acknowledgement until its last replica is written, a replicated object %s.", replicas.Acknowledged.Text))
+	}
+	if domain := layout.AwaitedDomain(l); domain != "" {
+		notes = append(notes, fmt.Sprintf("A write waits for a second %[1]s, unless that refuses, is full or stays silent for %[2]v. "+
+			"Its data then has only one %[1]s until it is repaired, and minikv status says so.", domain, layout.ZoneSilence))
+	}
+	return notes
 }
 
 // replicationAdvice returns advice on how to make the replicated pool survive as many failures as

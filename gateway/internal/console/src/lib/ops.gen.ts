@@ -767,6 +767,7 @@ export type Pool = {
   degraded: number;
   whole: PoolSurvival;
   present: PoolSurvival;
+  acknowledged: PoolSurvival;
 };
 
 export type PoolAddRequest = {
@@ -1555,6 +1556,8 @@ export type StatusDamage = {
   repair_failed: boolean;
   refused?: boolean;
   partial?: boolean;
+  one_zone?: number;
+  one_node?: number;
 };
 
 export type StatusDifference = {
