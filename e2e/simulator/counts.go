@@ -89,7 +89,7 @@ func expectedCounts(realTime bool) (names []string) {
 			names = append(names, "fault: "+f.name)
 		}
 	}
-	for _, d := range disasters {
+	for _, d := range slices.Concat(disasters, []disaster{zoneLoss}) {
 		names = append(names, "fault: "+d.name)
 	}
 	for _, name := range workMetrics {

@@ -36,12 +36,13 @@ var disasters = []disaster{
 	{"rolled-back remote site", func(s *sim) bool { return s.awayArchive.matchesDisks(s.away) }, (*sim).rollBackAway},
 }
 
-// claimedTolerance returns how many lost disks and nodes all objects survive, according to minikv
-// pool list.
+// claimedTolerance returns how many lost disks, nodes and zones all objects survive, according to
+// minikv pool list.
 func (s *sim) claimedTolerance() ops.PoolSurvival {
-	least := ops.PoolSurvival{Disks: len(s.inUse), Nodes: nodesMax}
+	least := ops.PoolSurvival{Disks: len(s.inUse), Nodes: nodesMax, Zones: nodesMax}
 	for _, p := range mustCall(s.home, ops.PoolList, nil).Pools {
 		least.Disks, least.Nodes = min(least.Disks, p.Present.Disks), min(least.Nodes, p.Present.Nodes)
+		least.Zones = min(least.Zones, p.Present.Zones)
 	}
 	return least
 }

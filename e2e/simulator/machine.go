@@ -40,6 +40,7 @@ type machine struct {
 	*sim
 	site        *site
 	name        string
+	zone        string
 	ip          netip.Addr
 	args        []string // flags of minikv serve, without the disks
 	coordinator bool

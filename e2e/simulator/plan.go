@@ -59,6 +59,7 @@ const (
 	scrubs       feature = "frequent scrubs"
 	slashes      feature = "leading slashes"
 	iceberg      feature = "iceberg"
+	zones        feature = "zones"
 )
 
 var features = []feature{
@@ -78,7 +79,9 @@ type plan struct {
 	fsync    string // the fsync setting of the home site
 	backups  backupPlan
 
-	restBucket string
+	restBucket    string
+	zones         string // see zonedLayout
+	zoneLossRound int    // the round that begins with zoneLoss
 
 	jumps []time.Duration // the amounts by which clocks jump, forward or backward
 
@@ -124,6 +127,12 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	p.features[slashes] = rng.IntN(2) == 0
 	p.features[folderMove] = p.has(minioFolder) && p.fsync == "always" && rng.IntN(3) > 0
 	p.features[iceberg] = rng.IntN(2) == 0
+	p.features[zones] = p.nodes > 1 && rng.IntN(2) == 0
+	if p.has(zones) {
+		z := pick(rng, zonedLayouts)
+		p.layout, p.zones = z.layout, z.zones
+		p.zoneLossRound = rng.IntN(2)
+	}
 	p.faults[hungDisk] = realTime
 	if realTime {
 		p.rounds = 1
@@ -154,8 +163,8 @@ func (p *plan) diskBytes() int64 {
 func (p *plan) syncs() bool { return p.fsync == "always" }
 
 func (p *plan) String() string {
-	return fmt.Sprintf("%d nodes (%d coordinators) with %d disks each, code %s, fsync %s, %d rounds\nfeatures: %s\nfaults: %s",
-		p.nodes, p.coordinators, p.disks, p.code, p.fsync, p.rounds, enabledNames(p.features), enabledNames(p.faults))
+	return fmt.Sprintf("%d nodes (%d coordinators) with %d disks each, zones %q, code %s, fsync %s, %d rounds\nfeatures: %s\nfaults: %s",
+		p.nodes, p.coordinators, p.disks, p.zones, p.code, p.fsync, p.rounds, enabledNames(p.features), enabledNames(p.faults))
 }
 
 func enabledNames[K ~string](set map[K]bool) string {

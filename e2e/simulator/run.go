@@ -93,7 +93,10 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 		moved.attachFolder()
 		s.storm()
 	}
-	for range s.plan.rounds {
+	for round := range s.plan.rounds {
+		if round == s.plan.zoneLossRound && zoneLoss.applies(s) {
+			s.suffer(zoneLoss)
+		}
 		s.prepareDisasters()
 		s.storm()
 		s.maybeDisaster()
@@ -120,6 +123,7 @@ func (s *sim) sites() []*site {
 }
 
 const (
+	homeName      = "n"
 	hookPort      = 8080
 	fsyncInterval = 2 * time.Second
 )
@@ -133,7 +137,7 @@ func (s *sim) startSites() {
 	go func() { s.must(http.Serve(l, s.receiver), "the webhook") }()
 
 	s.fullDiskMayStopWrites.Store(s.plan.code != "off")
-	s.home = s.newSite("n", s.plan.layout, append(s.startDirectory(), "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
+	s.home = s.newSite(homeName, s.plan.layout, append(s.startDirectory(), "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
 		s.notifyTargets())...)
 	if s.plan.has(repoBackups) {
 		s.logf("plan", "backups: %+v", s.plan.backups)
@@ -333,14 +337,18 @@ func (x *storm) run(ctx context.Context) {
 	x.logf("storm", "has ended")
 }
 
-// maybeDisaster usually injects one of the disasters that the plan allows, and then audits the
-// result. Half of the time, a storm runs during the recovery.
+// maybeDisaster usually injects one of the disasters that the plan allows.
 func (s *sim) maybeDisaster() {
 	possible := filter(disasters, func(d disaster) bool { return s.plan.faults[d.name] && d.applies(s) })
 	if len(possible) == 0 || s.rng.IntN(4) == 0 {
 		return
 	}
-	d := pick(s.rng, possible)
+	s.suffer(pick(s.rng, possible))
+}
+
+// suffer injects a disaster, and then audits the result. Half of the time, a storm runs during the
+// recovery.
+func (s *sim) suffer(d disaster) {
 	s.logf("fault", "disaster: %s", d.name)
 	s.count("fault: " + d.name)
 	s.count("total: faults")

@@ -29,6 +29,8 @@ type site struct {
 	isCopy     bool        // set if the site is restored from a backup of the home site
 
 	balancer string // the address of the site's load balancer
+	// onlyGateway, if not nil, is the machine that gets all requests.
+	onlyGateway atomic.Pointer[machine]
 
 	// disksDisturbed is set if a fault has hit a disk since the last audit. Only then may a process
 	// exit with a fatal error.
@@ -67,6 +69,9 @@ func (st *site) newMachine(disks int, args ...string) *machine {
 	st.machinesCreated++
 	m := &machine{sim: st.sim, site: st, name: fmt.Sprint(st.name, st.machinesCreated), ip: host.IP, host: host, disks: map[string]*disk{}}
 	m.args = slices.Concat(st.plan.settings(), args, []string{"--s3", m.address(inproc.S3Port), "--rest", m.address(inproc.RESTPort)})
+	if st.name == homeName && st.plan.has(zones) {
+		m.joinZone(st.machinesCreated - 1)
+	}
 	for i := range disks {
 		m.mountNew(fmt.Sprint("/d", i+1))
 	}
@@ -118,6 +123,9 @@ func (st *site) machineOf(node string) *machine {
 // gateway chooses a random machine as a load balancer would, preferring machines whose node is
 // serving.
 func (st *site) gateway() *machine {
+	if m := st.onlyGateway.Load(); m != nil {
+		return m
+	}
 	all := st.all()
 	if serving := filter(all, (*machine).serves); len(serving) > 0 {
 		all = serving
