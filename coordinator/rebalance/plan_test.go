@@ -153,3 +153,20 @@ func TestPlanOmitsUnneededAndImpossibleMoves(t *testing.T) {
 	l.Volumes[2].State = meta.VolumeOut
 	require.Empty(t, Plan(l, true, everyVolumeUp), "there is nowhere to go")
 }
+
+// I38: a drain takes no shard out of a zone whose other volume is only restarting.
+func TestDrainAwaitsTheSecondZone(t *testing.T) {
+	var rows []*metapb.VolumeRow
+	for i, zone := range "aaabb" {
+		rows = append(rows, &metapb.VolumeRow{Number: uint32(i + 1), Capacity: 1 << 30, Node: fmt.Sprint("n", i), Zone: string(zone)})
+	}
+	l := layoutOf(1, 3, rows...)
+	l.Shards[0].Members = []uint32{1, 2, 4}
+	l.Volumes[3].State = meta.VolumeDraining
+	allButLast := func(v uint32) bool { return v != 5 }
+	require.Empty(t, Plan(l, false, allButLast))
+	require.Equal(t, []uint32{5}, Plan(l, false, everyVolumeUp)[0].Joining)
+
+	l.Volumes[4].State = meta.VolumeRemoved
+	require.Equal(t, []uint32{3}, Plan(l, false, allButLast)[0].Joining)
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
 	"minikv/internal/layout"
 )
@@ -183,5 +184,29 @@ func (p *planner) target(shard uint32, stay []*volume, from *volume) (best *volu
 			best = v
 		}
 	}
+	if best != nil && p.awaitsSecondZone(shard, stay, from, best) {
+		return nil
+	}
 	return best
+}
+
+// awaitsSecondZone reports whether the move of a working replica would leave its shard in one zone
+// or on one node, only because a better target is down (I38). The move then waits until that volume
+// is back, out or removed.
+func (p *planner) awaitsSecondZone(shard uint32, stay []*volume, from, to *volume) bool {
+	if from == nil || from.lost() || from.down || layout.IsSlot(shard) {
+		return false
+	}
+	spreadWith := func(v *volume) layout.Spread {
+		numbers := []uint32{v.row.Number}
+		for _, other := range stay {
+			numbers = append(numbers, other.row.Number)
+		}
+		return layout.SpreadOf(p.layout, numbers, nil)
+	}
+	after := spreadWith(to)
+	return after < spreadWith(from) && slices.ContainsFunc(p.plan.volumes, func(v *volume) bool {
+		absent := v.down || v.unreported
+		return absent && meta.TakesShards(v.row) && spreadWith(v) > after
+	})
 }

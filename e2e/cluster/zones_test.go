@@ -37,9 +37,10 @@ type twoZones struct {
 const zonesBucket = "bucket"
 
 // startTwoZones starts the cluster. Without named zones, the near side is one node with two disks.
-func startTwoZones(t *testing.T, named bool) *twoZones {
+func startTwoZones(t *testing.T, named bool, flags ...string) *twoZones {
 	z := &twoZones{network: new(memnet.Network)}
-	z.cluster = inproc.NewCluster(t, z.network, 3, "--cluster-volumes=3", "--replication=3", "--code=off", "--staging.mode=on")
+	flags = append(flags, "--cluster-volumes=3", "--replication=3", "--code=off", "--staging.mode=on")
+	z.cluster = inproc.NewCluster(t, z.network, 3, flags...)
 	first, witness := z.cluster.Nodes[0], z.cluster.Nodes[2]
 	z.near, z.far = []*inproc.Node{first}, z.cluster.Nodes[1]
 	witness.Args = append(witness.Args, "--roles=coordinator")
@@ -182,6 +183,27 @@ func TestStagedObjectsAwaitTheSecondZone(t *testing.T) {
 		}
 		z.near = nil
 		require.NoError(t, z.far.Open())
+		z.requireSurvival(t, objects)
+	})
+}
+
+// I38: a rebuild inside the remaining zone clears the missing rows, but not the status.
+func TestStatusNamesShardsThatWereRebuiltInOneZone(t *testing.T) {
+	t.Parallel()
+	site.Simulate(t, func(t *testing.T) {
+		z := startTwoZones(t, true, "--down-after=10s", "--out-after=20s", "--rebalance.delay=1m")
+		z.far.Kill()
+		z.near = append(z.near, z.cluster.Add("--roles=volume", "--zone=a"))
+		require.NoError(t, z.near[2].Open())
+		objects := site.Contents{"new": site.BodyOf(100_000)}
+		z.PutAll(t, zonesBucket, objects)
+		site.AwaitStatus(t, z.Node, "a finished rebuild", func(a *ops.StatusAnswer) bool {
+			require.True(t, hasProblem(ops.ProblemDataInOneZone)(a), "%+v", a.Problems)
+			return a.Counts.UnderReplicated == 0 && a.Volumes[1].Shards == 0
+		})
+
+		require.NoError(t, z.far.Open())
+		site.AwaitStatus(t, z.Node, "a healthy store", site.Healthy)
 		z.requireSurvival(t, objects)
 	})
 }

@@ -49,12 +49,13 @@ func AwaitStatus(t *testing.T, n *inproc.Node, what string, ok func(*ops.StatusA
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(WaitMax); ; <-tick.C {
+	for began := time.Now(); ; <-tick.C {
 		st := Call(t, n, ops.Status, nil)
 		if ok(st) {
 			return st
 		}
-		require.False(t, time.Now().After(deadline), "%s does not show %s: %+v", n.Name, what, st)
+		require.Less(t, time.Since(began), WaitMax, "%s does not show %s: %+v", n.Name, what, st)
+		tick.Reset(20*time.Millisecond + time.Since(began)/20) // in a long wait, polling takes most of the CPU time
 	}
 }
 

@@ -75,6 +75,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgePools(a, l, r)
 	judgeMoves(a, l, r)
 	judgeFailureDomains(a, l, r)
+	judgeConfinedShards(l, r)
 	judgeSpace(a, r)
 	judgeWorkers(a, r)
 	judgeBucketWorkers(a, r)

@@ -159,6 +159,28 @@ func judgeReturnedVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 // rebalancing.
 const roomyPercent = 85
 
+// judgeConfinedShards reports the shards that have only one zone, while volumes in another zone are
+// out because they were silent. The blobs of such a shard have no missing rows to show that (I38).
+func judgeConfinedShards(l *metapb.Layout, r *report) {
+	var silent []uint32
+	for _, v := range l.GetVolumes() {
+		if v.Silent {
+			silent = append(silent, v.Number)
+		}
+	}
+	confined := 0
+	for _, row := range l.GetShards() {
+		inOneZone := len(row.Members) > 1 && layout.SpreadOf(l, row.Members, nil) < layout.SeveralZones
+		if inOneZone && layout.SpreadOf(l, slices.Concat(row.Members, silent), nil) == layout.SeveralZones {
+			confined++
+		}
+	}
+	if confined > 0 {
+		r.add(ops.ProblemDataInOneZone, "the data of %s exists in only one zone, and would be lost with it, "+
+			"until the volumes that are out in another zone are back or replaced", ops.CountText(confined, "shard"))
+	}
+}
+
 // judgeFailureDomains reports shards that have too many replicas or pieces in one zone or on one
 // node, although the store has enough zones or nodes to spread them.
 func judgeFailureDomains(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
