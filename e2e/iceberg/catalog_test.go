@@ -40,6 +40,8 @@ func runScenarios(t *testing.T, size int) {
 		{"damage", damage}, {"eight writers", eightWriters},
 		{"purge of other locations", purgeOfOtherLocations}, {"purge of shared files", purgeOfSharedFiles},
 		{"purge of protected files", purgeOfProtectedFiles}, {"old metadata", oldMetadata},
+		{"purge without gc", purgeWithoutGC}, {"plus in names", plusInNames}, {"plus in namespaces", plusInNamespaces},
+		{"plus in commits", plusInCommits}, {"plus with few rights", plusWithFewRights},
 		{"tokens", tokens}, {"signatures", signatures}, {"one prefix", onePrefix}, {"conditions", conditions},
 		{"session policy", sessionPolicy}, {"other account", otherAccount}, {"rate limit", rateLimit}, {"logs", logs},
 		{"bucket settings", bucketSettings}, {"soft delete", softDelete}, {"lifecycle", lifecycleRules}, {"quota", quota},

@@ -90,6 +90,20 @@ func purgeOfProtectedFiles(l lake) {
 	l.want("204", "DELETE", orders, "")
 }
 
+func purgeWithoutGC(l lake) {
+	for value, files := range map[string]int{"false": 3, "FALSE": 3, "no": 3, "": 3, "True": 0} {
+		directory := l.key(l.create("orders").Location)
+		l.s3("PUT", directory+"/data/1.parquet", "rows")
+		l.want("200", "POST", orders, "{"+setProperty("gc.enabled", value)+"}")
+		l.want("204", "DELETE", orders+purge, "")
+		l.want(noTable, "GET", orders, "")
+		require.Len(l, l.keys(directory), files, "gc.enabled=%s", value)
+	}
+	l.create("orders", located("LAKE/photos"), `"properties":{"gc.enabled":"false"}`)
+	l.want("204", "DELETE", orders+purge, "")
+	require.Len(l, l.keys("photos/"), 1)
+}
+
 func oldMetadata(l lake) {
 	victim := l.create("victim")
 	created := l.create("orders", `"properties":{"write.metadata.delete-after-commit.enabled":"true","write.metadata.previous-versions-max":"1"}`)

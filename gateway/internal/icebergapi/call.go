@@ -39,6 +39,9 @@ func (c *call) Handle() error {
 	if err := c.admit(); err != nil {
 		return err
 	}
+	if err := c.resolveNames(); err != nil {
+		return err
+	}
 	response, err := c.handle(c)
 	if denied, ok := errors.AsType[*objects.Denied](err); ok && denied.Action != "" {
 		_, key, _ := strings.Cut(denied.Resource, "/")

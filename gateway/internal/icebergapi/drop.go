@@ -43,7 +43,7 @@ func (c *call) tryDrop() error {
 	return c.write(s.remove())
 }
 
-// purge drops a table, and then deletes its directory.
+// purge drops a table, and then deletes its directory, unless the table forbids that.
 func (c *call) purge() error {
 	var d *directory
 	_, err := c.attempt(func() (_ any, err error) {
@@ -53,7 +53,7 @@ func (c *call) purge() error {
 	if isDamaged(err) || errors.As(err, new(keepError)) {
 		return badRequest("The table %s cannot be purged, and was not dropped: %v. Drop it without a purge.", c.id, err)
 	}
-	if err != nil {
+	if err != nil || d == nil {
 		return err
 	}
 	if err := d.deleteAll(); err != nil {
@@ -63,7 +63,8 @@ func (c *call) purge() error {
 	return nil
 }
 
-// tryDropForPurge drops the table, provided that all its files may be deleted.
+// tryDropForPurge drops the table, provided that all its files may be deleted. It returns no
+// directory if the table asks to keep its files.
 func (c *call) tryDropForPurge() (*directory, error) {
 	t, err := c.find()
 	if err != nil {
@@ -71,6 +72,9 @@ func (c *call) tryDropForPurge() (*directory, error) {
 	}
 	if err := c.readMetadata(t); err != nil {
 		return nil, err
+	}
+	if !t.meta.GCEnabled() { // Only the manifests tell data files from others, so all files stay.
+		return nil, c.write(t.object.remove())
 	}
 	prefix, err := c.onlyDirectory(t)
 	if err != nil {

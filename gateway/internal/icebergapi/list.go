@@ -28,10 +28,8 @@ func (c *call) listEntries() (any, error) {
 }
 
 func (c *call) listNamespaces() (_ any, err error) {
-	if parent := c.query.Get("parent"); parent != "" {
-		if c.id.Namespace, err = iceberg.ParseNamespace(parent, levelSeparator); err != nil {
-			return nil, badRequest("The parent is not valid: %v.", err)
-		}
+	if c.id.Namespace, err = c.parent(); err != nil {
+		return nil, err
 	}
 	n := c.id.Namespace
 	names, next, err := c.listPage(n, func(n iceberg.Namespace, after string) iter.Seq2[string, error] {

@@ -81,6 +81,7 @@ type address struct {
 	route
 	bucket object.Bucket
 	id     iceberg.Identifier // as far as the path has its parts
+	spaced iceberg.Identifier // id, with a space for each + that is not escaped; see resolveNames
 }
 
 // parsePath parses a path that is still percent-encoded.
@@ -117,13 +118,16 @@ func (a *address) set(variable, escaped string) error {
 	if err != nil {
 		return err
 	}
+	spaced, _ := url.QueryUnescape(escaped) // it accepts the same escapes
 	switch variable {
 	case "{prefix}":
 		a.bucket, err = parseWarehouse(value)
 	case "{namespace}":
 		a.id.Namespace, err = iceberg.ParseNamespace(value, levelSeparator)
+		a.spaced.Namespace = strings.Split(spaced, levelSeparator)
 	case "{table}", "{view}":
 		a.id.Name, err = value, iceberg.CheckName(value)
+		a.spaced.Name = spaced
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package metadata
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/go-faster/jx"
 )
@@ -59,6 +60,13 @@ func (m *Metadata) Location() string { return m.location }
 func (m *Metadata) Property(name string) string {
 	file := object{new(checker), m.fields}
 	return file.get("properties").or("{}").peek(name).or(`""`).string()
+}
+
+// GCEnabled reports whether the table's data files may be deleted with it. As in the Java library,
+// every value of gc.enabled other than true forbids that.
+func (m *Metadata) GCEnabled() bool {
+	file := object{new(checker), m.fields}
+	return strings.EqualFold(file.get("properties").or("{}").peek("gc.enabled").or(`"true"`).string(), "true")
 }
 
 // Snapshots returns the number of snapshots.
