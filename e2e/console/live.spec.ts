@@ -1,14 +1,4 @@
-import type { Store } from "./harness/store";
-import { expect, shownCommand, signIn, test } from "./harness/test";
-
-async function addUser(store: Store, UserName: string, Statement: object[]) {
-  await store.admin("iam/CreateUser", { UserName });
-  const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
-  await store.admin("iam/PutUserPolicy", { UserName, PolicyName: "own", PolicyDocument });
-  type Created = { AccessKey: { AccessKeyId: string; SecretAccessKey: string } };
-  const { AccessKey } = await store.admin<Created>("iam/CreateAccessKey", { UserName });
-  return { accessKey: AccessKey.AccessKeyId, secretKey: AccessKey.SecretAccessKey };
-}
+import { addUser, expect, shownCommand, signIn, test } from "./harness/test";
 
 test("follow, filter and pause requests, and reconnect after a restart", async ({ page, startStore }) => {
   const store = await startStore();

@@ -13,7 +13,8 @@ func newMv(e *env) *cobra.Command {
 		Use: "mv SOURCE... TARGET", Short: "Move or rename objects and files",
 		Long: "Copy as minikv cp does, and delete each source once its copy is complete. A source stays if it has " +
 			"changed meanwhile, or if --no-clobber keeps its target. Directories stay too. A source and a target " +
-			"that overlap are refused.\n\n" + filterHelp + "\n\n" + partialHelp,
+			"that overlap are refused. An object keeps its KMS key, unless it moves to another bucket whose default " +
+			"encryption names a key.\n\n" + filterHelp + "\n\n" + partialHelp,
 		Example: "  minikv mv s3://photos/cat.jpg s3://photos/2026/\n  minikv mv --recursive --no-clobber camera s3://photos/2026",
 	}
 	job := &objects.Copy{Mode: objects.Move}

@@ -81,3 +81,13 @@ export async function replaceText(editor: Locator, text: string): Promise<void> 
   await editor.press("ControlOrMeta+a");
   await editor.page().keyboard.insertText(text);
 }
+
+/** Creates a user with an inline policy. */
+export async function addUser(store: Store, UserName: string, Statement: object[]) {
+  await store.admin("iam/CreateUser", { UserName });
+  const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
+  await store.admin("iam/PutUserPolicy", { UserName, PolicyName: "own", PolicyDocument });
+  type Created = { AccessKey: { AccessKeyId: string; SecretAccessKey: string } };
+  const { AccessKey } = await store.admin<Created>("iam/CreateAccessKey", { UserName });
+  return { accessKey: AccessKey.AccessKeyId, secretKey: AccessKey.SecretAccessKey };
+}

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -26,6 +24,7 @@ var errExists = statusError{http.StatusPreconditionFailed, "skipped: the target 
 // Copy uploads, downloads or copies objects. c must have passed its Check. Unless r is a dry run,
 // the target must not be Stream, which Open serves.
 func (r *Run) Copy(ctx context.Context, c *Copy) error {
+	r.encryption.KeepKey = c.Mode == Move
 	for _, from := range c.Sources {
 		if err := r.checkSlashes(ctx, c, from); err != nil {
 			return err
@@ -47,6 +46,8 @@ func (r *Run) copier(c *Copy) func(context.Context, *Result) error {
 		switch {
 		case c.Mode == Move && err == nil:
 			return r.finishMove(ctx, item)
+		case c.Mode == Move && s3client.Code(err) == "QuotaExceeded" && r.canRename(ctx, c, item):
+			return r.rename(ctx, c, item, err)
 		case c.Mode != Move && errors.Is(err, errExists):
 			item.Outcome = Kept
 			return nil
@@ -100,15 +101,16 @@ func (r *Run) transfer(ctx context.Context, c *Copy, item *Result) error {
 		return r.upload(ctx, c, item)
 	case item.Target.isLocal():
 		return r.download(ctx, c, item)
-	case item.Size > CopyBytesMax:
-		return r.relay(ctx, c, item)
 	}
-	defer r.update(func(t *Totals) { t.Bytes += item.Size })
 	h := c.headerFor(item.Target)
 	if c.NoClobber {
 		h.Set("If-None-Match", "*")
 	}
-	err := CopyOnServer(ctx, r.client.SDK, item.Source, item.Target, h)
+	err := CopyOnServer(ctx, r.client.SDK, item.Source, item.Target, h, &r.encryption)
+	if item.Size > CopyBytesMax && s3client.Status(err) == http.StatusBadRequest {
+		return r.relay(ctx, c, item)
+	}
+	r.update(func(t *Totals) { t.Bytes += item.Size })
 	// The copy also has a condition on its source.
 	if c.NoClobber && s3client.Status(err) == http.StatusPreconditionFailed && r.targetExists(ctx, item) {
 		return errExists
@@ -157,26 +159,8 @@ func (r *Run) relay(ctx context.Context, c *Copy, item *Result) error {
 		}
 		h.Set(TaggingHeader, EncodeTags(tags.TagSet))
 	}
-	if out.ServerSideEncryption != "" {
-		if err := r.keepEncrypted(ctx, item.Target.Bucket, h); err != nil {
-			return err
-		}
+	if err := r.encryption.ForUpload(ctx, r.client.SDK, from, item.Target, out, h); err != nil {
+		return err
 	}
-	return r.put(ctx, c, item, out.Body, h)
-}
-
-// keepEncrypted makes h request the store's key, unless the bucket's default is a KMS key. The
-// server does the same in CopyObject, but cannot know that an upload has an encrypted source.
-func (r *Run) keepEncrypted(ctx context.Context, bucket string, h http.Header) error {
-	var config struct {
-		Algorithm string `xml:"Rule>ApplyServerSideEncryptionByDefault>SSEAlgorithm"`
-	}
-	err := r.bucket(bucket).Properties(s3client.Entry{}, nil).Decode(ctx, "encryption", "ServerSideEncryptionConfiguration", &config)
-	if err != nil {
-		return fmt.Errorf("reading the default encryption of %s, which the copy of a large encrypted object needs: %w", bucket, err)
-	}
-	if !strings.HasPrefix(config.Algorithm, "aws:kms") {
-		h.Set("X-Amz-Server-Side-Encryption", "AES256")
-	}
-	return nil
+	return ExplainKey(r.put(ctx, c, item, out.Body, h), h)
 }

@@ -67,7 +67,7 @@ func withHeaders(h http.Header) func(*s3.Options) {
 			err = errors.Join(err, smithyhttp.SetHeaderValue(name, h.Get(name))(stack))
 		}
 		return err
-	}, "PutObject", "CreateMultipartUpload", "CopyObject")
+	}, "PutObject", "CreateMultipartUpload", "CopyObject", "RenameObject")
 }
 
 func onOperations(change func(*middleware.Stack) error, names ...string) func(*s3.Options) {

@@ -18,7 +18,8 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// CopyBytesMax is the size of the largest object that a server copies in one request.
+// CopyBytesMax is the size of the largest object that every server copies in one request. minikv
+// also copies larger ones, unless it must encrypt them again.
 const CopyBytesMax = 5 << 30
 
 // abortTimeout limits the abort of a failed multipart upload, which also runs after Ctrl-C.
@@ -84,7 +85,7 @@ func (u Upload) putOnePart(ctx context.Context, client *s3.Client, p Path, body 
 
 // CopyOnServer copies an object within one store with CopyObject. S3 can only keep or replace all
 // headers, so it reads the source's headers and sends them again, combined with those of extra.
-func CopyOnServer(ctx context.Context, client *s3.Client, from, to Path, extra http.Header) error {
+func CopyOnServer(ctx context.Context, client *s3.Client, from, to Path, extra http.Header, e *Encryption) error {
 	source, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &from.Bucket, Key: &from.Key, VersionId: Optional(from.Version)})
 	if err != nil {
 		return err
@@ -92,6 +93,9 @@ func CopyOnServer(ctx context.Context, client *s3.Client, from, to Path, extra h
 	h := StoredHeaders(source.ResultMetadata)
 	name := httpbinding.EscapePath(from.Bucket+"/"+from.Key, false)
 	maps.Copy(h, extra)
+	if err := e.keepKey(ctx, client, from, to, ruleOf(source.ServerSideEncryption, source.SSEKMSKeyId), h); err != nil {
+		return err
+	}
 	if from.Version != "" {
 		name += "?versionId=" + url.QueryEscape(from.Version)
 	}
@@ -106,5 +110,5 @@ func CopyOnServer(ctx context.Context, client *s3.Client, from, to Path, extra h
 		in.TaggingDirective = types.TaggingDirectiveReplace
 	}
 	_, err = client.CopyObject(ctx, in, withHeaders(h))
-	return err
+	return ExplainKey(err, h)
 }

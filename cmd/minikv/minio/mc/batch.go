@@ -42,6 +42,7 @@ type batch struct {
 	differentStores bool
 	count, bytes    atomic.Int64
 	failed          atomic.Bool
+	encryption      objects.Encryption
 }
 
 // run checks all jobs and then runs them. It returns nil even if some jobs have failed and were

@@ -33,31 +33,31 @@ type job struct {
 }
 
 // copy runs a job.
-func (u *uploadFlags) copy(ctx context.Context, j job) error {
+func (b *batch) copy(ctx context.Context, j job) error {
 	bothRemote := j.from.store != nil && j.to.store != nil
 	sameStore := bothRemote && j.from.store.URL == j.to.store.URL && j.from.store.AccessKey == j.to.store.AccessKey
-	if sameStore && j.from.bytes <= objects.CopyBytesMax && u.checksum == "" {
-		return objects.CopyOnServer(ctx, j.to.store.s3, j.from.path(), j.to.path(), u.headers)
+	if sameStore && j.from.bytes <= objects.CopyBytesMax && b.checksum == "" {
+		return objects.CopyOnServer(ctx, j.to.store.s3, j.from.path(), j.to.path(), b.headers, &b.encryption)
 	}
-	body, h, err := u.read(ctx, j, sameStore)
+	body, h, err := b.read(ctx, j, sameStore)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
 	if j.to.store != nil {
-		maps.Copy(h, u.headers)
+		maps.Copy(h, b.headers)
 		if f, isFile := body.(*os.File); isFile && j.from.mode.IsRegular() {
-			return u.putFile(ctx, j.to, f, h)
+			return b.putFile(ctx, j.to, f, h)
 		}
 		// The wrapper hides the Seek method, which fails on a pipe.
-		return u.put(ctx, j.to, struct{ io.Reader }{body}, j.from.bytes, h)
+		return objects.ExplainKey(b.put(ctx, j.to, struct{ io.Reader }{body}, j.from.bytes, h), h)
 	}
 	attrs := fileAttrs{}
 	// Keep the modification time, so that a mirror in the other direction sees the file as unchanged.
 	if j.from.store != nil {
 		attrs["mtime"] = fmt.Sprintf("%d#%d", j.from.modified.Unix(), j.from.modified.Nanosecond())
 	}
-	if u.preserve {
+	if b.preserve {
 		maps.Copy(attrs, parseAttrs(h))
 	}
 	if j.folder == "" {
@@ -74,13 +74,13 @@ func (u *uploadFlags) copy(ctx context.Context, j job) error {
 }
 
 // read opens the source of a job, and returns the headers that the copy inherits.
-func (u *uploadFlags) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser, http.Header, error) {
+func (b *batch) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser, http.Header, error) {
 	if j.from.store == nil {
 		name, h := j.from.key, http.Header{"Content-Type": {objects.ContentType(j.from.key)}}
 		if j.origin != "" {
 			name = j.origin
 		}
-		if u.preserve {
+		if b.preserve {
 			attrs, err := formatAttrs(name)
 			if err != nil {
 				return nil, nil, err
@@ -102,7 +102,7 @@ func (u *uploadFlags) read(ctx context.Context, j job, sameStore bool) (io.ReadC
 	if !sameStore && out.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn {
 		h.Set(legalHoldHeader, "ON")
 	}
-	if j.to.store != nil && (u.preserve || sameStore) && aws.ToInt32(out.TagCount) > 0 {
+	if j.to.store != nil && (b.preserve || sameStore) && aws.ToInt32(out.TagCount) > 0 {
 		tags, err := j.from.tags(ctx)
 		if err != nil {
 			out.Body.Close()
@@ -110,5 +110,21 @@ func (u *uploadFlags) read(ctx context.Context, j job, sameStore bool) (io.ReadC
 		}
 		h.Set(objects.TaggingHeader, objects.EncodeTags(tags))
 	}
+	if err := b.keepEncryption(ctx, j, out, h); err != nil {
+		out.Body.Close()
+		return nil, nil, err
+	}
 	return out.Body, h, nil
+}
+
+// keepEncryption adds the encryption of an object that moves through this process to h.
+func (b *batch) keepEncryption(ctx context.Context, j job, source *s3.GetObjectOutput, h http.Header) error {
+	if !b.move || j.to.store == nil {
+		return nil
+	}
+	var from objects.Path
+	if j.from.store.URL == j.to.store.URL {
+		from = j.from.path()
+	}
+	return b.encryption.ForUpload(ctx, j.to.store.s3, from, j.to.path(), source, h)
 }

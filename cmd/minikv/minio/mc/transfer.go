@@ -33,6 +33,7 @@ func (s *session) transfer(use, short string, move bool) *cobra.Command {
 			return err
 		}
 		b := &batch{session: s, uploadFlags: &u, move: move, keepGoing: true}
+		b.encryption.KeepKey = move
 		var plans []plan
 		for _, arg := range args[:last] {
 			from, err := s.place(arg)

@@ -68,7 +68,8 @@ function recursive(prefix: string, folder = folderOf(prefix)): Flags {
 export function transferCommands(selection: Selection, transfer: Transfer): string[] {
   const command = (key: string, flags?: Flags) => {
     const ends = [s3URI(selection.bucket, key), s3URI(transfer.bucket, destinationOf(transfer, key))];
-    return aws(["s3", transfer.move ? "mv" : "cp", ...ends], flags);
+    // aws s3 mv would take an object out of its KMS key.
+    return transfer.move ? minikv(["mv", ...ends], flags) : aws(["s3", "cp", ...ends], flags);
   };
   return [
     ...objectsOf(selection).map(({ key }) => command(key)),

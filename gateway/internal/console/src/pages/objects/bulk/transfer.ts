@@ -6,6 +6,7 @@ import { s3 } from "../../../lib/s3";
 import { copyObject } from "../copy";
 import { type Entry, type Head, hasCode, hasStatus, headObject, type ObjectRef } from "../store";
 import type { Job } from "./job";
+import { keyKeeper } from "./kms";
 import { type Selection, walkObjects } from "./selection";
 import { type Changes, type Scope, scopeOf } from "./undo";
 
@@ -49,6 +50,7 @@ export async function runTransfer(
   const sameBucket = transfer.bucket === selection.bucket;
   const selected = new Set(selection.entries.map((entry) => entry.key));
   let canRename = transfer.move && sameBucket && !versioned;
+  const keepKey = keyKeeper();
 
   /** Returns false if the destination exists and must not be replaced. */
   async function attempt(source: ObjectRef, destination: ObjectRef, replace: boolean) {
@@ -68,8 +70,10 @@ export async function runTransfer(
       }
     }
     const head = await headSource(source);
+    // Within a bucket, every copy keeps its key.
+    const headers = transfer.move && !sameBucket ? await keepKey(head, destination) : {};
     try {
-      await copyObject({ source, head, destination, conditions, signal: job.signal });
+      await copyObject({ source, head, destination, conditions, headers, signal: job.signal });
     } catch (error) {
       if (!hasStatus(error, 412)) throw error;
       if (!replace && (await headSource(source)).etag === head.etag) return false;
