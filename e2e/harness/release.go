@@ -34,8 +34,8 @@ func ReleaseBinary(t testing.TB) string {
 	return BinaryOfRelease(t, "")
 }
 
-// BinaryOfRelease returns the path of the binary for a commit, which it builds once. An empty commit
-// means the latest release.
+// BinaryOfRelease returns the path of the binary for a commit, which it builds once. An empty
+// commit means the latest release.
 func BinaryOfRelease(t testing.TB, commit string) string {
 	t.Helper()
 	releases.Lock()

@@ -95,6 +95,7 @@ func (b *batch) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser,
 		return nil, nil, err
 	}
 	h := objects.StoredHeaders(out.ResultMetadata)
+	// An object takes its lock to another store. Within a store, the result is that of CopyObject.
 	if until := aws.ToTime(out.ObjectLockRetainUntilDate); !sameStore && until.After(time.Now()) {
 		h.Set(lockModeHeader, string(out.ObjectLockMode))
 		h.Set(lockUntilHeader, until.UTC().Format(time.RFC3339Nano))
