@@ -85,7 +85,7 @@ func backupHeader(at consensus.Checkpointed, now time.Time) backup.Header {
 		Made: now.UTC(), Version: version, Cluster: hex.EncodeToString(l.GetCluster().GetId()), Index: at.Index, Term: at.Term,
 		Epoch: l.GetCluster().GetEpoch(), Level: l.GetCluster().GetLevel(), Store: kv.Format, Fsync: l.GetCluster().GetFsync(),
 		Objects: at.Stats.GetObjects(), Bytes: at.Stats.GetBytes(), Buckets: at.Stats.GetBuckets(), Volumes: []backup.Volume{},
-		Outer: outerHeader(at.Outer),
+		Outer: outerHeader(at.Outer), Size: at.Size,
 	}
 	if len(l.GetPools()) > 0 {
 		h.Replicas = l.Pools[0].Replication

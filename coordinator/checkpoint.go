@@ -88,3 +88,9 @@ func (c *Coordinator) BackupScratch(ctx context.Context, w io.Writer, made time.
 	fs, dir := c.Scratch()
 	return consensus.StreamDatabase(fs, dir, kv.Options{}, backupWriter(ctx, w, made))
 }
+
+// MoveScratch is like BackupScratch, but frees the space of the database as it goes.
+func (c *Coordinator) MoveScratch(ctx context.Context, w io.Writer, made time.Time) error {
+	fs, dir := c.Scratch()
+	return consensus.MoveDatabase(fs, dir, kv.Options{}, backupWriter(ctx, w, made))
+}

@@ -10,6 +10,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/space"
 	"minikv/internal/vfs"
+	"minikv/proto/coordpb"
 )
 
 const (
@@ -136,6 +137,20 @@ func (c *Coordinator) Reserve(total uint64) uint64 { return c.space.minFree(tota
 
 // MissingBallast returns the bytes that the coordinator's ballast will take once they are free.
 func (c *Coordinator) MissingBallast() int64 { return c.space.missingBallast.Load() }
+
+// SnapshotRoom describes the room for a Raft snapshot from the leader. It returns nil if the size
+// of the disk is unknown.
+func (c *Coordinator) SnapshotRoom() *coordpb.SnapshotRoom {
+	free, total, err := c.cfg.Space()
+	if err != nil || total == 0 {
+		return nil
+	}
+	own, refused := c.node.SnapshotSizes()
+	return &coordpb.SnapshotRoom{
+		MetadataBytes: max(own, c.space.metadata.Load()), RefusedBytes: refused,
+		RoomBytes: int64(free) - space.CopyHeadroom(int64(total)), BallastBytes: c.MissingBallast(),
+	}
+}
 
 // checkLocked compares the free space with the reserve, and resizes or deletes the ballast. The
 // ballast is recreated before writes resume, so they need room for it on top of the reserve.

@@ -14,6 +14,7 @@ import (
 	"minikv/coordinator/consensus"
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
+	"minikv/internal/space"
 )
 
 const (
@@ -35,6 +36,7 @@ type Copies interface {
 type Damage struct {
 	Findings     []integrity.Finding
 	RepairFailed bool
+	Lacking      int64 // the bytes that the disk lacks for the repair, if that is why it has failed
 }
 
 type scrubber struct {
@@ -83,7 +85,12 @@ func (c *Coordinator) Scrub(ctx context.Context, rate int64, repair bool) ([]int
 	}
 	before := c.Damage()
 	failedEarlier := before.RepairFailed && len(before.Findings) > 0
-	c.scrubber.last.Store(&Damage{Findings: unrepaired(found), RepairFailed: repair || failedEarlier})
+	noRoom, _ := errors.AsType[space.NoRoom](failure)
+	damage := &Damage{Findings: unrepaired(found), RepairFailed: repair || failedEarlier, Lacking: noRoom.Lacking()}
+	if !repair && failedEarlier {
+		damage.Lacking = before.Lacking
+	}
+	c.scrubber.last.Store(damage)
 	return found, nil
 }
 

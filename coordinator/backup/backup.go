@@ -50,6 +50,7 @@ type Header struct {
 	Replicas uint32    `json:"replication"`
 	Fsync    string    `json:"fsync"`
 	Outer    *Outer    `json:"outer,omitempty"`
+	Size     int64     `json:"size,omitempty"` // the length of the data, or 0 if it is not stated
 }
 
 // Outer identifies the external keys that a backup needs but does not contain. It holds rows that
@@ -170,6 +171,9 @@ func NewReader(r io.Reader) (*Reader, error) {
 	}
 	return b, nil
 }
+
+// Size returns the length of the data, or 0 if the header does not state it.
+func (b *Reader) Size() int64 { return b.Header.Size }
 
 // readError wraps a read error, and turns an early end of the input into errs.Corrupt.
 func readError(op string, err error) error {

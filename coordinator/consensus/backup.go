@@ -34,6 +34,8 @@ type Checkpointed struct {
 	Stats       *metapb.StatsAnswer
 	Outer       meta.Outer
 	Loss        *Loss // set only by Export
+	// Size is the length of the tar stream, or 0 if reading it frees the space that its copy needs.
+	Size int64
 }
 
 // Backup calls f with a tar stream of a checkpoint that contains every write acknowledged before
@@ -67,12 +69,26 @@ func (n *Node) Backup(ctx context.Context, f func(at Checkpointed, tar io.Reader
 
 // StreamDatabase calls f with a tar stream of the database in dir, which must not be in use.
 func StreamDatabase(fs vfs.FS, dir string, o kv.Options, f func(at Checkpointed, tar io.Reader) error) error {
+	return streamDatabase(fs, dir, o, false, f)
+}
+
+// MoveDatabase is like StreamDatabase, but removes each file once it is in the stream.
+func MoveDatabase(fs vfs.FS, dir string, o kv.Options, f func(at Checkpointed, tar io.Reader) error) error {
+	return streamDatabase(fs, dir, o, true, f)
+}
+
+func streamDatabase(fs vfs.FS, dir string, o kv.Options, consume bool, f func(at Checkpointed, tar io.Reader) error) error {
 	const op = "consensus.Backup"
 	at, err := describe(fs, dir, o, nil)
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	tar, err := tarDir(fs, dir)
+	if !consume {
+		if at.Size, err = tarSize(fs, dir); err != nil {
+			return errs.Wrap(op, err)
+		}
+	}
+	tar, err := tarDir(fs, dir, consume)
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
@@ -93,7 +109,7 @@ func (s *state) checkpoint(dir string) error {
 // describe opens the database in dir, which must not be in use, and returns a summary of its
 // contents. If change is not nil, it is first called to modify the database.
 func describe(fs vfs.FS, dir string, o kv.Options, change func(*kv.DB) error) (at Checkpointed, err error) {
-	db, err := kv.Open(markerFS{fs}, dir, o)
+	db, err := kv.Open(markerFS{fs}, dir, temporary(o))
 	if err != nil {
 		return at, err
 	}
@@ -145,6 +161,7 @@ func Restore(fs vfs.FS, dir string, tar io.Reader, o kv.Options, change func(*kv
 		return at, errs.Wrap(op, err)
 	}
 	if err := fs.Rename(tmp, dir); err != nil {
+		_ = fs.RemoveAll(tmp) // on failure, the next attempt removes it
 		return at, errs.Wrap(op, err)
 	}
 	return at, errs.Wrap(op, vfs.SyncDir(fs, fs.PathDir(dir)))
@@ -205,7 +222,7 @@ func forgetSnapshot(db *kv.DB) error {
 // restoredSnapshot turns the database in dir into the first snapshot of a group whose only member
 // is self.
 func restoredSnapshot(snaps *snapshotStore, dir string, o kv.Options, at Checkpointed, self raft.Server) error {
-	db, err := kv.Open(markerFS{snaps.fs}, dir, o)
+	db, err := kv.Open(markerFS{snaps.fs}, dir, temporary(o))
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,8 @@
 //	    replaces them, and never empties the log.
 //	C10 A follower answers a read only from exactly the state from which the leader would have
 //	    answered it under C6 (follower_reads.go).
+//	C11 Replacing the database takes room for at most one further copy, which is checked first. A
+//	    failure or the next start removes the partial files (room.go, leftovers.go).
 //
 // Any failure of the log's storage is passed to Options.Fatal, which in a server ends the process.
 //

@@ -71,7 +71,7 @@ func (o *Offline) Rebuilds() bool {
 // CopyState builds the state that Export would return in the empty directory scratch, and opens it.
 // It adds what it cannot read to loss.
 func (o *Offline) CopyState(scratch string, loss *Loss) (*kv.DB, error) {
-	copied := &state{fs: o.in.fs, dir: scratch}
+	copied := &state{fs: o.in.fs, dir: scratch, opts: kv.Options{Temporary: true}}
 	if _, err := o.in.salvageInto(copied, loss); err != nil {
 		return nil, err
 	}
@@ -112,5 +112,5 @@ func UnpackDatabase(fs vfs.FS, scratch string, tar io.Reader) (*kv.DB, error) {
 	if err := readTar(fs, scratch, tar); err != nil {
 		return nil, err
 	}
-	return kv.Open(markerFS{fs}, scratch, kv.Options{})
+	return kv.Open(markerFS{fs}, scratch, kv.Options{Temporary: true})
 }

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/internal/errs"
+	"minikv/internal/vfs"
 )
 
 // recover brings the state up to the newest snapshot (C4), and checks that the log continues from
@@ -45,6 +46,9 @@ func (n *Node) recover() error {
 	}
 	if first == 0 && newest == 0 && at > 0 {
 		return errs.E(op, errs.Corrupt, "the metadata is at entry %d, but the Raft log is missing", at)
+	}
+	if first == 0 && n.opts.Transport != nil { // a crash may have interrupted fsm.Restore
+		n.snaps.dropFallback()
 	}
 	return nil
 }
@@ -86,12 +90,14 @@ func (n *Node) restoreOne(m *raft.SnapshotMeta) error {
 	if err := n.snaps.checkSize(m.ID, m); err != nil {
 		return err
 	}
-	_, r, err := n.snaps.Open(m.ID)
-	if err != nil {
+	if _, err := n.snaps.verifiedMeta(m.ID); err != nil {
 		return err
 	}
-	defer r.Close()
-	return n.state.restore(r, m.Index)
+	// A process that was killed may not have synced the snapshot's name.
+	if err := vfs.SyncDir(n.snaps.fs, n.snaps.dir); err != nil {
+		return err
+	}
+	return n.state.restore(n.snaps.database(m.ID), m.Index)
 }
 
 var keyCurrentTerm = []byte("CurrentTerm") // the key that hashicorp/raft uses

@@ -16,6 +16,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
 	"minikv/internal/pace"
+	"minikv/internal/space"
 	"minikv/internal/vfs"
 )
 
@@ -216,10 +217,13 @@ func (n *Node) replaceState(ctx context.Context, in *inspection, fetch Fetch) er
 		sources = append(sources, func(dir string) error { return n.state.rewrite(ctx, dir) })
 	}
 	if first, _ := n.log.FirstIndex(); first == 1 {
-		sources = append(sources, func(string) error { return nil })
+		sources = append(sources, func(string) error { return space.CheckCopy(in.fs, in.dir, int64(n.StateBytes())) })
 	}
 	if fetch != nil && !n.alone() {
 		sources = append(sources, func(dir string) error {
+			if err := space.CheckCopy(in.fs, in.dir, int64(n.StateBytes())); err != nil {
+				return err
+			}
 			if err := n.StepDown(); err != nil {
 				return err
 			}
@@ -247,7 +251,7 @@ const catchUpRounds = 3
 // live database. Reads and Apply are blocked only while the last entries are replayed.
 func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (err error) {
 	live := n.state
-	next := &state{fs: live.fs, dir: live.fs.PathJoin(live.dir, "rebuilt"+tmpSuffix), opts: live.opts}
+	next := &state{fs: live.fs, dir: live.fs.PathJoin(live.dir, "rebuilt"+tmpSuffix), opts: temporary(live.opts)}
 	defer live.fs.RemoveAll(next.dir) // on failure, the next start removes the directory
 	live.mu.RLock()
 	restores := live.restores
@@ -311,14 +315,7 @@ func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (e
 	if err := errors.Join(next.db.Flush(), next.close()); err != nil {
 		return err
 	}
-	if err := live.fs.RemoveAll(live.path(live.number + 1)); err != nil {
-		return err
-	}
-	if err := live.fs.Rename(next.path(1), live.path(live.number+1)); err != nil {
-		return err
-	}
-	live.restores++
-	return live.switchTo(live.number + 1)
+	return live.replace(func(dir string) error { return live.fs.Rename(next.path(1), dir) })
 }
 
 // rewrite copies all rows to a new database in dir. Unlike a checkpoint, it reads neither the
@@ -329,7 +326,10 @@ func (s *state) rewrite(ctx context.Context, dir string) error {
 	if s.db == nil {
 		return errs.E("", errs.Unavailable, "closed")
 	}
-	to, err := kv.Open(markerFS{s.fs}, dir, s.opts)
+	if err := space.CheckCopy(s.fs, s.dir, int64(s.db.Metrics().TableBytes)); err != nil {
+		return err
+	}
+	to, err := kv.Open(markerFS{s.fs}, dir, temporary(s.opts))
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,8 @@ type messageGuard struct {
 	// onVoteRefused is called for a candidate that lacks committed entries, or has different entries
 	// in their place, starting at the index from.
 	onVoteRefused func(id string, from uint64)
+	// admit returns an error if there is no room for a leader's snapshot.
+	admit func(*raft.InstallSnapshotRequest) error
 }
 
 // receive checks incoming messages and passes them to Raft. It handles one message at a time, so
@@ -34,6 +36,12 @@ func (t *safeTransport) receive() {
 				rpc.Command = a
 			case *raft.InstallSnapshotRequest:
 				if t.skipRedundantSnapshot(rpc, m) {
+					continue
+				}
+				if err := t.guard.admit(m); err != nil {
+					// The leader repeats its offer every few seconds, so the snapshot is not drained.
+					// The transport closes a connection that continues with anything but a request.
+					rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: m.RPCHeader, Term: m.Term}, err)
 					continue
 				}
 				if err := t.guard.adopt(m); err != nil {

@@ -213,13 +213,16 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		s.release(id)
 		return nil, nil, errs.Wrap(op, err)
 	}
-	r, err := tarDir(s.fs, s.fs.PathJoin(s.dir, id, snapshotDB))
+	r, err := tarDir(s.fs, s.database(id), false)
 	if err != nil {
 		s.release(id)
 		return nil, nil, errs.Wrap(op, err)
 	}
-	return m, &snapshotReader{ReadCloser: r, release: sync.OnceFunc(func() { s.release(id) })}, nil
+	return m, &snapshotReader{ReadCloser: r, id: id, release: sync.OnceFunc(func() { s.release(id) })}, nil
 }
+
+// database returns the directory with the database of a snapshot.
+func (s *snapshotStore) database(id string) string { return s.fs.PathJoin(s.dir, id, snapshotDB) }
 
 // verifiedMeta reads the META of a snapshot, and verifies its database.
 func (s *snapshotStore) verifiedMeta(id string) (*raft.SnapshotMeta, error) {
@@ -227,7 +230,7 @@ func (s *snapshotStore) verifiedMeta(id string) (*raft.SnapshotMeta, error) {
 	if err != nil {
 		return nil, err
 	}
-	return m, verifyStore(s.fs, s.fs.PathJoin(s.dir, id, snapshotDB))
+	return m, verifyStore(s.fs, s.database(id))
 }
 
 func (s *snapshotStore) release(id string) {
@@ -236,11 +239,12 @@ func (s *snapshotStore) release(id string) {
 		delete(s.open, id)
 	}
 	s.mu.Unlock()
-	s.reap()
+	s.keepNewest(snapshotsRetain)
 }
 
 type snapshotReader struct {
 	io.ReadCloser
+	id      string
 	release func()
 }
 
@@ -250,16 +254,16 @@ func (r *snapshotReader) Close() error {
 	return err
 }
 
-// reap removes all but the newest snapshotsRetain snapshots, except those that are being read.
-// After a failure, the next call tries again.
-func (s *snapshotStore) reap() {
+// keepNewest removes all but the newest count snapshots, except those that are being read. After a
+// failure, the next call tries again.
+func (s *snapshotStore) keepNewest(count int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ids, err := s.ids()
-	if err != nil || len(ids) <= snapshotsRetain {
+	if err != nil || len(ids) <= count {
 		return
 	}
-	for _, id := range ids[snapshotsRetain:] {
+	for _, id := range ids[count:] {
 		if s.open[id] == 0 {
 			s.remove(id)
 		}
@@ -321,7 +325,7 @@ func (k *sink) Close() error {
 		return errs.Wrap("consensus.sink.Close", err)
 	}
 	k.done = true
-	k.s.reap()
+	k.s.keepNewest(snapshotsRetain)
 	return nil
 }
 

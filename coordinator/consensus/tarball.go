@@ -3,6 +3,7 @@ package consensus
 import (
 	"archive/tar"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"minikv/internal/crc32c"
 	"minikv/internal/errs"
+	"minikv/internal/space"
 	"minikv/internal/vfs"
 )
 
@@ -59,7 +61,8 @@ func tarSize(fs vfs.FS, dir string) (int64, error) {
 }
 
 // tarDir returns dir as a tar stream. Closing the reader ends the goroutine that reads the files.
-func tarDir(fs vfs.FS, dir string) (io.ReadCloser, error) {
+// If consume is set, each file is removed once it is in the stream, which makes room for its copy.
+func tarDir(fs vfs.FS, dir string, consume bool) (io.ReadCloser, error) {
 	names, err := dirFiles(fs, dir)
 	if err != nil {
 		return nil, err
@@ -68,7 +71,7 @@ func tarDir(fs vfs.FS, dir string) (io.ReadCloser, error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.CloseWithError(writeTar(fs, dir, names, w))
+		w.CloseWithError(writeTar(fs, dir, names, consume, w))
 	}()
 	return &tarReader{r, done}, nil
 }
@@ -84,13 +87,16 @@ func (r *tarReader) Close() error {
 	return err
 }
 
-func writeTar(fs vfs.FS, dir string, names []string, w io.Writer) error {
+func writeTar(fs vfs.FS, dir string, names []string, consume bool, w io.Writer) error {
 	t := tar.NewWriter(w)
 	sum := crc32c.New()
 	buf := make([]byte, tarCopyBytes)
 	for _, name := range names {
 		if err := tarFile(fs, dir, name, t, sum, buf); err != nil {
 			return err
+		}
+		if consume {
+			_ = fs.Remove(fs.PathJoin(dir, name)) // the caller removes the whole directory later
 		}
 	}
 	if err := t.WriteHeader(tarHeader(tarSumName, tarSumLen)); err != nil {
@@ -160,11 +166,20 @@ func (u *untar) Abort() {
 
 // readTar extracts a tar stream into dir, which must not exist, and reads the stream to its end. It
 // syncs the directory and its files. The caller must sync the parent directory.
+//
+// It returns errs.StorageFull instead of filling the disk. If r has a method Size that knows its
+// length, that happens before anything is written.
 func readTar(fs vfs.FS, dir string, r io.Reader) error {
 	const op = "consensus.readTar"
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+	if sized, ok := r.(interface{ Size() int64 }); ok && sized.Size() > 0 {
+		if err := space.CheckCopy(fs, dir, sized.Size()); err != nil {
+			return err
+		}
+	}
+	written := int64(0)
 	sum := crc32c.New()
 	t := tar.NewReader(r)
 	buf := make([]byte, tarCopyBytes)
@@ -190,6 +205,14 @@ func readTar(fs vfs.FS, dir string, r io.Reader) error {
 		if h.Typeflag != tar.TypeReg || h.Name == "" || strings.ContainsAny(h.Name, `/\`) || h.Name[0] == '.' {
 			return errs.E(op, errs.Corrupt, "a snapshot holds %q", h.Name)
 		}
+		if cause, full := errors.AsType[space.NoRoom](space.CheckCopy(fs, dir, h.Size)); full {
+			// The message is about the whole copy, and the disk as it is once the caller has removed dir.
+			rest, _ := io.Copy(io.Discard, r) // after an error, the amount is a lower bound
+			cause.Needed += written + max(0, rest-h.Size)
+			cause.Free += written
+			return errs.WrapKind(op, errs.StorageFull, cause)
+		}
+		written += h.Size
 		io.WriteString(sum, h.Name)
 		if err := untarFile(fs, fs.PathJoin(dir, h.Name), io.TeeReader(t, sum), buf); err != nil {
 			return err

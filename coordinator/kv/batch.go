@@ -200,6 +200,9 @@ func (b *Batch) apply(all *pebble.Batch) error {
 
 // commit is the only function that writes rows to Pebble, which the key filter relies on (K5).
 func (d *DB) commit(b *pebble.Batch) error {
+	if err := d.throttle(); err != nil {
+		return err
+	}
 	d.commitMu.Lock()
 	defer d.commitMu.Unlock()
 	if f := d.filter.Load(); f != nil {

@@ -44,9 +44,11 @@ func (s *scheduler) Register(_ int, db pebble.DBForCompaction) {
 
 func (s *scheduler) Unregister() {
 	s.mu.Lock()
-	s.stopped = true
+	if !s.stopped {
+		s.stopped = true
+		close(s.stop)
+	}
 	s.mu.Unlock()
-	close(s.stop)
 	s.granter.Wait()
 }
 

@@ -144,6 +144,7 @@ var textMatchers = []string{
 	// The text is a refusal that the metadata stores.
 	"internal/object.RefusalOf", "gateway/internal/standbyapi.withProtocolCode",
 	// The text comes from a library, or from another kind of server.
+	"internal/rpc/raftnet.isUnreadSnapshot",
 	"cmd/minikv/bench.Error", "cmd/minikv/command.hint", "internal/config.explainYAML", "internal/ldap.tlsError",
 	"coordinator/consensus.isTransferUnreachable", "coordinator/consensus.unreachable", "internal/s3client.region",
 	// The text is only reworded or displayed.

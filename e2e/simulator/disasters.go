@@ -149,7 +149,12 @@ func (s *sim) fillOneDisk(rng *rand.Rand) {
 		}
 		b.burst()
 	}
-	defer s.fillDisk(pick(rng, s.inUse), 4<<20)()
+	d := pick(rng, s.inUse)
+	if s.mayBeAway(d) && rng.IntN(2) == 0 {
+		s.returnWithFullDisk(rng, d)
+		return
+	}
+	defer s.fillDisk(d, 4<<20)()
 	for range 4 {
 		time.Sleep(5 * time.Second)
 		pick(rng, s.buckets).burst()

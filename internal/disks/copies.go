@@ -219,6 +219,9 @@ func (s *Set) replaceCopy(old, source inspectedCopy) error {
 	if old.ID != source.ID {
 		c.former = tree{}
 	}
+	if err := c.checkRoom(d.Path); err != nil {
+		return err
+	}
 	if err := c.pass(s.ctx, nil); err != nil {
 		_ = d.FS.RemoveAll(d.name(nextDir)) // If this fails, the next start removes the directory.
 		return err
@@ -380,6 +383,7 @@ func (s *Set) postpone(d *Disk) {
 func (s *Set) maintainCopies() {
 	t := pace.NewTicker(s.opt.probeEvery())
 	defer t.Stop()
+	s.removePartialCopies()
 	for {
 		for s.ctx.Err() == nil && s.improveCopies() {
 		}
@@ -437,10 +441,7 @@ func (s *Set) improveCopies() bool {
 		// The delay also applies after a success, because a copy that is dropped and recreated repeatedly
 		// would stall writes.
 		s.postpone(d)
-		if u, err := d.FS.GetDiskUsage(d.Path); err != nil ||
-			int64(u.AvailBytes)+d.tree(MetadataDir).size() < current[0].disk.tree(MetadataDir).size() {
-			// The copy does not fit, and trying would use up the space that the disk's volume needs for
-			// deletes.
+		if !s.hasRoom(d, current[0].disk) {
 			break
 		}
 		if err := s.prepareForCopy(d); err != nil {
@@ -454,6 +455,9 @@ func (s *Set) improveCopies() bool {
 				s.stateOf(other.ID).renewAt = time.Now().Add(s.opt.Timeout)
 			}
 			return false
+		}
+		if !s.hasRoom(d, current[0].disk) { // An old copy that was moved aside keeps its space.
+			break
 		}
 		// Copies that are set up before there is any metadata are not worth a log line.
 		if err := m.renew(s.ctx, d); err == nil && s.Record().Metadata {

@@ -59,15 +59,21 @@ func (t tree) list() (map[string]vfs.FileInfo, error) {
 	return all, walk(".")
 }
 
-// size returns the total size of the tree's files. A table that has several hard links counts once.
-// Files that cannot be listed do not count.
-func (t tree) size() (total int64) {
+// size returns the total size of the tree's files, without those that skip selects if it is not
+// nil. A table that has several hard links counts once. Files that cannot be listed do not count.
+func (t tree) size(skip func(name string, info vfs.FileInfo) bool) (total int64) {
 	all, _ := t.list()
-	tables := map[string]bool{}
-	for name, info := range all {
-		if !info.IsDir() && !tables[path.Base(name)] {
+	seen := map[inode]bool{}
+	for _, name := range slices.Sorted(maps.Keys(all)) { // the order of copier.pass
+		info := all[name]
+		id := inodeOf(name, info)
+		id.base = path.Base(name)
+		if info.IsDir() || seen[id] {
+			continue
+		}
+		seen[id] = isTable(name)
+		if skip == nil || !skip(name, info) {
 			total += info.Size()
-			tables[path.Base(name)] = isTable(name)
 		}
 	}
 	return total
@@ -155,6 +161,14 @@ type inode struct {
 	size, modifiedNano int64
 }
 
+// inodeOf returns the identity of a table. It is zero for other files, and without inode numbers.
+func inodeOf(name string, info vfs.FileInfo) inode {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && isTable(name) {
+		return inode{path.Base(name), st.Ino, info.Size(), info.ModTime().UnixNano()}
+	}
+	return inode{}
+}
+
 // copier makes one directory tree equal to another. It can run several passes, to catch up with a
 // source that keeps changing.
 type copier struct {
@@ -233,10 +247,7 @@ func (c *copier) pass(ctx context.Context, changed map[string]bool) error {
 
 // file durably copies one file to the target, or hard-links an identical one that is on its disk.
 func (c *copier) file(ctx context.Context, name string, info vfs.FileInfo) error {
-	var id inode
-	if st, ok := info.Sys().(*syscall.Stat_t); ok && isTable(name) {
-		id = inode{path.Base(name), st.Ino, info.Size(), info.ModTime().UnixNano()}
-	}
+	id := inodeOf(name, info)
 	if same := c.existing(name, info, id); same == "" || c.to.fs.Link(same, c.to.path(name)) != nil {
 		src, err := c.from.fs.Open(c.from.path(name))
 		if vfs.IsNotExist(err) { // The file was removed after it was listed.

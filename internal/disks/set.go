@@ -108,6 +108,7 @@ type diskState struct {
 	retryAt  time.Time
 	renewAt  time.Time // the earliest time at which it may get a new copy of the metadata
 	rank     Rank
+	lacking  int64 // the bytes that it lacked for a copy of the metadata at the last attempt
 }
 
 func newSet(paths []string, opt Options) *Set {

@@ -35,6 +35,7 @@ func (b *backend) coordinatorReply() *coordpb.StatusReply {
 		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Voter: true}}
 		return r
 	}
+	r.SnapshotRoom = b.coord.SnapshotRoom()
 	r.Relays, r.Relayed = true, b.relay.Gateways()
 	if !r.Formed {
 		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Address: b.ports.RPCAddress, RaftAddress: b.ports.RaftAddress}}

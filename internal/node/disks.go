@@ -16,6 +16,7 @@ import (
 	"minikv/internal/monitor"
 	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
+	"minikv/internal/scratch"
 	"minikv/internal/telemetry"
 	"minikv/proto/coordpb"
 )
@@ -36,6 +37,12 @@ func (n *Node) openDataDirectories() (err error) {
 	}
 	n.disks = &ownDisks{dir: n.dir}
 	n.onClose("the data directory", n.disks.close)
+	if err := n.dir.RemoveLeftovers(); err != nil { // opening the coordinator reports what matters
+		n.log.Sugar().Infof("cannot remove partial copies of the metadata: %v", err)
+	}
+	if n.opt.FS == nil { // a container may have its TMPDIR here
+		scratch.Sweep(n.dir.Path)
+	}
 	for _, st := range n.dir.Unused {
 		n.log.Sugar().Warnf("%s is not used: %v. The store has one disk; minikv disk add gives it more", st.Path, st.Cause)
 	}
@@ -115,6 +122,7 @@ func (o *ownDisks) describe(info *coordpb.NodeInfo) {
 			info.Disks = append(info.Disks, nodeDisk(st))
 		}
 		info.MetadataCopiesWanted = uint32(set.CopiesWanted())
+		info.MetadataCopyLacking = uint64(set.CopyLacking())
 		return
 	}
 	o.mu.Lock()

@@ -162,6 +162,10 @@ func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.Sta
 	r.Unrepairable, r.Refused = uint64(repairs.Lost), uint64(repairs.Refused)
 	if d := c.Damage(); len(d.Findings) > 0 {
 		r.Damage, r.RepairFailed = strings.ToValidUTF8(integrity.Describe(d.Findings), "?"), d.RepairFailed
+		if d.Lacking > 0 {
+			r.Damage += fmt.Sprintf("; the repair needs %s more free space: free it, and run minikv verify --deep --repair",
+				ops.BytesText(uint64(d.Lacking+c.MissingBallast())))
+		}
 	}
 	return r
 }

@@ -116,7 +116,7 @@ func (n *Node) loadAlone(ctx context.Context, backup string, progress ops.Progre
 		return false, err
 	}
 	r, w := io.Pipe()
-	store.tasks.Go(func() { w.CloseWithError(store.backups.WriteLoaded(ctx, q, w)) })
+	store.tasks.Go(func() { w.CloseWithError(store.backups.MoveLoaded(ctx, w)) })
 	defer r.Close()
 	if result.Store, err = coordinator.Restore(fs, n.dir.Loaded(), r); err != nil {
 		return false, err

@@ -70,6 +70,12 @@ var (
 		"A coordinator is far behind in applying the Raft log.", "If this lasts, check its disk and network.")
 	ProblemCoordinatorFull = newProblem("coordinator-full", Degraded,
 		"The disk of a follower is full.", "Free space.")
+	ProblemCoordinatorLowRoom = newProblem("coordinator-low-room", Degraded,
+		"A voter's disk has no room for a second copy of the metadata, which it may need after an outage.",
+		"Free the space that the message names before you stop its node.")
+	ProblemCoordinatorNoRoom = newProblem("coordinator-no-room", Degraded,
+		"A coordinator cannot catch up, because its disk has no room for the leader's copy of the metadata.",
+		"See [A coordinator has no room to catch up](../guides/recovery.md#a-coordinator-has-no-room-to-catch-up).")
 	ProblemCoordinatorHalted = newProblem("coordinator-halted", Degraded,
 		"A coordinator has halted to preserve acknowledged writes that the others have lost.",
 		"See [Acknowledged writes that were lost](../guides/recovery.md#acknowledged-writes-that-were-lost).")
@@ -103,6 +109,9 @@ var (
 		"Nodes have different values of a setting that must be the same.", "Correct the setting, and restart those nodes.")
 	ProblemDataDirectoryCopied = newProblem("data-directory-copied", Degraded,
 		"Two processes run on copies of one data directory.", "Stop the second one permanently.")
+	ProblemPolicyTooWide = newProblem("policy-too-wide", Degraded,
+		"A user, group or role has both a policy from MinIO and the built-in policy that it replaces.",
+		"[Detach the one that was not meant](mc.md#differences-in-policies). The message has the command.")
 	ProblemClockSkew = newProblem("clock-skew", Degraded,
 		"The clock of a node differs from those of the others.", "Correct the clock.")
 

@@ -210,6 +210,10 @@ type StatusCoordinator struct {
 	LostEntries   uint64 `json:"lost_entries,omitempty"`   // log entries with acknowledged writes that the leader was found to have lost
 	Damage        string `json:"damage,omitempty"`         // the metadata files that were still damaged after the last scrub
 	RepairFailed  bool   `json:"repair_failed,omitempty"`  // whether an attempt to repair the damaged files has failed
+
+	MetadataBytes   uint64 `json:"metadata_bytes,omitempty"`   // size of its metadata; only in a cluster
+	SnapshotLacking uint64 `json:"snapshot_lacking,omitempty"` // bytes that must become free before it can receive a Raft snapshot
+	SnapshotRefused bool   `json:"snapshot_refused,omitempty"` // whether it needs a snapshot that it has refused for lack of space
 }
 
 // StatusVolume is the state of one volume.
@@ -257,7 +261,8 @@ type StatusNode struct {
 	Certificates []StatusCertificate `json:"certificates,omitempty"` // the node's TLS certificates
 	Keyring      string              `json:"keyring,omitempty"`      // why the node's gateway cannot decrypt stored secrets, now or after a restart
 
-	MetadataCopiesWanted int `json:"metadata_copies_wanted,omitempty"` // how many of the node's disks should have the metadata; absent with one disk
+	MetadataCopiesWanted int    `json:"metadata_copies_wanted,omitempty"` // how many of the node's disks should have the metadata; absent with one disk
+	MetadataCopyLacking  uint64 `json:"metadata_copy_lacking,omitempty"`  // bytes that must become free on one of its disks for a missing copy
 }
 
 // StatusCertificate is a TLS certificate file of a node, with its expiration time.

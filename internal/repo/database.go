@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"minikv/internal/space"
 	"minikv/internal/vfs"
 )
 
@@ -35,9 +36,13 @@ func (w *Writer) AddFile(ctx context.Context, name string, size int64, content i
 }
 
 // ExtractDatabase writes the metadata database of a backup to the new directory dir, without
-// syncing it. It returns errs.Corrupt if a piece is missing or damaged.
+// syncing it. It returns errs.Corrupt if a piece is missing or damaged, and errs.StorageFull if
+// the database does not fit.
 func (r *Repository) ExtractDatabase(ctx context.Context, m *Manifest, fs vfs.FS, dir string) error {
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := r.checkRoom(ctx, m, fs, dir); err != nil {
 		return err
 	}
 	files, ctx := errgroup.WithContext(ctx)
@@ -55,6 +60,29 @@ func (r *Repository) ExtractDatabase(ctx context.Context, m *Manifest, fs vfs.FS
 		})
 	}
 	return files.Wait()
+}
+
+// checkRoom returns an error unless the database of a backup fits into dir. A manifest has only the
+// compressed sizes, so the last piece of each file is read if its length matters.
+func (r *Repository) checkRoom(ctx context.Context, m *Manifest, fs vfs.FS, dir string) error {
+	size := int64(0)
+	for _, f := range m.Database {
+		size += int64(len(f.Pieces)) * pieceBytes
+	}
+	for _, f := range m.Database {
+		if space.CheckCopy(fs, dir, size) == nil {
+			return nil
+		}
+		if len(f.Pieces) == 0 {
+			continue
+		}
+		last, err := r.readAnyPiece(ctx, f.Pieces[len(f.Pieces)-1])
+		if err != nil {
+			return err
+		}
+		size -= pieceBytes - int64(len(last))
+	}
+	return space.CheckCopy(fs, dir, size)
 }
 
 // CheckDatabase is like ExtractDatabase, but writes nothing.

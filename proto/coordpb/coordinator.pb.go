@@ -533,8 +533,9 @@ type StatusReply struct {
 	// The gateways that have polled this coordinator recently. Only node and silent_ms are set.
 	Relayed []*KnownNode `protobuf:"bytes,101,rep,name=relayed,proto3" json:"relayed,omitempty"`
 	// Describes, for operators, the metadata files that are still damaged after the last scrub.
-	Damage        string `protobuf:"bytes,120,opt,name=damage,proto3" json:"damage,omitempty"`
-	RepairFailed  bool   `protobuf:"varint,121,opt,name=repair_failed,json=repairFailed,proto3" json:"repair_failed,omitempty"` // the coordinator has tried to repair the files in damage
+	Damage        string        `protobuf:"bytes,120,opt,name=damage,proto3" json:"damage,omitempty"`
+	RepairFailed  bool          `protobuf:"varint,121,opt,name=repair_failed,json=repairFailed,proto3" json:"repair_failed,omitempty"` // the coordinator has tried to repair the files in damage
+	SnapshotRoom  *SnapshotRoom `protobuf:"bytes,130,opt,name=snapshot_room,json=snapshotRoom,proto3" json:"snapshot_room,omitempty"`  // absent for a single process, and from older releases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -814,6 +815,82 @@ func (x *StatusReply) GetRepairFailed() bool {
 	return false
 }
 
+func (x *StatusReply) GetSnapshotRoom() *SnapshotRoom {
+	if x != nil {
+		return x.SnapshotRoom
+	}
+	return nil
+}
+
+// SnapshotRoom tells whether a coordinator's disk can take a Raft snapshot from the leader.
+type SnapshotRoom struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MetadataBytes int64                  `protobuf:"varint,1,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"` // the size of the snapshot that this coordinator would send
+	RoomBytes     int64                  `protobuf:"varint,2,opt,name=room_bytes,json=roomBytes,proto3" json:"room_bytes,omitempty"`             // the size of the largest snapshot that it accepts; may be negative
+	BallastBytes  int64                  `protobuf:"varint,3,opt,name=ballast_bytes,json=ballastBytes,proto3" json:"ballast_bytes,omitempty"`    // what its ballast takes first of any space that is freed
+	RefusedBytes  int64                  `protobuf:"varint,4,opt,name=refused_bytes,json=refusedBytes,proto3" json:"refused_bytes,omitempty"`    // the size of a snapshot that it needs and has refused, or 0
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotRoom) Reset() {
+	*x = SnapshotRoom{}
+	mi := &file_coordinator_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotRoom) ProtoMessage() {}
+
+func (x *SnapshotRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotRoom.ProtoReflect.Descriptor instead.
+func (*SnapshotRoom) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SnapshotRoom) GetMetadataBytes() int64 {
+	if x != nil {
+		return x.MetadataBytes
+	}
+	return 0
+}
+
+func (x *SnapshotRoom) GetRoomBytes() int64 {
+	if x != nil {
+		return x.RoomBytes
+	}
+	return 0
+}
+
+func (x *SnapshotRoom) GetBallastBytes() int64 {
+	if x != nil {
+		return x.BallastBytes
+	}
+	return 0
+}
+
+func (x *SnapshotRoom) GetRefusedBytes() int64 {
+	if x != nil {
+		return x.RefusedBytes
+	}
+	return 0
+}
+
 // Digest is a hash of a coordinator's metadata as of a log index. Coordinators must have the same
 // hash at the same index.
 type Digest struct {
@@ -826,7 +903,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_coordinator_proto_msgTypes[10]
+	mi := &file_coordinator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +915,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[10]
+	mi := &file_coordinator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +928,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Digest) GetIndex() uint64 {
@@ -886,7 +963,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_coordinator_proto_msgTypes[11]
+	mi := &file_coordinator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +975,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[11]
+	mi := &file_coordinator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +988,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Held) GetDeletedBytes() uint64 {
@@ -969,7 +1046,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_coordinator_proto_msgTypes[12]
+	mi := &file_coordinator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -981,7 +1058,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[12]
+	mi := &file_coordinator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -994,7 +1071,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Server) GetIncarnation() string {
@@ -1035,7 +1112,7 @@ type ConfirmRequest struct {
 
 func (x *ConfirmRequest) Reset() {
 	*x = ConfirmRequest{}
-	mi := &file_coordinator_proto_msgTypes[13]
+	mi := &file_coordinator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1124,7 @@ func (x *ConfirmRequest) String() string {
 func (*ConfirmRequest) ProtoMessage() {}
 
 func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[13]
+	mi := &file_coordinator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1137,7 @@ func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ConfirmRequest) GetIncarnation() string {
@@ -1085,7 +1162,7 @@ type ConfirmReply struct {
 
 func (x *ConfirmReply) Reset() {
 	*x = ConfirmReply{}
-	mi := &file_coordinator_proto_msgTypes[14]
+	mi := &file_coordinator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1174,7 @@ func (x *ConfirmReply) String() string {
 func (*ConfirmReply) ProtoMessage() {}
 
 func (x *ConfirmReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[14]
+	mi := &file_coordinator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1187,7 @@ func (x *ConfirmReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmReply.ProtoReflect.Descriptor instead.
 func (*ConfirmReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_proto_rawDescGZIP(), []int{15}
 }
 
 // NodeVolume is the state of one volume in the heartbeat of its node.
@@ -1139,7 +1216,7 @@ type NodeVolume struct {
 
 func (x *NodeVolume) Reset() {
 	*x = NodeVolume{}
-	mi := &file_coordinator_proto_msgTypes[15]
+	mi := &file_coordinator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1228,7 @@ func (x *NodeVolume) String() string {
 func (*NodeVolume) ProtoMessage() {}
 
 func (x *NodeVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[15]
+	mi := &file_coordinator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1241,7 @@ func (x *NodeVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVolume.ProtoReflect.Descriptor instead.
 func (*NodeVolume) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NodeVolume) GetIncarnation() []byte {
@@ -1288,7 +1365,7 @@ type VolumeRoom struct {
 
 func (x *VolumeRoom) Reset() {
 	*x = VolumeRoom{}
-	mi := &file_coordinator_proto_msgTypes[16]
+	mi := &file_coordinator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1377,7 @@ func (x *VolumeRoom) String() string {
 func (*VolumeRoom) ProtoMessage() {}
 
 func (x *VolumeRoom) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[16]
+	mi := &file_coordinator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1390,7 @@ func (x *VolumeRoom) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRoom.ProtoReflect.Descriptor instead.
 func (*VolumeRoom) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *VolumeRoom) GetBytes() int64 {
@@ -1380,7 +1457,7 @@ type SpaceOutlook struct {
 
 func (x *SpaceOutlook) Reset() {
 	*x = SpaceOutlook{}
-	mi := &file_coordinator_proto_msgTypes[17]
+	mi := &file_coordinator_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1469,7 @@ func (x *SpaceOutlook) String() string {
 func (*SpaceOutlook) ProtoMessage() {}
 
 func (x *SpaceOutlook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[17]
+	mi := &file_coordinator_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1482,7 @@ func (x *SpaceOutlook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceOutlook.ProtoReflect.Descriptor instead.
 func (*SpaceOutlook) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SpaceOutlook) GetFreeingBytes() uint64 {
@@ -1447,7 +1524,7 @@ type OpenReads struct {
 
 func (x *OpenReads) Reset() {
 	*x = OpenReads{}
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1536,7 @@ func (x *OpenReads) String() string {
 func (*OpenReads) ProtoMessage() {}
 
 func (x *OpenReads) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1549,7 @@ func (x *OpenReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenReads.ProtoReflect.Descriptor instead.
 func (*OpenReads) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OpenReads) GetUnread() uint64 {
@@ -1509,7 +1586,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1598,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1611,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JoinRequest) GetNode() string {
@@ -1638,6 +1715,8 @@ type NodeInfo struct {
 	// The number of copies of the metadata that the node should have on its disks. It is 0 for a node
 	// with one disk, or without a coordinator.
 	MetadataCopiesWanted uint32 `protobuf:"varint,271,opt,name=metadata_copies_wanted,json=metadataCopiesWanted,proto3" json:"metadata_copies_wanted,omitempty"`
+	// The bytes that the best disk lacks for a further copy of the metadata, or 0.
+	MetadataCopyLacking uint64 `protobuf:"varint,275,opt,name=metadata_copy_lacking,json=metadataCopyLacking,proto3" json:"metadata_copy_lacking,omitempty"`
 	// The node serves hardly any requests of clients. Older releases never set it.
 	Idle          bool `protobuf:"varint,272,opt,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1646,7 +1725,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1737,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1750,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NodeInfo) GetId() []byte {
@@ -1814,6 +1893,13 @@ func (x *NodeInfo) GetMetadataCopiesWanted() uint32 {
 	return 0
 }
 
+func (x *NodeInfo) GetMetadataCopyLacking() uint64 {
+	if x != nil {
+		return x.MetadataCopyLacking
+	}
+	return 0
+}
+
 func (x *NodeInfo) GetIdle() bool {
 	if x != nil {
 		return x.Idle
@@ -1846,7 +1932,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +1944,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +1957,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NodeDisk) GetId() string {
@@ -1963,7 +2049,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1975,7 +2061,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1988,7 +2074,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Certificate) GetFile() string {
@@ -2024,7 +2110,7 @@ type Fingerprint struct {
 
 func (x *Fingerprint) Reset() {
 	*x = Fingerprint{}
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2122,7 @@ func (x *Fingerprint) String() string {
 func (*Fingerprint) ProtoMessage() {}
 
 func (x *Fingerprint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2135,7 @@ func (x *Fingerprint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fingerprint.ProtoReflect.Descriptor instead.
 func (*Fingerprint) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Fingerprint) GetSetting() string {
@@ -2077,7 +2163,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2089,7 +2175,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2102,7 +2188,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Difference) GetSetting() string {
@@ -2128,7 +2214,7 @@ type NodeGroup struct {
 
 func (x *NodeGroup) Reset() {
 	*x = NodeGroup{}
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2226,7 @@ func (x *NodeGroup) String() string {
 func (*NodeGroup) ProtoMessage() {}
 
 func (x *NodeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2239,7 @@ func (x *NodeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeGroup.ProtoReflect.Descriptor instead.
 func (*NodeGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeGroup) GetNodes() []string {
@@ -2171,7 +2257,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2269,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2282,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_proto_rawDescGZIP(), []int{27}
 }
 
 type NodesReply struct {
@@ -2210,7 +2296,7 @@ type NodesReply struct {
 
 func (x *NodesReply) Reset() {
 	*x = NodesReply{}
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2308,7 @@ func (x *NodesReply) String() string {
 func (*NodesReply) ProtoMessage() {}
 
 func (x *NodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2321,7 @@ func (x *NodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesReply.ProtoReflect.Descriptor instead.
 func (*NodesReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodesReply) GetNodes() []*KnownNode {
@@ -2279,7 +2365,7 @@ type KnownNode struct {
 
 func (x *KnownNode) Reset() {
 	*x = KnownNode{}
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2377,7 @@ func (x *KnownNode) String() string {
 func (*KnownNode) ProtoMessage() {}
 
 func (x *KnownNode) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2390,7 @@ func (x *KnownNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownNode.ProtoReflect.Descriptor instead.
 func (*KnownNode) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *KnownNode) GetNode() string {
@@ -2382,7 +2468,7 @@ type Copies struct {
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2394,7 +2480,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2407,7 +2493,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Copies) GetFirst() string {
@@ -2462,7 +2548,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2560,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2573,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *JoinReply) GetCluster() string {
@@ -2637,7 +2723,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_coordinator_proto_msgTypes[31]
+	mi := &file_coordinator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2735,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[31]
+	mi := &file_coordinator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2748,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Reader) GetNode() string {
@@ -2710,7 +2796,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_coordinator_proto_msgTypes[32]
+	mi := &file_coordinator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +2808,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[32]
+	mi := &file_coordinator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +2821,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HeartbeatRequest) GetNode() string {
@@ -2764,7 +2850,7 @@ type HeartbeatReply struct {
 
 func (x *HeartbeatReply) Reset() {
 	*x = HeartbeatReply{}
-	mi := &file_coordinator_proto_msgTypes[33]
+	mi := &file_coordinator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +2862,7 @@ func (x *HeartbeatReply) String() string {
 func (*HeartbeatReply) ProtoMessage() {}
 
 func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[33]
+	mi := &file_coordinator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +2875,7 @@ func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatReply.ProtoReflect.Descriptor instead.
 func (*HeartbeatReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *HeartbeatReply) GetEpoch() uint64 {
@@ -2836,7 +2922,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_coordinator_proto_msgTypes[34]
+	mi := &file_coordinator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2848,7 +2934,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[34]
+	mi := &file_coordinator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2861,7 +2947,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReportRequest) GetSuspects() []*Suspect {
@@ -2904,7 +2990,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_coordinator_proto_msgTypes[35]
+	mi := &file_coordinator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3002,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[35]
+	mi := &file_coordinator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3015,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Suspect) GetBlob() []byte {
@@ -2962,7 +3048,7 @@ type ReportReply struct {
 
 func (x *ReportReply) Reset() {
 	*x = ReportReply{}
-	mi := &file_coordinator_proto_msgTypes[36]
+	mi := &file_coordinator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2974,7 +3060,7 @@ func (x *ReportReply) String() string {
 func (*ReportReply) ProtoMessage() {}
 
 func (x *ReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[36]
+	mi := &file_coordinator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2987,7 +3073,7 @@ func (x *ReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReply.ProtoReflect.Descriptor instead.
 func (*ReportReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReportReply) GetTaken() uint32 {
@@ -3007,7 +3093,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_coordinator_proto_msgTypes[37]
+	mi := &file_coordinator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3019,7 +3105,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[37]
+	mi := &file_coordinator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3032,7 +3118,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AdminRequest) GetOperation() string {
@@ -3065,7 +3151,7 @@ type AdminReply struct {
 
 func (x *AdminReply) Reset() {
 	*x = AdminReply{}
-	mi := &file_coordinator_proto_msgTypes[38]
+	mi := &file_coordinator_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3077,7 +3163,7 @@ func (x *AdminReply) String() string {
 func (*AdminReply) ProtoMessage() {}
 
 func (x *AdminReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[38]
+	mi := &file_coordinator_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3090,7 +3176,7 @@ func (x *AdminReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminReply.ProtoReflect.Descriptor instead.
 func (*AdminReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AdminReply) GetStep() isAdminReply_Step {
@@ -3180,7 +3266,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06traces\x18n \x01(\fR\x06traces\"A\n" +
 	"\rReadSomeReply\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.minikv.meta.v1.AnswerR\aanswers\"\x0f\n" +
-	"\rStatusRequest\"\xb4\t\n" +
+	"\rStatusRequest\"\xff\t\n" +
 	"\vStatusReply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x14\n" +
@@ -3218,7 +3304,14 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06relays\x18d \x01(\bR\x06relays\x12:\n" +
 	"\arelayed\x18e \x03(\v2 .minikv.coordinator.v1.KnownNodeR\arelayed\x12\x16\n" +
 	"\x06damage\x18x \x01(\tR\x06damage\x12#\n" +
-	"\rrepair_failed\x18y \x01(\bR\frepairFailed\"2\n" +
+	"\rrepair_failed\x18y \x01(\bR\frepairFailed\x12I\n" +
+	"\rsnapshot_room\x18\x82\x01 \x01(\v2#.minikv.coordinator.v1.SnapshotRoomR\fsnapshotRoom\"\x9e\x01\n" +
+	"\fSnapshotRoom\x12%\n" +
+	"\x0emetadata_bytes\x18\x01 \x01(\x03R\rmetadataBytes\x12\x1d\n" +
+	"\n" +
+	"room_bytes\x18\x02 \x01(\x03R\troomBytes\x12#\n" +
+	"\rballast_bytes\x18\x03 \x01(\x03R\fballastBytes\x12#\n" +
+	"\rrefused_bytes\x18\x04 \x01(\x03R\frefusedBytes\"2\n" +
 	"\x06Digest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xd8\x01\n" +
@@ -3288,7 +3381,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\avolumes\x18\a \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12\x14\n" +
 	"\x05fsync\x18\b \x01(\tR\x05fsync\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x123\n" +
-	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xc2\x05\n" +
+	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xf7\x05\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x18\n" +
@@ -3313,7 +3406,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"decided_in\x18I \x01(\tR\tdecidedIn\x12\x12\n" +
 	"\x04ring\x18J \x01(\tR\x04ring\x126\n" +
 	"\x05disks\x18\x8e\x02 \x03(\v2\x1f.minikv.coordinator.v1.NodeDiskR\x05disks\x125\n" +
-	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\x12\x13\n" +
+	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\x123\n" +
+	"\x15metadata_copy_lacking\x18\x93\x02 \x01(\x04R\x13metadataCopyLacking\x12\x13\n" +
 	"\x04idle\x18\x90\x02 \x01(\bR\x04idle\"\xa2\x02\n" +
 	"\bNodeDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -3444,7 +3538,7 @@ func file_coordinator_proto_rawDescGZIP() []byte {
 	return file_coordinator_proto_rawDescData
 }
 
-var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_coordinator_proto_goTypes = []any{
 	(*NodeCall)(nil),               // 0: minikv.coordinator.v1.NodeCall
 	(*NodeAnswer)(nil),             // 1: minikv.coordinator.v1.NodeAnswer
@@ -3456,106 +3550,108 @@ var file_coordinator_proto_goTypes = []any{
 	(*ReadSomeReply)(nil),          // 7: minikv.coordinator.v1.ReadSomeReply
 	(*StatusRequest)(nil),          // 8: minikv.coordinator.v1.StatusRequest
 	(*StatusReply)(nil),            // 9: minikv.coordinator.v1.StatusReply
-	(*Digest)(nil),                 // 10: minikv.coordinator.v1.Digest
-	(*Held)(nil),                   // 11: minikv.coordinator.v1.Held
-	(*Server)(nil),                 // 12: minikv.coordinator.v1.Server
-	(*ConfirmRequest)(nil),         // 13: minikv.coordinator.v1.ConfirmRequest
-	(*ConfirmReply)(nil),           // 14: minikv.coordinator.v1.ConfirmReply
-	(*NodeVolume)(nil),             // 15: minikv.coordinator.v1.NodeVolume
-	(*VolumeRoom)(nil),             // 16: minikv.coordinator.v1.VolumeRoom
-	(*SpaceOutlook)(nil),           // 17: minikv.coordinator.v1.SpaceOutlook
-	(*OpenReads)(nil),              // 18: minikv.coordinator.v1.OpenReads
-	(*JoinRequest)(nil),            // 19: minikv.coordinator.v1.JoinRequest
-	(*NodeInfo)(nil),               // 20: minikv.coordinator.v1.NodeInfo
-	(*NodeDisk)(nil),               // 21: minikv.coordinator.v1.NodeDisk
-	(*Certificate)(nil),            // 22: minikv.coordinator.v1.Certificate
-	(*Fingerprint)(nil),            // 23: minikv.coordinator.v1.Fingerprint
-	(*Difference)(nil),             // 24: minikv.coordinator.v1.Difference
-	(*NodeGroup)(nil),              // 25: minikv.coordinator.v1.NodeGroup
-	(*NodesRequest)(nil),           // 26: minikv.coordinator.v1.NodesRequest
-	(*NodesReply)(nil),             // 27: minikv.coordinator.v1.NodesReply
-	(*KnownNode)(nil),              // 28: minikv.coordinator.v1.KnownNode
-	(*Copies)(nil),                 // 29: minikv.coordinator.v1.Copies
-	(*JoinReply)(nil),              // 30: minikv.coordinator.v1.JoinReply
-	(*Reader)(nil),                 // 31: minikv.coordinator.v1.Reader
-	(*HeartbeatRequest)(nil),       // 32: minikv.coordinator.v1.HeartbeatRequest
-	(*HeartbeatReply)(nil),         // 33: minikv.coordinator.v1.HeartbeatReply
-	(*ReportRequest)(nil),          // 34: minikv.coordinator.v1.ReportRequest
-	(*Suspect)(nil),                // 35: minikv.coordinator.v1.Suspect
-	(*ReportReply)(nil),            // 36: minikv.coordinator.v1.ReportReply
-	(*AdminRequest)(nil),           // 37: minikv.coordinator.v1.AdminRequest
-	(*AdminReply)(nil),             // 38: minikv.coordinator.v1.AdminReply
-	(*metapb.Command)(nil),         // 39: minikv.meta.v1.Command
-	(*metapb.Result)(nil),          // 40: minikv.meta.v1.Result
-	(*metapb.Query)(nil),           // 41: minikv.meta.v1.Query
-	(*metapb.Answer)(nil),          // 42: minikv.meta.v1.Answer
-	(*metapb.RunStatesQuery)(nil),  // 43: minikv.meta.v1.RunStatesQuery
-	(*metapb.RunStatesAnswer)(nil), // 44: minikv.meta.v1.RunStatesAnswer
+	(*SnapshotRoom)(nil),           // 10: minikv.coordinator.v1.SnapshotRoom
+	(*Digest)(nil),                 // 11: minikv.coordinator.v1.Digest
+	(*Held)(nil),                   // 12: minikv.coordinator.v1.Held
+	(*Server)(nil),                 // 13: minikv.coordinator.v1.Server
+	(*ConfirmRequest)(nil),         // 14: minikv.coordinator.v1.ConfirmRequest
+	(*ConfirmReply)(nil),           // 15: minikv.coordinator.v1.ConfirmReply
+	(*NodeVolume)(nil),             // 16: minikv.coordinator.v1.NodeVolume
+	(*VolumeRoom)(nil),             // 17: minikv.coordinator.v1.VolumeRoom
+	(*SpaceOutlook)(nil),           // 18: minikv.coordinator.v1.SpaceOutlook
+	(*OpenReads)(nil),              // 19: minikv.coordinator.v1.OpenReads
+	(*JoinRequest)(nil),            // 20: minikv.coordinator.v1.JoinRequest
+	(*NodeInfo)(nil),               // 21: minikv.coordinator.v1.NodeInfo
+	(*NodeDisk)(nil),               // 22: minikv.coordinator.v1.NodeDisk
+	(*Certificate)(nil),            // 23: minikv.coordinator.v1.Certificate
+	(*Fingerprint)(nil),            // 24: minikv.coordinator.v1.Fingerprint
+	(*Difference)(nil),             // 25: minikv.coordinator.v1.Difference
+	(*NodeGroup)(nil),              // 26: minikv.coordinator.v1.NodeGroup
+	(*NodesRequest)(nil),           // 27: minikv.coordinator.v1.NodesRequest
+	(*NodesReply)(nil),             // 28: minikv.coordinator.v1.NodesReply
+	(*KnownNode)(nil),              // 29: minikv.coordinator.v1.KnownNode
+	(*Copies)(nil),                 // 30: minikv.coordinator.v1.Copies
+	(*JoinReply)(nil),              // 31: minikv.coordinator.v1.JoinReply
+	(*Reader)(nil),                 // 32: minikv.coordinator.v1.Reader
+	(*HeartbeatRequest)(nil),       // 33: minikv.coordinator.v1.HeartbeatRequest
+	(*HeartbeatReply)(nil),         // 34: minikv.coordinator.v1.HeartbeatReply
+	(*ReportRequest)(nil),          // 35: minikv.coordinator.v1.ReportRequest
+	(*Suspect)(nil),                // 36: minikv.coordinator.v1.Suspect
+	(*ReportReply)(nil),            // 37: minikv.coordinator.v1.ReportReply
+	(*AdminRequest)(nil),           // 38: minikv.coordinator.v1.AdminRequest
+	(*AdminReply)(nil),             // 39: minikv.coordinator.v1.AdminReply
+	(*metapb.Command)(nil),         // 40: minikv.meta.v1.Command
+	(*metapb.Result)(nil),          // 41: minikv.meta.v1.Result
+	(*metapb.Query)(nil),           // 42: minikv.meta.v1.Query
+	(*metapb.Answer)(nil),          // 43: minikv.meta.v1.Answer
+	(*metapb.RunStatesQuery)(nil),  // 44: minikv.meta.v1.RunStatesQuery
+	(*metapb.RunStatesAnswer)(nil), // 45: minikv.meta.v1.RunStatesAnswer
 }
 var file_coordinator_proto_depIdxs = []int32{
-	39, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
-	40, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
-	41, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
-	42, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
-	12, // 4: minikv.coordinator.v1.StatusReply.servers:type_name -> minikv.coordinator.v1.Server
-	10, // 5: minikv.coordinator.v1.StatusReply.digests:type_name -> minikv.coordinator.v1.Digest
-	11, // 6: minikv.coordinator.v1.StatusReply.held:type_name -> minikv.coordinator.v1.Held
-	28, // 7: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
-	16, // 8: minikv.coordinator.v1.NodeVolume.room:type_name -> minikv.coordinator.v1.VolumeRoom
-	15, // 9: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	20, // 10: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
-	23, // 11: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
-	18, // 12: minikv.coordinator.v1.NodeInfo.reads:type_name -> minikv.coordinator.v1.OpenReads
-	22, // 13: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
-	21, // 14: minikv.coordinator.v1.NodeInfo.disks:type_name -> minikv.coordinator.v1.NodeDisk
-	25, // 15: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
-	28, // 16: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
-	24, // 17: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
-	29, // 18: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
-	20, // 19: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
-	15, // 20: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	24, // 21: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
-	11, // 22: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
-	31, // 23: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
-	17, // 24: minikv.coordinator.v1.JoinReply.outlook:type_name -> minikv.coordinator.v1.SpaceOutlook
-	18, // 25: minikv.coordinator.v1.Reader.reads:type_name -> minikv.coordinator.v1.OpenReads
-	15, // 26: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	35, // 27: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
-	39, // 28: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
-	4,  // 29: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
-	41, // 30: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
-	6,  // 31: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
-	43, // 32: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
-	8,  // 33: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
-	13, // 34: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
-	19, // 35: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
-	32, // 36: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
-	26, // 37: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
-	34, // 38: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
-	37, // 39: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
-	0,  // 40: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
-	2,  // 41: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
-	1,  // 42: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
-	40, // 43: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
-	5,  // 44: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
-	42, // 45: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
-	7,  // 46: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
-	44, // 47: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
-	9,  // 48: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
-	14, // 49: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
-	30, // 50: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
-	33, // 51: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
-	27, // 52: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
-	36, // 53: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
-	38, // 54: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
-	1,  // 55: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
-	0,  // 56: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
-	3,  // 57: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
-	43, // [43:58] is the sub-list for method output_type
-	28, // [28:43] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	40, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
+	41, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
+	42, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
+	43, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
+	13, // 4: minikv.coordinator.v1.StatusReply.servers:type_name -> minikv.coordinator.v1.Server
+	11, // 5: minikv.coordinator.v1.StatusReply.digests:type_name -> minikv.coordinator.v1.Digest
+	12, // 6: minikv.coordinator.v1.StatusReply.held:type_name -> minikv.coordinator.v1.Held
+	29, // 7: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
+	10, // 8: minikv.coordinator.v1.StatusReply.snapshot_room:type_name -> minikv.coordinator.v1.SnapshotRoom
+	17, // 9: minikv.coordinator.v1.NodeVolume.room:type_name -> minikv.coordinator.v1.VolumeRoom
+	16, // 10: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	21, // 11: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
+	24, // 12: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
+	19, // 13: minikv.coordinator.v1.NodeInfo.reads:type_name -> minikv.coordinator.v1.OpenReads
+	23, // 14: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
+	22, // 15: minikv.coordinator.v1.NodeInfo.disks:type_name -> minikv.coordinator.v1.NodeDisk
+	26, // 16: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
+	29, // 17: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
+	25, // 18: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
+	30, // 19: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
+	21, // 20: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
+	16, // 21: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	25, // 22: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
+	12, // 23: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
+	32, // 24: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
+	18, // 25: minikv.coordinator.v1.JoinReply.outlook:type_name -> minikv.coordinator.v1.SpaceOutlook
+	19, // 26: minikv.coordinator.v1.Reader.reads:type_name -> minikv.coordinator.v1.OpenReads
+	16, // 27: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	36, // 28: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
+	40, // 29: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
+	4,  // 30: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
+	42, // 31: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
+	6,  // 32: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
+	44, // 33: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
+	8,  // 34: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
+	14, // 35: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
+	20, // 36: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
+	33, // 37: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
+	27, // 38: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
+	35, // 39: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
+	38, // 40: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
+	0,  // 41: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
+	2,  // 42: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
+	1,  // 43: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
+	41, // 44: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
+	5,  // 45: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
+	43, // 46: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
+	7,  // 47: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
+	45, // 48: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
+	9,  // 49: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
+	15, // 50: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
+	31, // 51: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
+	34, // 52: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
+	28, // 53: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
+	37, // 54: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
+	39, // 55: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
+	1,  // 56: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
+	0,  // 57: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
+	3,  // 58: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
+	44, // [44:59] is the sub-list for method output_type
+	29, // [29:44] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_proto_init() }
@@ -3563,9 +3659,9 @@ func file_coordinator_proto_init() {
 	if File_coordinator_proto != nil {
 		return
 	}
-	file_coordinator_proto_msgTypes[15].OneofWrappers = []any{}
-	file_coordinator_proto_msgTypes[17].OneofWrappers = []any{}
-	file_coordinator_proto_msgTypes[38].OneofWrappers = []any{
+	file_coordinator_proto_msgTypes[16].OneofWrappers = []any{}
+	file_coordinator_proto_msgTypes[18].OneofWrappers = []any{}
+	file_coordinator_proto_msgTypes[39].OneofWrappers = []any{
 		(*AdminReply_Event)(nil),
 		(*AdminReply_Chunk)(nil),
 		(*AdminReply_Result)(nil),
@@ -3576,7 +3672,7 @@ func file_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_proto_rawDesc), len(file_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

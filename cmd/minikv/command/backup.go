@@ -18,6 +18,8 @@ import (
 	"minikv/internal/disks"
 	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
+	"minikv/internal/scratch"
+	"minikv/internal/space"
 	"minikv/internal/vfs"
 )
 
@@ -50,7 +52,7 @@ func newBackup(e *env) *cobra.Command {
 			return err
 		}
 		if args[0] == "-" {
-			_, err := checkedBackup(e.out, fetch)
+			_, err := checkedBackup(e.out, "", fetch)
 			return err
 		}
 		h, size, err := backupTo(args[0], fetch)
@@ -81,31 +83,37 @@ func (c *chunkWriter) Chunk(b []byte) error {
 
 // checkedBackup calls fetch to write a backup to w, and returns the backup's header. It parses the
 // stream while it is written, so a backup that was truncated or corrupted in transit is an error.
-func checkedBackup(w io.Writer, fetch func(io.Writer) error) (h backup.Header, err error) {
+// Unless dir is empty, it stops after the header if the backup does not fit into that directory.
+func checkedBackup(w io.Writer, dir string, fetch func(io.Writer) error) (h backup.Header, err error) {
 	r, in := io.Pipe()
 	read := make(chan error, 1)
 	go func() {
 		var err error
-		h, err = readWholeBackup(r)
+		h, err = readWholeBackup(r, dir)
 		r.CloseWithError(err) // makes further writes by fetch fail
 		read <- err
 	}()
 	err = fetch(io.MultiWriter(w, in))
 	in.CloseWithError(err)
 	rerr := <-read
-	if err == nil {
+	if err == nil || vfs.IsNoSpace(rerr) {
 		err = rerr
 	}
 	return h, err
 }
 
 // readWholeBackup reads a backup to its end, which verifies it, and returns its header.
-func readWholeBackup(r io.Reader) (backup.Header, error) {
+func readWholeBackup(r io.Reader, dir string) (backup.Header, error) {
 	b, err := backup.NewReader(r)
 	if err != nil {
 		return backup.Header{}, err
 	}
 	h := b.Header
+	if dir != "" {
+		if err := space.CheckCopy(vfs.OS(), dir, h.Size); err != nil {
+			return h, err
+		}
+	}
 	_, err = io.Copy(io.Discard, b)
 	return h, err
 }
@@ -113,16 +121,16 @@ func readWholeBackup(r io.Reader) (backup.Header, error) {
 // backupTo writes a backup to a temporary file, and renames that file to name once the backup is
 // verified and synced.
 func backupTo(name string, fetch func(io.Writer) error) (h backup.Header, size uint64, err error) {
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.tmp")
+	private, err := scratch.New(filepath.Dir(name), scratch.Backup)
 	if err != nil {
 		return h, 0, err
 	}
-	defer func() {
-		if err != nil {
-			os.Remove(f.Name())
-		}
-	}()
-	h, err = checkedBackup(f, fetch)
+	defer func() { err = errors.Join(err, private.Remove()) }()
+	f, err := os.OpenFile(private.Content(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return h, 0, err
+	}
+	h, err = checkedBackup(f, filepath.Dir(name), fetch)
 	if err != nil {
 		return h, 0, errors.Join(err, f.Close())
 	}

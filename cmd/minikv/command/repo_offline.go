@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -26,6 +26,7 @@ import (
 	"minikv/internal/node/process"
 	"minikv/internal/pace"
 	"minikv/internal/repo"
+	"minikv/internal/scratch"
 	"minikv/internal/vfs"
 )
 
@@ -130,12 +131,12 @@ func runOnRepository(e *env, c *cobra.Command, run func(ctx context.Context, r *
 		ctx, stop := cancelOnHangup(cmd.Context())
 		defer stop()
 		signal.Ignore(syscall.SIGPIPE)
-		private, err := os.MkdirTemp("", "minikv-repo-")
+		private, err := scratch.New(os.TempDir(), scratch.Repo)
 		if err != nil {
-			return err
+			return scratch.Explain(err)
 		}
-		defer os.RemoveAll(private)
-		return asRepoError(run(ctx, r, cfg, filepath.Join(private, "metadata")))
+		err = asRepoError(scratch.Explain(run(ctx, r, cfg, private.Content())))
+		return cmp.Or(err, private.Remove())
 	}
 }
 

@@ -124,7 +124,7 @@ same way, and take the one with the highest term, and among those the one with t
 		}
 		return printRestored(e, restored, data, keys.missing)
 	}
-	next := s.dir.Coordinator() + ".restored"
+	next := s.dir.Recovered()
 	if err := to.fs.RemoveAll(next); err != nil { // an earlier attempt may have left this directory
 		return err
 	}

@@ -64,6 +64,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 		r.add(ops.ProblemRestoreUnfinished, "the restore of a backup is not finished: nothing can be read or written")
 	}
 	judgeCoordinators(a, r)
+	judgeSnapshotRoom(a, r)
 	judgeMetadataConsistency(a, r)
 	judgeMetadata(a, r)
 	judgeNodes(a, r)
@@ -150,6 +151,7 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, causeSuffix(c.Cause))
 		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // the coordinator was removed, but its node still runs
 			a.Notes = append(a.Notes, removedCoordinatorNote(a, c.Node))
+		case c.SnapshotRefused: // judgeSnapshotRoom names the cause
 		case !c.Voter:
 			r.add(ops.ProblemCoordinatorNotVoter, "coordinator %s is not a voter yet", c.Node)
 		case a.Leader != "" && c.State != "leader" && noContact:

@@ -26,7 +26,7 @@ func knownNode(k *coordpb.KnownNode) ops.StatusNode {
 		Node: k.Node, Zone: k.Zone, Address: k.Address, S3: k.Info.GetS3(), REST: k.Info.GetRest(), Roles: slices.Clone(k.Info.GetRoles()),
 		Version: k.Info.GetVersion(), Up: k.SilentMs < NodeUp.Milliseconds(), Silent: seconds(k.SilentMs), Uptime: seconds(k.Info.GetUptimeMs()),
 		Certificates: statusCertificates(k.Info.GetCertificates()), Keyring: k.Info.GetRing(),
-		MetadataCopiesWanted: int(k.Info.GetMetadataCopiesWanted()),
+		MetadataCopiesWanted: int(k.Info.GetMetadataCopiesWanted()), MetadataCopyLacking: k.Info.GetMetadataCopyLacking(),
 	}
 	if k.AheadMs >= 1000 || k.AheadMs <= -1000 {
 		n.ClockAhead = seconds(k.AheadMs)

@@ -231,6 +231,7 @@ func statusCoordinators(replies []*coordpb.StatusReply, cfg *config.Config) []op
 	}
 	if len(all) > 1 {
 		member.Compare(replies).Describe(all)
+		describeSnapshotRoom(all, replies)
 	}
 	slices.SortFunc(all, func(a, b ops.StatusCoordinator) int {
 		return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Incarnation, b.Incarnation))

@@ -182,5 +182,5 @@ func extract(ctx context.Context, r *repo.Repository, m *repo.Manifest, fs vfs.F
 		return nil, unrestorable(&m.Backup, err)
 	}
 	cache := max(memlimit.Cap(8<<20, 64), 1<<20) // enough for a database that is scanned once
-	return kv.Open(fs, dir, kv.Options{CacheBytes: cache, MemTableBytes: uint64(2 * cache), Stop: ctx.Done()})
+	return kv.Open(fs, dir, kv.Options{CacheBytes: cache, MemTableBytes: uint64(2 * cache), Stop: ctx.Done(), Temporary: true})
 }

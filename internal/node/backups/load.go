@@ -142,5 +142,23 @@ func (s *Service) WriteLoaded(ctx context.Context, q *ops.RepoLoadRequest, w io.
 	if s.loaded == nil || (q.Backup != "" && q.Backup != s.loaded.ID()) {
 		return errs.E("", errs.Conflict, "this leader has not loaded that backup: run minikv repo load again")
 	}
-	return s.Coordinator.BackupScratch(ctx, w, s.loaded.Time)
+	err := s.Coordinator.BackupScratch(ctx, w, s.loaded.Time)
+	if vfs.IsNoSpace(err) { // a full disk leaves a temporary database unusable
+		s.loaded = nil
+		fs, dir := s.Coordinator.Scratch()
+		_ = fs.RemoveAll(dir) // on failure, the next start removes the directory
+	}
+	return err
+}
+
+// MoveLoaded is like WriteLoaded, for a restore to the same disk. It frees the space of the
+// metadata as it goes, so it can be called only once, after Load has succeeded.
+func (s *Service) MoveLoaded(ctx context.Context, w io.Writer) error {
+	if err := s.lock(ctx); err != nil {
+		return err
+	}
+	defer s.unlock()
+	made := s.loaded.Time
+	s.loaded = nil
+	return s.Coordinator.MoveScratch(ctx, w, made)
 }

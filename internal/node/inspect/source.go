@@ -17,6 +17,7 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/internal/disks"
+	"minikv/internal/scratch"
 	"minikv/internal/vfs"
 )
 
@@ -29,7 +30,7 @@ type Source struct {
 
 	node    *consensus.Offline // nil for a backup
 	lock    io.Closer          // nil outside a data directory
-	scratch string
+	scratch *scratch.Dir
 	db      *kv.DB
 }
 
@@ -101,12 +102,16 @@ func (fs symlinkFS) OpenFile(name string, flag int, perm os.FileMode) (vfs.File,
 // Load builds the rows in a temporary directory. Those of a node include every entry of its log.
 // It must be called once before Rows, Align or Diff.
 func (s *Source) Load(ctx context.Context) (err error) {
-	if s.scratch, err = os.MkdirTemp("", "minikv-metadata-"); err != nil {
+	defer func() { err = scratch.Explain(err) }()
+	if s.scratch, err = scratch.New(os.TempDir(), scratch.Metadata); err != nil {
+		return err
+	}
+	if err := os.Mkdir(s.scratch.Content(), 0o700); err != nil {
 		return err
 	}
 	if s.node != nil {
 		s.Rebuilt = s.node.Rebuilds()
-		s.db, err = s.node.CopyState(s.scratch, &s.Loss)
+		s.db, err = s.node.CopyState(s.scratch.Content(), &s.Loss)
 	} else {
 		s.db, err = s.unpackBackup()
 	}
@@ -132,7 +137,7 @@ func (s *Source) unpackBackup() (*kv.DB, error) {
 	if r.Header.Level > meta.Level || r.Header.Store > kv.Format {
 		return nil, fmt.Errorf("the backup was created by minikv %q: use at least that version", r.Header.Version)
 	}
-	return consensus.UnpackDatabase(vfs.OS(), s.scratch, r)
+	return consensus.UnpackDatabase(vfs.OS(), s.scratch.Content(), r)
 }
 
 func (s *Source) hasLoss() bool {
@@ -156,8 +161,8 @@ func (s *Source) Close() error {
 	if s.db != nil {
 		failures = append(failures, s.db.Close())
 	}
-	if s.scratch != "" {
-		failures = append(failures, os.RemoveAll(s.scratch))
+	if s.scratch != nil {
+		failures = append(failures, s.scratch.Remove())
 	}
 	if s.lock != nil {
 		failures = append(failures, s.lock.Close())

@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"strings"
 	"cmp"
 	"context"
 	"errors"
@@ -192,12 +193,16 @@ func (s zapSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 		if k, ok := args[i].(string); ok {
 			fields = append(fields, zap.Any(k, args[i+1]))
 		}
-		if err, ok := args[i+1].(error); ok && isConnClosed(err) {
+		if err, ok := args[i+1].(error); ok && (isConnClosed(err) || isUnreadSnapshot(err)) {
 			to = zapcore.DebugLevel
 		}
 	}
 	s.z.Log(to, "raft-net: "+msg, fields...)
 }
+
+// isUnreadSnapshot reports whether the transport has taken the data of a refused snapshot for the
+// next request. It then closes the connection, which is meant to end the transfer.
+func isUnreadSnapshot(err error) bool { return strings.HasPrefix(err.Error(), "unknown rpc type") }
 
 // isConnClosed reports whether err means that either side closed the connection, which happens
 // whenever a coordinator stops or is killed. This needs no warning, because the code that needs

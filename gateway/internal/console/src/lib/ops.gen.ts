@@ -1521,6 +1521,9 @@ export type StatusCoordinator = {
   lost_entries?: number;
   damage?: string;
   repair_failed?: boolean;
+  metadata_bytes?: number;
+  snapshot_lacking?: number;
+  snapshot_refused?: boolean;
 };
 
 export type StatusCopies = {
@@ -1619,6 +1622,7 @@ export type StatusNode = {
   certificates?: Array<StatusCertificate>;
   keyring?: string;
   metadata_copies_wanted?: number;
+  metadata_copy_lacking?: number;
 };
 
 export type StatusPool = {

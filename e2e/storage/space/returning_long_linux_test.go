@@ -1,0 +1,75 @@
+//go:build e2e && long
+
+package space
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/e2e/internal/operator"
+	"minikv/internal/ops"
+)
+
+func TestNodeWithoutRoomCatchesUpWithoutItsOldMetadata(t *testing.T) {
+	o := beforeOutage(t, harness.StartCluster(t, 3, nil, smallReserve...))
+	o.returnWith(22 * mib)
+	message, _ := o.awaitProblem(ops.ProblemCoordinatorNoRoom)
+	require.Contains(t, message, "delete the directory coordinator")
+	require.NoError(t, o.away.Stop())
+
+	// Moving the directory on the same disk frees nothing, and the new coordinator says so.
+	dir := filepath.Join(o.away.Data, "coordinator")
+	require.NoError(t, os.Rename(dir, dir+".old-1"))
+	o.away.Run()
+	harness.StatusShows(t, o.away, "the remedy", func(st ops.StatusAnswer) bool {
+		return strings.Contains(strings.Join(st.Reasons, " "), "coordinator.old-1")
+	})
+	require.NoError(t, os.RemoveAll(dir+".old-1"))
+	o.requireRecovered()
+}
+
+func TestNodeThatRelease050FilledWithSnapshotsStarts(t *testing.T) {
+	o := beforeOutage(t, harness.StartClusterOfRelease(t, "09fae68", 3, smallReserve...))
+	o.returnWith(40 * mib)
+	harness.Eventually(t, 2*time.Minute, "a failed restore", func() error {
+		if !strings.Contains(o.away.Log(), "failed to restore snapshot") {
+			return errors.New("not in the log")
+		}
+		return nil
+	})
+	o.away.Kill()
+	require.NoError(t, o.away.Launch())
+	require.Eventually(t, func() bool { return operator.Exited(t, o.away) }, 2*time.Minute, time.Millisecond)
+	leaveFree(t, o.away.Data, 0)
+	o.away.SetRelease(false)
+	o.away.Run()
+	o.requireRecovered()
+}
+
+func TestAddedDiskWithoutRoomForTheMetadataNamesWhatItLacks(t *testing.T) {
+	n := harness.Start(t, harness.Options{Disks: 2, Args: smallReserve})
+	growMetadata(t, n, 0, 20)
+	n.Restart()
+	disk := filepath.Dir(smallDisk(t, "20m"))
+	added := n.CLI(t, "disk", "add", disk)
+	require.Zero(t, added.Code, added.Err)
+	harness.StatusShows(t, n, "the missing bytes", func(st ops.StatusAnswer) bool {
+		return strings.Contains(strings.Join(st.Reasons, " "), "the most room lacks")
+	})
+	require.NoDirExists(t, filepath.Join(disk, "coordinator"))
+	var given uint64
+	harness.StatusShows(t, n, "three copies", func(st ops.StatusAnswer) bool {
+		if lacking := st.Nodes[0].MetadataCopyLacking; lacking != given { // a compaction changes the amount
+			given = lacking
+			leaveFree(t, disk, usageOf(t, disk).AvailBytes+lacking+4*mib)
+		}
+		return len(st.Disks) == 3 && st.Disks[0].Metadata && st.Disks[1].Metadata && st.Disks[2].Metadata
+	})
+}
