@@ -35,4 +35,5 @@ func (g *Gateway) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	st.Notes = append(st.Notes, g.converter.Notes()...)
 	g.objectOperations().AddNotes(ctx, st)
 	g.noteTakeoverLosses(ctx, st)
+	g.noteHiddenPolicies(ctx, st)
 }

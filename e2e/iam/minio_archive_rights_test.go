@@ -142,7 +142,9 @@ func TestImportRenamesMinIOReadonlyPolicy(t *testing.T) {
 	require.NoError(t, sendArchive(p, root, "PUT", "import-iam-v2", text, nil))
 	p.CreateUser(root, "bob", "")
 	require.Empty(t, minioAdmin(p, p.URL, root, "POST", "idp/builtin/policy/attach", `{"policies":["readonly"],"user":"bob"}`, nil))
-	for user, want := range map[string]string{"ann": "minio-readonly", "bob": "AmazonS3ReadOnlyAccess"} {
+	p.CreateUser(root, "carl", "")
+	require.Empty(t, p.IAM(root, nil, "AttachUserPolicy", "UserName", "carl", "PolicyArn", "readonly"))
+	for user, want := range map[string]string{"ann": "minio-readonly", "bob": "minio-readonly", "carl": "AmazonS3ReadOnlyAccess"} {
 		var has struct {
 			Names []string `xml:"ListAttachedUserPoliciesResult>AttachedPolicies>member>PolicyName"`
 		}

@@ -95,6 +95,9 @@ func (d *Draft) attach(k kind, who, p *metapb.IdentityRow, id string) error {
 	if err := d.authorizeAttachment(who, p, id); err != nil {
 		return err
 	}
+	if isPlaceholder(p) {
+		return fail(InvalidInput, "The text of the policy %s was refused. Create it again, or remove it to use the built-in policy.", p.Name)
+	}
 	who.Attached = append(who.Attached, id)
 	d.addMember(p, who)
 	return nil

@@ -13,9 +13,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ldapReader returns a Draft that only reads. runAsServer could wait for the retry slot, which the
+// rootReader returns a Draft that only reads. runAsServer could wait for the retry slot, which the
 // calling action may hold.
-func (x *Directory) ldapReader(ctx context.Context) *Draft {
+func (x *Directory) rootReader(ctx context.Context) *Draft {
 	return &Draft{dir: x, ctx: ctx, ask: new(Ask), change: metapb.ChangeIdentity{Account: x.root().CanonicalID}}
 }
 
@@ -25,7 +25,7 @@ func (x *Directory) ldapReader(ctx context.Context) *Draft {
 func (x *Directory) checkLDAPGroups(
 	ctx context.Context, conn *ldap.Conn, progress func(context.Context) error,
 ) (map[string]ldap.GroupState, error) {
-	d := x.ldapReader(ctx)
+	d := x.rootReader(ctx)
 	stored, err := d.ldapGroups()
 	if err != nil {
 		return nil, err

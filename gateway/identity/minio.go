@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 
 	"minikv/internal/object"
@@ -74,30 +75,46 @@ func (d *Draft) listAll(number uint32) (all []*metapb.IdentityRow, err error) {
 	return all, nil
 }
 
+// shownPolicy is a managed policy with the name under which MinIO's clients see it.
+type shownPolicy struct {
+	*metapb.IdentityRow
+	shown string
+}
+
 // minioPolicies returns the account's managed policies and the built-in policies, keyed by ID. A
-// built-in policy gets its MinIO name, unless one of the account's policies has that name.
-func (d *Draft) minioPolicies() (map[string]*metapb.IdentityRow, error) {
+// built-in policy is shown under the first that is free of its MinIO name, its name and its ARN.
+func (d *Draft) minioPolicies() (map[string]*shownPolicy, error) {
 	own, err := d.listAll(object.KindPolicy)
-	all, taken := make(map[string]*metapb.IdentityRow, len(own)), map[string]bool{}
+	if err != nil {
+		return nil, err
+	}
+	all, taken := make(map[string]*shownPolicy, len(own)), map[string]bool{}
 	for _, row := range own {
-		all[row.Id], taken[row.Name] = row, true
+		all[row.Id], taken[row.Name] = &shownPolicy{row, row.Name}, true
+	}
+	for _, row := range own {
+		name, err := d.replacedName(row)
+		if err != nil {
+			return nil, err
+		}
+		if name != "" && !taken[name] {
+			all[row.Id].shown, taken[name] = name, true
+		}
 	}
 	for _, row := range builtinPolicies() {
-		if name := minioName(row); !taken[name] {
-			row.Name = name
-		}
-		all[row.Id] = row
+		free := slices.DeleteFunc([]string{minioName(row), row.Name}, func(name string) bool { return taken[name] })
+		all[row.Id] = &shownPolicy{row, append(free, row.Id)[0]}
 	}
-	return all, err
+	return all, nil
 }
 
 // policyNames returns the names of the policies that are attached to who. all is the result of
 // minioPolicies.
-func policyNames(who *metapb.IdentityRow, all map[string]*metapb.IdentityRow) []string {
+func policyNames(who *metapb.IdentityRow, all map[string]*shownPolicy) []string {
 	names := []string{}
 	for _, id := range who.Attached {
 		if p := all[id]; p != nil {
-			names = append(names, p.Name)
+			names = append(names, p.shown)
 		}
 	}
 	return names

@@ -99,7 +99,7 @@ func (d *Draft) minioEntities(q *minioEntitiesRequest, users []*metapb.IdentityR
 		}
 	}
 	for _, row := range policies {
-		if p := byPolicy[row.Name]; p != nil && (all || slices.Contains(q.Policy, p.Policy)) {
+		if p := byPolicy[row.shown]; p != nil && (all || slices.Contains(q.Policy, p.Policy)) {
 			a.Policies = append(a.Policies, *p)
 		}
 	}

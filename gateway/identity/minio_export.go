@@ -53,14 +53,14 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 		if strings.HasPrefix(id, builtinPrefix) {
 			continue
 		}
-		p.Name = strings.ReplaceAll(p.Name, ",", "_") // MinIO separates policy names with commas
-		for all.Policies[p.Name] != nil {
-			p.Name += "_"
+		p.shown = strings.ReplaceAll(p.shown, ",", "_") // MinIO separates policy names with commas
+		for all.Policies[p.shown] != nil {
+			p.shown += "_"
 		}
-		text := minioText(p)
-		all.Policies[p.Name] = json.RawMessage(text)
-		if text == callers.DefaultVersion(p).GetDocument() {
-			all.Own.Written = append(all.Own.Written, p.Name)
+		text := minioText(p.IdentityRow)
+		all.Policies[p.shown] = json.RawMessage(text)
+		if text == callers.DefaultVersion(p.IdentityRow).GetDocument() {
+			all.Own.Written = append(all.Own.Written, p.shown)
 		}
 	}
 	groups, err := d.listAll(object.KindGroup)
@@ -148,7 +148,7 @@ func (d *Draft) omissions(everyone []*metapb.IdentityRow) (all []minioadmin.Omis
 
 // exportPolicies records the policies of a user or group in the mapping to. MinIO has no inline
 // policies, so each one is exported as a managed policy with a generated name.
-func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping, who *metapb.IdentityRow, policies map[string]*metapb.IdentityRow) {
+func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping, who *metapb.IdentityRow, policies map[string]*shownPolicy) {
 	var names []string
 	for _, id := range who.Attached {
 		p := policies[id]
@@ -157,10 +157,14 @@ func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping
 		if p == nil || automatic {
 			continue
 		}
-		name := p.Name
+		name := p.shown
 		// Export the text of a built-in policy that MinIO lacks, or that has a different meaning there.
 		if own, ok := strings.CutPrefix(id, builtinPrefix); ok && (minioBuiltinActions[name] == "" || name == "readonly") {
 			name = own
+			// The text must not replace that of a policy that hides the built-in one.
+			for all.Policies[name] != nil && string(all.Policies[name]) != iam.Managed[id] {
+				name += "-builtin"
+			}
 			all.Policies[name] = json.RawMessage(iam.Managed[id])
 		}
 		names = append(names, name)
@@ -233,7 +237,7 @@ func serviceAccount(parent string, row *metapb.AccessKeyRow, secret string) mini
 
 // exportLDAPUser adds a directory user to an export. MinIO's format has only a list of policies for
 // such a user, so its local groups and its restrictions are exported as policies.
-func (d *Draft) exportLDAPUser(all *minioadmin.Identities, user *metapb.IdentityRow, policies map[string]*metapb.IdentityRow) error {
+func (d *Draft) exportLDAPUser(all *minioadmin.Identities, user *metapb.IdentityRow, policies map[string]*shownPolicy) error {
 	if hasLeft(user.Ldap) { // its DN may belong to another person by now
 		omission := minioadmin.Omission{Kind: KindUser, Name: user.Name, Why: "The user is no longer in the LDAP directory."}
 		all.Own.Omitted = append(all.Own.Omitted, omission)

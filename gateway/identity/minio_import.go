@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
 	"minikv/gateway/minioadmin"
 	"minikv/internal/ldap"
 	"minikv/internal/miniofolder/takeover"
@@ -196,91 +195,6 @@ func (i *importer) checkImported(kind string, names []string) error {
 // be overwritten.
 func errDiffers(kind, name, what string) error {
 	return fail(EntityAlreadyExists, "A %s %s already exists here with %s: it is left unchanged.", kind, name, what)
-}
-
-func (i *importer) importPolicies() error {
-	used := map[string]bool{}
-	for _, of := range []map[string]minioadmin.Mapping{i.all.UserPolicies, i.all.GroupPolicies, i.all.OtherPolicies} {
-		for _, m := range of {
-			for _, name := range policyList(m) {
-				used[name] = true
-			}
-		}
-	}
-	texts := map[string]json.RawMessage{}
-	maps.Copy(texts, i.all.Policies)
-	for name := range used { // an archive may omit MinIO's built-in policies
-		if texts[name] == nil && minioBuiltinActions[name] != "" {
-			texts[name] = json.RawMessage(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` +
-				strings.ReplaceAll(minioBuiltinActions[name], " ", `","`) + `"],"Resource":["arn:aws:s3:::*"]}]}`)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		text := string(minioadmin.NormalizePolicy(texts[name]))
-		arn, known := builtinEquivalent(name, text)
-		if known && (arn != "" || !used[name]) {
-			i.policies[name] = arn
-			continue
-		}
-		// If the name is that of a built-in policy, import the policy under a prefixed name so that it
-		// does not hide the built-in one.
-		as, written := name, i.all.Own != nil && slices.Contains(i.all.Own.Written, name)
-		if builtinARN(name) != name {
-			as = "minio-" + name
-		}
-		i.atSource[KindPolicy+" "+as] = true
-		if err := i.importOne(KindPolicy, name, func(d *Draft) (Taken, error) { return i.importPolicy(d, name, as, text, written) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// importPolicy creates or updates the source's policy name under localName. If verbatim is true,
-// the text already has AWS's semantics and is stored without translation.
-func (i *importer) importPolicy(d *Draft, name, localName, text string, verbatim bool) (t Taken, err error) {
-	translated := text
-	if !verbatim {
-		if translated, err = translateMinIOPolicy(text); err != nil {
-			return t, err
-		}
-		if err := checkTranslatable(text); err != nil {
-			return t, err
-		}
-	}
-	row, err := d.Named(object.KindPolicy, localName)
-	if err != nil {
-		return t, err
-	}
-	if row == nil {
-		t.Made = true
-		if err := i.mayCreate(KindPolicy, name); err != nil {
-			return t, err
-		}
-	} else {
-		i.policies[name] = d.ARN("policy", row.Path, row.Name)
-		stored, original := callers.DefaultVersion(row).GetDocument(), minioText(row)
-		translatedFromSame := !verbatim && original != stored && sameText(original, text)
-		if sameText(stored, translated) || translatedFromSame {
-			return t, nil
-		}
-		t.Updated = true
-		// The import overwrites only its own policies. Named ignores case, so the name is compared too.
-		if !i.owns(row) || row.Name != localName {
-			return t, errDiffers(KindPolicy, row.Name, "another text")
-		}
-	}
-	if verbatim {
-		row, err = d.putPolicy(localName, text)
-	} else {
-		row, err = d.putMinIOPolicy(localName, text)
-	}
-	if err != nil {
-		return t, err
-	}
-	i.policies[name] = d.ARN("policy", row.Path, row.Name)
-	row.Imported = i.stampOf(row)
-	return t, nil
 }
 
 func (i *importer) importGroups() error {

@@ -400,9 +400,9 @@ func builtinEquivalent(name, text string) (arn string, known bool) {
 func actionsOf(text string) string {
 	var p struct {
 		Statement []struct {
-			Effect           string
-			Action, Resource []string
-			Condition        json.RawMessage
+			Effect                            string
+			Action, Resource                  []string
+			Condition, NotAction, NotResource json.RawMessage
 		}
 	}
 	if json.Unmarshal([]byte(text), &p) != nil {
@@ -410,7 +410,8 @@ func actionsOf(text string) string {
 	}
 	var all []string
 	for _, s := range p.Statement {
-		if s.Effect != "Allow" || len(s.Condition) > 0 || slices.ContainsFunc(s.Resource, func(r string) bool { return r != "arn:aws:s3:::*" }) {
+		restricted := len(s.Condition)+len(s.NotAction)+len(s.NotResource) > 0
+		if s.Effect != "Allow" || restricted || slices.ContainsFunc(s.Resource, func(r string) bool { return r != "arn:aws:s3:::*" }) {
 			return ""
 		}
 		all = append(all, s.Action...)

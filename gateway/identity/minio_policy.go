@@ -23,7 +23,14 @@ func (d *Draft) minioPolicy(name string) (*metapb.IdentityRow, error) {
 	if strings.HasPrefix(name, "arn:") || name == "" {
 		return nil, fail(noMinIOPolicy, "There is no policy %q.", name)
 	}
-	row, err := d.findAnyPolicy(name)
+	arn, err := d.minioPolicyARN(name)
+	if err != nil {
+		return nil, err
+	}
+	row, err := d.findAnyPolicy(arn)
+	if row.GetName() == replacementPrefix+name {
+		row.Name = name
+	}
 	return row, mapNotFound(err, noMinIOPolicy)
 }
 
@@ -67,23 +74,71 @@ func (d *Draft) minioAttach(q *minioChange, detach bool) (changed []string, err 
 		return nil, err
 	}
 	for _, name := range q.Policies {
-		p, id, err := d.findAttachable(name)
-		switch {
-		case err != nil:
-			return nil, mapNotFound(err, noMinIOPolicy)
-		case slices.Contains(who.Attached, id) != detach:
-			continue
-		case detach:
-			err = d.detach(who, p, id)
-		default:
-			err = d.attach(k, who, p, id)
+		before := len(who.Attached)
+		if detach {
+			err = d.detachByMinIOName(who, name)
+		} else {
+			err = d.attachByMinIOName(k, who, name)
 		}
 		if err != nil {
-			return nil, err
+			return nil, mapNotFound(err, noMinIOPolicy)
 		}
-		changed = append(changed, name)
+		if len(who.Attached) != before {
+			changed = append(changed, name)
+		}
 	}
 	return changed, nil
+}
+
+func (d *Draft) attachByMinIOName(k kind, who *metapb.IdentityRow, name string) error {
+	p, id, err := d.findMinIOAttachable(name)
+	if err != nil || slices.Contains(who.Attached, id) {
+		return err
+	}
+	return d.attach(k, who, p, id)
+}
+
+// detachByMinIOName also detaches the built-in policy that the named one hides, because that may
+// have been attached by the same name.
+func (d *Draft) detachByMinIOName(who *metapb.IdentityRow, name string) error {
+	arn, err := d.minioPolicyARN(name)
+	if err != nil {
+		return err
+	}
+	p, id, err := d.findAttachable(arn)
+	if err != nil {
+		return err
+	}
+	if slices.Contains(who.Attached, id) {
+		if err := d.detach(who, p, id); err != nil {
+			return err
+		}
+	}
+	if hidden := builtinARN(name); !isCaseVariant(name) && slices.Contains(who.Attached, hidden) {
+		return d.detach(who, nil, hidden)
+	}
+	return nil
+}
+
+func minioAddPolicy(d *Draft, q *minioPolicyRequest) (any, error) {
+	d.authorizeAs(opPutPolicy)
+	name, err := d.storedName(q.Name)
+	if err != nil {
+		return nil, err
+	}
+	text := string(minioadmin.NormalizePolicy(q.Policy))
+	if err := checkSupportedByMinIO(text); err != nil {
+		return nil, d.blockName(q.Name, name, text, err)
+	}
+	row, err := d.putMinIOPolicy(name, text)
+	if err != nil {
+		return nil, d.blockName(q.Name, name, text, err)
+	}
+	if row.Name != name {
+		return nil, fail(EntityAlreadyExists, "The policy %s exists, and names must differ in more than case: choose another name.", row.Name)
+	}
+	markIfReplacement(row, q.Name)
+	return nil, nil
 }
 
 type minioChanged struct {
@@ -113,31 +168,19 @@ func minioDetachPolicies(d *Draft, q *minioChange) (any, error) {
 }
 
 var minioPolicyActions = []Verb{
-	newAction("add-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
-		d.authorizeAs(opPutPolicy)
-		arn, err := d.policyARN(q.Name)
-		if err != nil {
-			return nil, err
-		}
-		if strings.HasPrefix(arn, builtinPrefix) {
-			return nil, fail(InvalidInput, "The policy %s is a built-in policy: choose another name.", q.Name)
-		}
-		q.Policy = minioadmin.NormalizePolicy(q.Policy)
-		if err := checkSupportedByMinIO(string(q.Policy)); err != nil {
-			return nil, err
-		}
-		_, err = d.putMinIOPolicy(q.Name, string(q.Policy))
-		return nil, err
-	}),
+	newAction("add-canned-policy", minioAddPolicy),
 	newAction("remove-canned-policy", func(d *Draft, q *minioPolicyRequest) (any, error) {
 		d.authorizeAs(opRemovePolicy)
-		arn, err := d.policyARN(q.Name)
+		arn, err := d.minioPolicyARN(q.Name)
 		if err != nil {
 			return nil, err
 		}
 		row, err := d.findOwnPolicy(arn)
 		if err != nil {
 			return nil, mapNotFound(err, noMinIOPolicy)
+		}
+		if row.Name != q.Name && isMinIOReadonly(q.Name, minioText(row)) {
+			return nil, fail(AccessDenied, "Policy %s is a built-in policy and cannot be removed.", q.Name)
 		}
 		if err := d.readMembers(1, row); err != nil {
 			return nil, mapNotFound(err, noMinIOPolicy)
@@ -176,8 +219,8 @@ var minioPolicyActions = []Verb{
 		}
 		all := make(map[string]json.RawMessage, len(rows))
 		for _, row := range rows {
-			if !d.denial("iam:GetPolicyVersion", row).Denied {
-				all[row.Name] = json.RawMessage(minioText(row))
+			if row.shown != row.Id && !d.denial("iam:GetPolicyVersion", row.IdentityRow).Denied {
+				all[row.shown] = json.RawMessage(minioText(row.IdentityRow))
 			}
 		}
 		return all, nil
@@ -207,7 +250,7 @@ var minioPolicyActions = []Verb{
 func (d *Draft) setPolicies(k kind, who *metapb.IdentityRow, names []string) error {
 	want := map[string]*metapb.IdentityRow{}
 	for _, name := range names {
-		p, id, err := d.findAttachable(strings.TrimSpace(name))
+		p, id, err := d.findMinIOAttachable(strings.TrimSpace(name))
 		if err != nil {
 			return mapNotFound(err, noMinIOPolicy)
 		}

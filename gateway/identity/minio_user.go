@@ -64,7 +64,7 @@ type minioUser struct {
 	UpdatedAt  Time     `json:"updatedAt"`
 }
 
-func minioUserOf(row *metapb.IdentityRow, policies map[string]*metapb.IdentityRow, groups map[string]string) *minioUser {
+func minioUserOf(row *metapb.IdentityRow, policies map[string]*shownPolicy, groups map[string]string) *minioUser {
 	u := &minioUser{PolicyName: strings.Join(policyNames(row, policies), ","), Status: stateOf(row), UpdatedAt: Time(row.CreatedMs)}
 	for _, id := range row.Groups {
 		u.MemberOf = append(u.MemberOf, groups[id])

@@ -111,7 +111,7 @@ var (
 		"Two processes run on copies of one data directory.", "Stop the second one permanently.")
 	ProblemPolicyTooWide = newProblem("policy-too-wide", Degraded,
 		"A user, group or role has both a policy from MinIO and the built-in policy that it replaces.",
-		"[Detach the one that was not meant](mc.md#differences-in-policies). The message has the command.")
+		"[Detach the one that was not meant](mc.md#built-in-policies). The message has the command.")
 	ProblemClockSkew = newProblem("clock-skew", Degraded,
 		"The clock of a node differs from those of the others.", "Correct the clock.")
 

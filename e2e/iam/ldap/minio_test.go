@@ -83,6 +83,8 @@ func TestLDAPLikeMinIO(t *testing.T) {
 		{"admin policy detach root readonly --group " + devGroup, "success"},
 		{"idp ldap policy attach root readwrite --group " + devGroup, "success"},
 		{"idp ldap policy attach root no-writes --group " + strings.ToUpper(guestsGroup), "success"},
+		{"admin policy create root consoleAdmin " + narrow, "success"}, // hides the built-in policy
+		{"idp ldap policy attach root consoleAdmin --user ann", "success"},
 		{"idp ldap policy entities root --policy home", `{"policy":"home","users":["` + harness.UserDN("ann") + `"]`},
 		{"idp ldap policy entities root --user bob", `"memberOfMappings":[{"group":"` + devGroup + `","policies":["readwrite"]}]`},
 		{create + "dora-key root dora", "XMinioAdminNoSuchUser"},
