@@ -136,7 +136,8 @@ func runOnRepository(e *env, c *cobra.Command, run func(ctx context.Context, r *
 			return scratch.Explain(err)
 		}
 		err = asRepoError(scratch.Explain(run(ctx, r, cfg, private.Content())))
-		return cmp.Or(err, private.Remove())
+		removeErr := private.Remove()
+		return cmp.Or(err, removeErr)
 	}
 }
 
