@@ -61,7 +61,7 @@ func (s *State) NeedsPruning(keep Retention) bool {
 
 // Prune commits a head without new data, and deletes what that does not reach.
 func (w *Writer) Prune(ctx context.Context, owner Position) (*Committed, error) {
-	if len(w.o.Keep.apply(w.state.Backups)) < len(w.state.Backups) {
+	if len(w.unexpired(w.state.Backups)) < len(w.state.Backups) {
 		if err := w.checkSurvivor(ctx); err != nil {
 			return nil, err
 		}
@@ -208,7 +208,7 @@ func (w *Writer) commit(ctx context.Context, h *head, dropDamaged bool) (*Commit
 	}
 	if unreadable != "" {
 		done.Upkeep = errs.E("", errs.Corrupt, "no expired file is deleted, because %s is missing or damaged", unreadable)
-	} else {
+	} else if !w.o.KeepAll {
 		done.Upkeep = cmp.Or(w.prune(ctx, reached), done.Upkeep)
 	}
 	w.keepSpare(ctx)
@@ -218,7 +218,7 @@ func (w *Writer) commit(ctx context.Context, h *head, dropDamaged bool) (*Commit
 // retain sets h.Backups to those of all that do not expire, and returns the results of reach.
 func (w *Writer) retain(ctx context.Context, h *head, all []Backup, dropDamaged bool) (map[string]bool, string, error) {
 	for {
-		kept, err := w.r.withKeyHolders(ctx, w.o.Keep.apply(all), all)
+		kept, err := w.r.withKeyHolders(ctx, w.unexpired(all), all)
 		if err != nil {
 			return nil, "", err
 		}
@@ -239,6 +239,13 @@ func (w *Writer) retain(ctx context.Context, h *head, all []Backup, dropDamaged 
 			return reached, unreadable, nil
 		}
 	}
+}
+
+func (w *Writer) unexpired(all []Backup) []Backup {
+	if w.o.KeepAll {
+		return slices.Clone(all)
+	}
+	return w.o.Keep.apply(all)
 }
 
 func (w *Writer) mayDrop(b Backup) bool {

@@ -17,6 +17,8 @@ import (
 // WriteOptions configure a Writer.
 type WriteOptions struct {
 	Keep Retention
+	// KeepAll overrides Keep, and also leaves the files that no backup needs.
+	KeepAll bool
 	// Lock is how long object lock protects each backup. Zero means that nothing is locked.
 	Lock time.Duration
 	// DropDamaged lets a complete backup replace those that are damaged.

@@ -66,6 +66,9 @@ type job struct {
 }
 
 func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress ops.Progress) (answer *ops.RepoBackupAnswer, err error) {
+	if q.DropDamaged && s.cluster().GetKeep() {
+		return nil, errs.E("", errs.Conflict, "the store was restored, and deletes no backup until you run minikv resume")
+	}
 	err = s.perform(ctx, progress, func(ctx context.Context, a *activity) error {
 		r, err := s.open(ctx)
 		if err != nil {
@@ -146,6 +149,9 @@ func (j *job) runPass(ctx context.Context, first bool) error {
 			return err
 		}
 	}
+	// The operator of a restored store may still need any of the other backups.
+	cluster := j.cluster()
+	j.options.KeepAll = cluster == nil || cluster.Keep
 	w, err := j.repository.NewWriter(ctx, state, j.options)
 	if err != nil {
 		return err
