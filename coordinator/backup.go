@@ -105,6 +105,8 @@ type Restored struct {
 	NewCluster string // ID of the new cluster, in hex
 	NewEpoch   uint64
 	Revived    meta.Revived
+	// FolderBuckets had objects that were only in MinIO's data folder.
+	FolderBuckets meta.Names `json:",omitzero"`
 }
 
 // Restore creates a coordinator's directory at dir, which must not exist, from the backup in r. The
@@ -123,8 +125,12 @@ func Restore(fs vfs.FS, dir string, r io.Reader, lost ...uint32) (*Restored, err
 	id := make([]byte, 16)
 	rand.Read(id)
 	var revived meta.Revived
+	var inFolder meta.Names
 	at, err := consensus.Restore(fs, dir, in, kv.Options{}, func(db *kv.DB) (err error) {
 		if revived, err = meta.ListRevived(db); err != nil {
+			return err
+		}
+		if inFolder, err = meta.ListFolderBuckets(db); err != nil {
 			return err
 		}
 		return meta.Rebase(db, id, time.Now().Unix(), lost...)
@@ -133,7 +139,10 @@ func Restore(fs vfs.FS, dir string, r io.Reader, lost ...uint32) (*Restored, err
 		return nil, errs.Wrap(op, err)
 	}
 	in.Header.Volumes = slices.DeleteFunc(in.Header.Volumes, func(v backup.Volume) bool { return slices.Contains(lost, v.Number) })
-	return &Restored{Header: in.Header, NewCluster: hex.EncodeToString(id), NewEpoch: at.Layout.GetCluster().GetEpoch(), Revived: revived}, nil
+	return &Restored{
+		Header: in.Header, NewCluster: hex.EncodeToString(id), NewEpoch: at.Layout.GetCluster().GetEpoch(),
+		Revived: revived, FolderBuckets: inFolder,
+	}, nil
 }
 
 // ResumeExpiry lets objects and uploads expire again after a restore.

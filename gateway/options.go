@@ -86,6 +86,7 @@ type Options struct {
 	RingSlots         []keyring.Slot // unlock the key ring, which encrypts stored secrets
 	RingKeyPath       string         // the path of ring.key, for log messages
 	Vault             *kms.Vault     // holds master keys; may be nil
+	MinIOKeyName      string         // see kms.Options.MinIOKey
 	Encrypt           bool           // apply SSE-S3 unless the request or bucket sets encryption
 	CustomerKeysPlain bool           // accept SSE-C keys without TLS
 

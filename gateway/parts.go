@@ -41,7 +41,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.Callers.Open(meta, g.Ring)
 	g.Keys = kms.New(meta, g.Ring, kms.Options{
 		Accounts: directory, Region: opt.Region, Vault: opt.Vault, RootAccount: opt.Accounts.Root().AccountID,
-		First: g.warnAboutKeys,
+		First: g.warnAboutKeys, MinIOKey: opt.MinIOKeyName,
 	})
 	g.openObjects(meta, backend)
 	g.openNotify(meta)
@@ -89,6 +89,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	if f := opt.MinIOFolder; f != nil {
 		g.Origins.UseFolder(origin.FolderOptions{
 			Open: f.Open, Move: f.Move, CodedBytesMin: opt.CodedBytesMin, Admin: backend.Operations, Log: g.log.Named("minio-folder"),
+			StoreLosses: g.unacceptedTakeoverLosses, ShareElsewhere: f.ShareElsewhere,
 		})
 	}
 	g.Objects = objects.New(g.Origins, backend.Volumes, objects.Options{

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,8 @@ type MinIOFolder struct {
 	Prepare takeover.Prepare
 	// Move removes each key from the folder once it is copied, which ends the way back to MinIO.
 	Move bool
+	// ShareElsewhere is origin.FolderOptions.ShareElsewhere.
+	ShareElsewhere float64
 }
 
 const takeoverDocument = "minio-takeover"
@@ -121,8 +124,20 @@ func (g *Gateway) takeoverLosses(ctx context.Context, q *ops.TakeoverLossesReque
 	if err == nil && slices.Contains(q.AcceptLoss, origin.LostChanges) {
 		err = g.Origins.AcceptFolderChanges(ctx)
 	}
+	if err != nil {
+		return nil, err
+	}
 	g.addFolderChanges(ctx, &r)
+	ofBuckets, err := g.Origins.MoveLosses(ctx, q.AcceptLoss)
+	for _, l := range ofBuckets {
+		r.Losses = append(r.Losses, ops.OriginLoss(l))
+	}
 	return &r.TakeoverLosses, err
+}
+
+func (g *Gateway) unacceptedTakeoverLosses(ctx context.Context) ([]string, error) {
+	r, err := g.readTakeover(ctx)
+	return r.Unaccepted(), err
 }
 
 // addFolderChanges adds the one loss that can arise after the takeover, and is not stored.
@@ -139,10 +154,13 @@ func (g *Gateway) noteTakeoverLosses(ctx context.Context, st *ops.StatusAnswer) 
 	if g.opt.MinIOFolder == nil {
 		return
 	}
-	if err := g.Origins.MovePaused(); err != nil {
+	const removesNothing = "takeover.move removes nothing from MinIO's folder: "
+	if err := g.Origins.MovePaused(); errors.Is(err, origin.ErrStorePaused) {
+		st.Notes = append(st.Notes, removesNothing+errs.Plain(err))
+	} else if err != nil {
 		st.AddProblem(ops.Problem{
 			Code: ops.ProblemMovePaused.Code, Health: ops.ProblemMovePaused.Health,
-			Message: "takeover.move removes nothing from MinIO's folder: " + errs.Plain(err),
+			Message: removesNothing + errs.Plain(err),
 		})
 	}
 	ctx, cancel := context.WithTimeout(ctx, takeoverReadMax)

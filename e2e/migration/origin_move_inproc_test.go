@@ -116,6 +116,9 @@ func TestMoveKeepsWhatTheStoreLacks(t *testing.T) {
 			file.Data = file.Data[:1000]
 		}
 	}
+	marked, err := f.Open()
+	require.NoError(t, err)
+	require.NoError(t, marked.MarkMoved()) // A move that has begun waits for nothing.
 	s := startMoveOnFolder(t, f, "Enabled", "data")
 	s.free.Store(1 << 20)
 	_, found := s.copy("data")
@@ -124,7 +127,7 @@ func TestMoveKeepsWhatTheStoreLacks(t *testing.T) {
 	require.Contains(t, filesIn(f), "large/part.1")
 
 	s.free.Store(1 << 30)
-	_, err := s.Origins.EndAccepting(t.Context(), "data", false, []string{miniofolder.LostDamaged, miniofolder.LostStrayFiles})
+	_, err = s.Origins.EndAccepting(t.Context(), "data", false, []string{miniofolder.LostDamaged, miniofolder.LostStrayFiles})
 	require.NoError(t, err)
 	require.Equal(t, []string{"good/notes.txt", "parent/garbled/xl.meta", "torn/part.1", "torn/xl.meta"}, filesIn(f))
 }

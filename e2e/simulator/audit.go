@@ -98,7 +98,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 // resumeIfRestored ends the pause of a home site whose metadata was restored.
 func (s *sim) resumeIfRestored() {
 	if s.excused.restored {
-		s.home.mustRun("resume")
+		s.home.mustRun("resume", s.discardMovedFlag())
 		s.historyWasCut.Store(true)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -104,6 +105,13 @@ func (b *bucket) attachFolder() {
 		b.setVersioning(suspended)
 	}
 	b.must(b.home.gateway().running().gateway.Origins.SetFolder(context.Background(), b.name), "attaching the folder")
+}
+
+// discardMovedFlag returns the flag for minikv resume. Only metadata that was salvaged during a
+// move can lack moved keys, and the audit checks that loss.
+func (s *sim) discardMovedFlag() string {
+	isMoving := s.plan.has(folderMove) && slices.ContainsFunc(s.buckets, func(b *bucket) bool { return b.hasOrigin })
+	return fmt.Sprint("--discard-moved=", isMoving)
 }
 
 // settleFolder waits until the worker has copied the bucket and removed its origin.

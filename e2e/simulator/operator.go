@@ -173,6 +173,8 @@ func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 		ops.ProblemBackupUpkeep.Code:
 		st.repository.followAdvice(p)
 		return false
+	case ops.ProblemMovedSinceBackup.Code:
+		st.resumeIfRestored()
 	case ops.ProblemOriginFailing.Code:
 		st.minikv("origin", "copy", folderBucket)
 	case ops.ProblemChangesLost.Code:

@@ -40,7 +40,7 @@ func (r *Ring) ImportKeys(rows []*metapb.RingRow, keys map[uint32][]byte) error 
 	for _, row := range rows {
 		if plain := keys[row.Number]; plain != nil {
 			row.Slots = nil
-			if err := r.appendSlots(row, plain, salt, r.slots); err != nil {
+			if err := r.appendSlots(row, plain, salt, r.presentSlots()); err != nil {
 				return err
 			}
 		}

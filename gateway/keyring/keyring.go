@@ -17,6 +17,7 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -256,6 +257,11 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 		return nil
 	}
 	remedy := "pass that secret to minikv keyring unlock"
+	hasSecret := slices.ContainsFunc(r.slots, func(s Slot) bool { return s.kind() == kindSecret })
+	needsSecret := slices.ContainsFunc(row.Slots, func(s *metapb.RingSlot) bool { return s.Kind == kindSecret })
+	if needsSecret && !hasSecret { // The row does not show which of the two secrets it was.
+		remedy += ". If the store had " + MinIOKeyName + ", start minio server with it again instead"
+	}
 	// A gateway has no slot in, for example, a cluster that grew from a single process and has a short
 	// cluster secret.
 	if len(r.slots) == 0 {
@@ -292,7 +298,7 @@ func (r *Ring) add(ctx context.Context, number uint32) error {
 	plain := make([]byte, keyLen)
 	rand.Read(plain) // never fails
 	row := &metapb.RingRow{Number: number}
-	if err := r.appendSlots(row, plain, r.salt(), r.slots); err != nil {
+	if err := r.appendSlots(row, plain, r.salt(), r.slotsForNewKey(number)); err != nil {
 		return err
 	}
 	return r.store(ctx, row)

@@ -37,7 +37,7 @@ type KeyStatus struct {
 // SlotNames returns the names of the slots with which this gateway unlocks the ring.
 func (r *Ring) SlotNames() []string {
 	var names []string
-	for _, s := range r.slots {
+	for _, s := range r.presentSlots() {
 		names = append(names, r.nameOf(s.kind()))
 	}
 	return names
@@ -73,7 +73,7 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 		st.Trouble = "cannot store secrets: " + noSlotRemedy
 	}
 	opens := map[uint32]bool{}
-	for _, s := range r.slots {
+	for _, s := range r.presentSlots() {
 		slot := SlotStatus{Name: r.nameOf(s.kind())}
 		if isFormer(s) {
 			slot.Name += "-old"
@@ -172,7 +172,7 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 		if plain == nil {
 			continue
 		}
-		if err := r.appendSlots(row, plain, r.salt(), r.slots); err != nil {
+		if err := r.appendSlots(row, plain, r.salt(), r.presentSlots()); err != nil {
 			return keys, errs.Wrap(op, err)
 		}
 		if err := r.store(ctx, row); err != nil {

@@ -22,8 +22,7 @@ func (Secret) kind() uint32 { return kindSecret }
 // keys are wrapped for it too, so that gateways that have only the previous secret can unlock them.
 type Former struct{ Secret }
 
-// MinIOKey is the Slot of MinIO's KMS key, in a store that has taken over MinIO's data folder. It
-// is stored as the same kind as a cluster secret.
+// MinIOKey is the Slot of MinIO's KMS key. It is stored as the same kind as a cluster secret.
 type MinIOKey string
 
 func (MinIOKey) kind() uint32 { return kindSecret }

@@ -1,9 +1,11 @@
 package keyring
 
 import (
+	"context"
 	"crypto/rand"
 	"slices"
 	"strings"
+	"time"
 
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
@@ -40,6 +42,51 @@ type File struct {
 	// Repair, if not nil, is called when Read fails. It may replace the file with a copy for whose key
 	// opens returns true.
 	Repair func(opens func(key []byte) bool)
+	// Optional makes the file a slot only while it exists. It is created only with the ring's first
+	// key, so its removal is final.
+	Optional bool
+}
+
+// presentSlots returns the slots without an optional file that is absent or damaged.
+func (r *Ring) presentSlots() []Slot {
+	return slices.DeleteFunc(slices.Clone(r.slots), func(s Slot) bool {
+		f, isFile := s.(File)
+		if !isFile || !f.Optional {
+			return false
+		}
+		key, err := f.Read()
+		return err != nil || key == nil
+	})
+}
+
+// slotsForNewKey returns the slots that are to unlock the key with that number.
+func (r *Ring) slotsForNewKey(number uint32) []Slot {
+	createsFile := slices.ContainsFunc(r.slots, func(s Slot) bool {
+		f, isFile := s.(File)
+		return isFile && f.Make != nil
+	})
+	if number == 1 && createsFile {
+		return r.slots
+	}
+	return r.presentSlots()
+}
+
+// fileWaitMax limits HasKeyFile, because a disk may hang.
+const fileWaitMax = time.Second
+
+// HasKeyFile reports whether ring.key is known to be one of the slots.
+func (r *Ring) HasKeyFile(ctx context.Context) bool {
+	found := r.tending.fileCheck.DoChan("present", func() (any, error) {
+		return slices.Contains(r.SlotNames(), kindName(kindFile)), nil
+	})
+	ctx, cancel := context.WithTimeout(ctx, fileWaitMax)
+	defer cancel()
+	select {
+	case result := <-found:
+		return result.Val.(bool)
+	case <-ctx.Done():
+		return false
+	}
 }
 
 func (File) kind() uint32 { return kindFile }

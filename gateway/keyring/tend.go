@@ -277,7 +277,7 @@ func (r *Ring) addSlots(ctx context.Context, row *metapb.RingRow) error {
 	r.unlockMu.Lock()
 	var plain []byte
 	var missing []Slot
-	for _, s := range r.slots {
+	for _, s := range r.presentSlots() {
 		by := unwrapBy(s, row)
 		if by == nil && !isFormer(s) {
 			missing = append(missing, s)

@@ -60,6 +60,9 @@ type Options struct {
 	// RootAccount is the id of the account whose keys have no prefix in the Vault. If it is empty,
 	// all accounts share the Vault's keys.
 	RootAccount string
+	// MinIOKey is the name in MINIO_KMS_SECRET_KEY, if any. The first write with it creates that key
+	// in RootAccount, unless the name already has a meaning there or in the Vault.
+	MinIOKey string
 	// First, if not nil, is called when the store creates its first data key. From then on, losing the
 	// master keys means losing objects.
 	First func()

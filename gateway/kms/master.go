@@ -75,7 +75,8 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	if open {
 		action = "kms:Decrypt"
 	}
-	if !k.isAllowed(ask, account, arn, action, row.GetImported() == fromMinIO) {
+	creates := row == nil && !open && k.isMinIOKey(account, KeyName(name))
+	if !k.isAllowed(ask, account, arn, action, creates || row.GetImported() == fromMinIO) {
 		err := errs.E("kms.Master", errs.AccessDenied, "%s may not use the key %s", who.ARN(), name)
 		if who.AccountID == account { // only callers in the key's account get the detailed message
 			err = errs.WrapKind("kms.Master", errs.AccessDenied, s3.Errorf(s3.CodeAccessDenied,
@@ -84,12 +85,23 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 		return "", err
 	}
 	switch {
+	case creates:
+		created, err := k.EnsureMaster(ctx, k.opt.Accounts.ByDigits(account).CanonicalID, name)
+		if err != nil {
+			return "", err
+		}
+		return k.Master(ctx, ask, owner, created, open) // An operator may have created the key first.
 	case row == nil && k.opt.Vault == nil:
 		return "", s3.NewError(s3.CodeKMSNotFound, "Key '"+arn+"' does not exist")
 	case row.GetDisabled():
 		return "", s3.NewError(s3.CodeKMSDisabled, arn+" is disabled.")
 	}
 	return arn, nil
+}
+
+func (k *Keys) isMinIOKey(account, name string) bool {
+	isNamed := name != "" && name == k.opt.MinIOKey
+	return isNamed && k.opt.Vault == nil && account == k.opt.RootAccount && k.opt.Accounts.ByDigits(account) != nil
 }
 
 // EnsureMaster implements objects.KeyCreator. With a Vault, it creates no key, because that would

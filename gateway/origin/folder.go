@@ -2,6 +2,7 @@ package origin
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,11 @@ type FolderOptions struct {
 	Log   *zap.Logger
 	// Move removes each key from the folder once the store no longer needs it.
 	Move bool
+	// StoreLosses, if set, returns the properties of the unaccepted losses that belong to no bucket.
+	StoreLosses func(context.Context) ([]string, error)
+	// ShareElsewhere is the fraction of MinIO's drives that share no file system with the store, so
+	// that removing their files makes no room.
+	ShareElsewhere float64
 	// CodedBytesMin is objects.Options.CodedBytesMin.
 	CodedBytesMin int
 }
@@ -148,6 +154,24 @@ func (s *Store) folderNamed(ctx context.Context, bucket string) (*folderBucket, 
 	return &folderBucket{s, row, d}, nil
 }
 
+// folderBuckets returns the buckets whose origin is a MinIO folder.
+func (s *Store) folderBuckets(ctx context.Context) (all []*folderBucket, err error) {
+	withOrigin, err := s.Buckets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, named := range withOrigin {
+		f, err := s.folderNamed(ctx, named.Name)
+		if err != nil {
+			return nil, err
+		}
+		if f != nil {
+			all = append(all, f)
+		}
+	}
+	return all, nil
+}
+
 // counterpart pairs a bucket with the folder's bucket of the same name, also after its origin has
 // ended. It returns nil if the store has no such bucket, or if that has another origin.
 func (s *Store) counterpart(ctx context.Context, bucket string) (*folderBucket, error) {
@@ -179,11 +203,26 @@ func (s *Store) FolderCopy(ctx context.Context, bucket string) (*ops.FolderCopy,
 		return &ops.FolderCopy{Bucket: bucket, State: ops.FolderUnreadable, Error: errs.Message(err)}, nil
 	}
 	c := f.state()
+	if c.State == ops.FolderMovedSinceBackup {
+		c.Losses = nil // Accepting them is not the remedy.
+		return &c, nil
+	}
+	c.Error = ""
+	c.MovePending = s.isMovePending()
 	if s.CheckFolderUnchanged(ctx) == ErrFolderChanged {
 		c.State = ops.FolderChanged
 	}
 	recorded, _, err := s.recordedLosses(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
 	c.Losses = append(unaccepted(recorded), c.Losses...)
+	if !c.Move || (c.State == ops.FolderHeld && !c.MovePending) {
+		return &c, nil
+	}
+	// The move reports a loss that has outgrown its acceptance, or holds the bucket for it.
+	accepted, _, err := s.acceptedLosses(ctx, bucket)
+	c.Losses = slices.DeleteFunc(c.Losses, func(property string) bool { return accepted.covers(property, 0) })
 	return &c, err
 }
 

@@ -70,7 +70,7 @@ func (c *copier) start(ctx context.Context, k *miniofolder.Key) error {
 		return c.count(k, lost, false, nil)
 	}
 	want := claim{sizeOf(k), c.margin}
-	if c.moves && c.margin == tenthMargin && c.s.folder.space.growthOf(k) <= 0 {
+	if c.moves && c.margin == tenthMargin && c.growthOf(k) <= 0 {
 		want.margin = moveMargin
 	}
 	release, err := c.s.folder.space.reserve(ctx, want)

@@ -139,7 +139,7 @@ func (f *folderBucket) importKey(ctx context.Context, k *miniofolder.Key, accept
 	switch {
 	case errs.Is(err, errs.Precondition): // a client has written or deleted the key meanwhile
 		return nil, false, nil
-	case err == nil && begun && !written:
+	case err == nil && begun && !written && !f.s.isPaused(ctx): // A later backup may have the whole key.
 		err = f.s.objects.DiscardImport(ctx, f.row.Name, k.Name)
 	}
 	return lost, written, err

@@ -82,6 +82,17 @@ func (f *folderBucket) hasMissingKeys(ctx context.Context) (found bool, err erro
 	return found, err
 }
 
+// countMissing adds the keys whose files have disappeared to found.
+func (f *folderBucket) countMissing(ctx context.Context, found lossCounts) error {
+	return f.eachAwaited(ctx, func(key string) error {
+		missing, err := f.isMissing(ctx, key)
+		if missing {
+			found[lossOfFiles.Property]++
+		}
+		return err
+	})
+}
+
 // nameMissing reports the keys whose files have disappeared. If that loss is accepted, it removes
 // them from the inventory.
 func (p *pass) nameMissing(ctx context.Context) error {

@@ -38,7 +38,9 @@ type bucketKey struct{ bucket, key string }
 type mover struct {
 	written  chan bucketKey
 	sweepDue atomic.Bool
+	urgent   atomic.Bool // makes the worker repeat a failed sweep at once
 	marking  pace.Mutex
+	survey   atomic.Pointer[moveSurvey] // the last one
 
 	mu      sync.Mutex
 	readers map[bucketKey]int
@@ -70,7 +72,7 @@ func (s *Store) MovePaused() error {
 	return m.paused
 }
 
-func (s *Store) isMoving() bool { return s.mover() != nil && s.MovePaused() == nil }
+func (s *Store) isMoving() bool { return s.mover() != nil && s.MovePaused() == nil && s.isMarked() }
 
 // offer asks releaseWritten to look at a key.
 func (m *mover) offer(k bucketKey) {
@@ -124,13 +126,37 @@ func (f *folderBucket) checkStillInFolder(ctx context.Context, key string) error
 	return err
 }
 
-// checkMayRemove returns an error unless it is safe to remove files. Its first success ends the way
-// back to MinIO.
-func (s *Store) checkMayRemove(ctx context.Context, from *miniofolder.Deployment) error {
+// checkSafeToMove returns an error unless the store can be trusted with the only copy of a key.
+func (s *Store) checkSafeToMove(ctx context.Context) error {
+	if s.isPaused(ctx) {
+		return ErrStorePaused
+	}
 	if err := s.folder.space.checkSafe(ctx); err != nil {
 		return err
 	}
-	if err := s.CheckFolderUnchanged(ctx); err != nil {
+	return s.CheckFolderUnchanged(ctx)
+}
+
+// checkMayBegin returns an error unless it is safe to end the way back to MinIO.
+func (s *Store) checkMayBegin(ctx context.Context, from *miniofolder.Deployment) error {
+	if err := s.checkSafeToMove(ctx); err != nil {
+		return err
+	}
+	if err := from.CheckMovable(); err != nil { // A missing drive must not look like a loss.
+		return err
+	}
+	return s.checkMoveCanFinish(ctx)
+}
+
+// checkMayRemove returns an error unless it is safe to remove files. Its first success ends the way
+// back to MinIO.
+func (s *Store) checkMayRemove(ctx context.Context, from *miniofolder.Deployment) error {
+	if !from.IsMoved() {
+		if err := s.checkMayBegin(ctx, from); err != nil {
+			return err
+		}
+	}
+	if err := s.checkSafeToMove(ctx); err != nil { // A survey can take long.
 		return err
 	}
 	m := s.mover()

@@ -53,6 +53,9 @@ func (p *pass) blocks(lost []*miniofolder.Loss) bool {
 // survey takes the inventory, returns the size of what can be copied, and gives the status the
 // losses that MinIO's metadata reveals.
 func (p *pass) survey(ctx context.Context) (all size, err error) {
+	if err := p.checkNotMovedSinceBackup(ctx); err != nil {
+		return all, err
+	}
 	at, err := p.stage(ctx)
 	if err != nil {
 		return all, err
@@ -101,7 +104,7 @@ func (p *pass) surveyKey(k folderKey, all *size, properties map[string]bool) {
 	lost := rows.Losses(k.Key)
 	if !p.blocks(lost) {
 		all.add(sizeOf(k.Key))
-		all.growth += p.s.folder.space.growthOf(k.Key)
+		all.growth += p.growthOf(k.Key)
 	}
 	for _, l := range lost {
 		properties[l.Property] = true
@@ -249,6 +252,9 @@ func (s *Store) endFolder(ctx context.Context, bucket string, accepted []string)
 	switch p, lost, err := s.passOnRequest(ctx, bucket, accepted, true, func(ops.OriginCopied) error { return nil }); {
 	case err != nil || p == nil || p.totals.Ended:
 		return lost, err
+	case p.totals.MissingBytes > 0 && s.isMovePending() && s.MovePaused() != nil:
+		return nil, errs.E(op, errs.Conflict, "the losses of %s that you have named are accepted, but its objects need the move: %s",
+			bucket, errs.Plain(s.MovePaused()))
 	case p.totals.MissingBytes > 0:
 		return nil, errs.E(op, errs.Conflict, "objects of %s are still only in MinIO's folder, and need %s more space", bucket, ops.BytesText(p.totals.MissingBytes))
 	case p.totals.Failed > 0:
@@ -281,8 +287,9 @@ func (s *Store) passOnRequest(ctx context.Context, bucket string, accepted []str
 		p.totals.Ended = err == nil
 		return p, nil, err
 	}
-	p.moves = s.sweepIfDue(ctx) == nil && s.isMoving()
-	s.folder.space.forget() // the operator may just have deleted directories
+	if err := p.joinMove(ctx); err != nil {
+		return p, nil, err
+	}
 	all, err := p.survey(ctx)
 	if err != nil {
 		return p, nil, err
@@ -295,4 +302,15 @@ func (s *Store) passOnRequest(ctx context.Context, bucket string, accepted []str
 	}
 	lost, err = p.run(ctx, all, end)
 	return p, lost, err
+}
+
+// joinMove makes an operator's pass part of the move, if there is one and it can run.
+func (p *pass) joinMove(ctx context.Context) error {
+	if err := p.acceptForMove(ctx); err != nil {
+		return err
+	}
+	p.s.folder.space.forget() // The operator may just have made room.
+	p.moves = p.s.sweepIfDue(ctx) == nil && p.s.isMoving()
+	p.s.folder.space.forget() // So may the sweep.
+	return p.adoptAccepted(ctx)
 }

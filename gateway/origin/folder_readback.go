@@ -24,7 +24,8 @@ import (
 // bucket's own, which must exist as long as it is the origin.
 func (p *pass) readBack(ctx context.Context) error {
 	p.setState(ops.FolderVerifying)
-	_, err := p.readBackDirectory(ctx, "", p.s.folder.space.isDurable() && p.s.mover() == nil)
+	advise := p.s.folder.space.isDurable() && p.s.mover() == nil && !p.s.isPaused(ctx)
+	_, err := p.readBackDirectory(ctx, "", advise)
 	return err
 }
 

@@ -17,7 +17,7 @@ type size struct {
 	keys, versions uint64
 	bytes          uint64
 	small          uint64 // the part of bytes that is assumed to be stored as replicas
-	growth         int64  // the sum of space.growthOf; only a survey sets it
+	growth         int64  // the sum of folderBucket.growthOf; only a survey sets it
 }
 
 const (
@@ -27,20 +27,23 @@ const (
 )
 
 // sizeOf errs on the safe side for any erasure code.
-func sizeOf(k *miniofolder.Key) size { return sizeWithCodeFrom(k, smallBytesMax) }
-
-func sizeWithCodeFrom(k *miniofolder.Key, codedFrom int64) size {
-	s := size{keys: 1, versions: uint64(len(k.Versions))}
+func sizeOf(k *miniofolder.Key) size {
+	s := size{keys: 1}
 	for _, v := range k.Versions {
-		if v.Loss != nil {
-			continue
-		}
-		s.bytes += uint64(v.Size)
-		if v.Size < codedFrom {
-			s.small += uint64(v.Size)
-		}
+		s.addVersion(v, v.Size, smallBytesMax)
 	}
 	return s
+}
+
+func (s *size) addVersion(v *miniofolder.Version, bytes, codedFrom int64) {
+	s.versions++
+	if v.Loss != nil {
+		return
+	}
+	s.bytes += uint64(bytes)
+	if bytes < codedFrom {
+		s.small += uint64(bytes)
+	}
 }
 
 func (s *size) add(more size) {
@@ -64,6 +67,7 @@ type space struct {
 	replicas, coded float64
 	codedFrom       int64 // the size of the smallest blob that is erasure-coded
 	capacity        int64
+	volumes         int64
 	synced          bool // whether acknowledged writes are durable
 	allUp           bool // whether the store has all its disks
 	stale           bool // whether a move has freed space since the measurement
@@ -103,6 +107,7 @@ func (s *space) measure(ctx context.Context) error {
 	}
 	s.spare = 0 // the free space beyond a tenth of each volume
 	s.capacity = 0
+	s.volumes = int64(len(status.Volumes))
 	s.allUp = true
 	for _, v := range status.Volumes {
 		s.allUp = s.allUp && v.Up
@@ -154,17 +159,6 @@ const (
 type claim struct {
 	size
 	margin margin
-}
-
-// growthOf estimates by how much the move of a key raises the use of the disks.
-func (s *space) growthOf(k *miniofolder.Key) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	cost := s.costOf(sizeWithCodeFrom(k, s.codedFrom))
-	if k.Leftovers > 0 { // Its files stay.
-		return cost
-	}
-	return cost - k.DiskBytes()
 }
 
 // bearsGrowth reports whether a move of n leaves at least half of the free space.

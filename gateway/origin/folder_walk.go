@@ -17,12 +17,16 @@ type folderKey struct {
 
 // eachPage visits all keys of the folder's bucket in order. No page is empty.
 func (f *folderBucket) eachPage(ctx context.Context, visit func([]folderKey) error) error {
+	return f.eachPageWith(ctx, miniofolder.ListOptions{Versions: true}, visit)
+}
+
+func (f *folderBucket) eachPageWith(ctx context.Context, o miniofolder.ListOptions, visit func([]folderKey) error) error {
 	d, err := f.deployment()
 	if err != nil {
 		return err
 	}
 	var page []folderKey
-	for k, err := range d.List(f.doc.Bucket, miniofolder.ListOptions{Versions: true}) {
+	for k, err := range d.List(f.doc.Bucket, o) {
 		if err != nil {
 			return err
 		}

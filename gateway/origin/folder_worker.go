@@ -42,6 +42,7 @@ type folderWorker struct {
 	jobs    map[string]*folderJob // by bucket ID
 	listed  bool                  // whether the Store knows all buckets with an origin
 	changed bool                  // whether the last check found that MinIO has run
+	moving  bool                  // whether the move ran in the last turn
 	sweepAt time.Time
 }
 
@@ -54,7 +55,7 @@ func (s *Store) RunFolderCopy(ctx context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
 	if s.mover() != nil {
-		s.folder.Log.Warn("takeover.move is set: MinIO's files are deleted as they are copied, and MinIO cannot start on them again")
+		s.folder.Log.Warn("takeover.move is set: once the move begins, MinIO's files are deleted as they are copied, and MinIO cannot start again")
 		background.Go(func() { s.releaseWritten(ctx) })
 	}
 	w := &folderWorker{s: s, jobs: map[string]*folderJob{}}
@@ -95,8 +96,16 @@ func (w *folderWorker) takeTurn(ctx context.Context) {
 	f.mu.Lock()
 	f.interrupt = cancel
 	f.mu.Unlock()
+	if m := w.s.mover(); m != nil && m.urgent.Swap(false) {
+		w.sweepAt = time.Time{}
+	}
 	if began := time.Now(); !began.Before(w.sweepAt) && w.s.sweepIfDue(ctx) != nil {
 		w.sweepAt = afterRest(began)
+	}
+	wasMoving := w.moving
+	w.moving = w.s.isMoving()
+	if w.moving && !wasMoving { // Buckets that waited for space or for a loss may get further.
+		clear(w.jobs)
 	}
 	w.listed = w.s.copyFolderBuckets(ctx, w.jobs) == nil
 }
@@ -161,7 +170,11 @@ func (s *Store) copyFolderBuckets(ctx context.Context, jobs map[string]*folderJo
 // isDue reports whether another pass may get further than the last one.
 func (j *folderJob) isDue(ctx context.Context, f *folderBucket) bool {
 	state := f.state()
-	if state.State == ops.FolderHeld || time.Now().Before(j.retryAt) {
+	if state.State == ops.FolderMovedSinceBackup {
+		return !f.s.isPaused(ctx)
+	}
+	isNewInMove := j.pass == nil && f.s.isMoving()
+	if (state.State == ops.FolderHeld && !isNewInMove) || time.Now().Before(j.retryAt) {
 		return false
 	}
 	if j.waitsFor == nil || state.State != ops.FolderNoSpace || state.FolderBytes != j.inFolder {
@@ -181,7 +194,13 @@ func (j *folderJob) prepare(ctx context.Context, f *folderBucket) (err error) {
 		}
 		return nil
 	})
-	if copied := f.state().CopiedKeys; err == nil && (!j.surveyed || copied != j.copied) {
+	if err != nil {
+		return err
+	}
+	if err := j.adoptAccepted(ctx); err != nil {
+		return err
+	}
+	if copied := f.state().CopiedKeys; !j.surveyed || copied != j.copied {
 		j.size, err = j.survey(ctx)
 		j.surveyed, j.copied = err == nil, copied
 	}
@@ -202,9 +221,9 @@ func (j *folderJob) copyIfFits(ctx context.Context) error {
 	}
 	j.log().Info("copying from MinIO's folder", zap.Uint64("keys", j.size.keys), zap.Uint64("bytes", j.size.bytes))
 	began := time.Now()
-	lost, err := j.run(ctx, j.size, false)
+	lost, err := j.run(ctx, j.size, len(j.accepted) > 0)
 	j.noteProgress(began)
-	for _, l := range lost {
+	for _, l := range slices.DeleteFunc(lost, func(l Loss) bool { return l.Accepted }) {
 		j.log().Warn("the bucket keeps MinIO's folder as its origin until you accept a loss", zap.String("loss", l.Property), zap.String("cause", l.Reason))
 	}
 	if err == nil && j.totals.Failed > 0 {
@@ -230,6 +249,10 @@ func (j *folderJob) noteProgress(began time.Time) {
 
 // succeeded reports whether err is nil. After a failure, it postpones the job.
 func (j *folderJob) succeeded(ctx context.Context, err error) bool {
+	if isMovedSinceBackup(err) {
+		j.log().Error(errs.Message(err))
+		return false
+	}
 	if err != nil && ctx.Err() == nil {
 		j.pause = folderRetry.Next(j.pause)
 		j.retryAt, j.surveyed = time.Now().Add(j.pause), false

@@ -214,6 +214,10 @@ func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, acc
 		return nil, err
 	} else if f != nil && !force {
 		return s.endFolder(ctx, bucket, accepted)
+	} else if f != nil {
+		if err := f.checkNotMovedSinceBackup(ctx); err != nil {
+			return nil, err
+		}
 	}
 	err = retryIfStale(func() error {
 		d, row, err := s.document(ctx, bucket)
@@ -243,6 +247,9 @@ func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, acc
 		return s.storeDocument(ctx, row, nil)
 	})
 	if err != nil {
+		return lost, err
+	}
+	if _, err := s.changeAccepted(ctx, bucket, func(accepted lossCounts) { clear(accepted) }); err != nil {
 		return lost, err
 	}
 	var properties []string

@@ -127,15 +127,24 @@ func (v *Version) partKey(i int) []byte {
 // longEscapes turns the output of encoding/json into the JSON that MinIO authenticates.
 var longEscapes = strings.NewReplacer(`\\`, `\\`, `\b`, `\u0008`, `\f`, `\u000c`)
 
+// ParseKMSKey splits the value of MINIO_KMS_SECRET_KEY.
+func ParseKMSKey(value string) (name string, master []byte, err error) {
+	name, encoded, _ := strings.Cut(strings.TrimSpace(value), ":")
+	master, err = base64.StdEncoding.DecodeString(encoded)
+	if err != nil || len(master) != keyBytes {
+		return "", nil, errors.New("MINIO_KMS_SECRET_KEY is not a name, a colon and 32 bytes in base64")
+	}
+	return name, master, nil
+}
+
 // openDataKey decrypts a data key with the master key.
 func (s Secrets) openDataKey(sealed []byte, bucket, path string, kmsContext map[string]string) ([]byte, error) {
 	if s.KMSKey == "" {
 		return nil, errors.New("MINIO_KMS_SECRET_KEY is not set")
 	}
-	_, encoded, _ := strings.Cut(strings.TrimSpace(s.KMSKey), ":")
-	master, err := base64.StdEncoding.DecodeString(encoded)
-	if err != nil || len(master) != keyBytes {
-		return nil, errors.New("MINIO_KMS_SECRET_KEY is not a name, a colon and 32 bytes in base64")
+	_, master, err := ParseKMSKey(s.KMSKey)
+	if err != nil {
+		return nil, err
 	}
 	var box struct {
 		AEAD             string

@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
@@ -44,32 +46,69 @@ func (r rootFS) Replace(name string, data []byte) error {
 // IsMoved reports whether a move has begun.
 func (d *Deployment) IsMoved() bool { return d.moved.Load() }
 
-// MarkMoved checks that every drive is present, and makes MinIO refuse each of them. Calls must not
-// overlap.
-func (d *Deployment) MarkMoved() error {
-	if len(d.notes) > 0 {
-		return errs.E(op, errs.Unavailable, "%s: mount all drives, and restart", d.notes[0])
+// MoveBegan returns when MarkMoved has marked a drive, or the zero time.
+func MoveBegan(path string) time.Time {
+	f, err := readFormat(os.DirFS(path))
+	if err != nil || !f.moved {
+		return time.Time{}
 	}
-	var unmarked []drive
+	info, err := os.Stat(filepath.Join(path, formatPath))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// CheckMovable returns an error unless every drive is present. It changes nothing.
+func (d *Deployment) CheckMovable() error {
+	_, err := d.unmarkedDrives()
+	return err
+}
+
+func (d *Deployment) unmarkedDrives() (unmarked []drive, err error) {
+	if len(d.notes) > 0 {
+		return nil, errs.E(op, errs.Unavailable, "%s: mount all drives, and restart", d.notes[0])
+	}
 	for _, drive := range d.drives {
 		f, err := readFormat(drive.FS)
 		if err != nil {
-			return errs.E(op, errs.Unavailable, "%s is not a readable MinIO drive (%v)", drive.Name, err)
+			return nil, errs.E(op, errs.Unavailable, "%s is not a readable MinIO drive (%v)", drive.Name, err)
 		}
 		if _, writable := drive.FS.(WritableFS); !writable {
-			return errs.E(op, errs.Unavailable, "%s is read-only", drive.Name)
+			return nil, errs.E(op, errs.Unavailable, "%s is read-only", drive.Name)
 		}
 		if !f.moved {
 			unmarked = append(unmarked, drive)
 		}
 	}
-	for _, drive := range unmarked {
-		if err := markDrive(drive.FS); err != nil {
-			return errs.E(op, errs.Unavailable, "cannot write to %s (%v)", drive.Name, err)
+	return unmarked, nil
+}
+
+// MarkMoved checks that every drive is present, and makes MinIO refuse each of them. Calls must not
+// overlap.
+func (d *Deployment) MarkMoved() error {
+	unmarked, err := d.unmarkedDrives()
+	if err != nil {
+		return err
+	}
+	// The first step shows that every drive can be written, before any is marked.
+	for _, step := range []func(fs.FS) error{saveFormat, markDrive} {
+		for _, drive := range unmarked {
+			if err := step(drive.FS); err != nil {
+				return errs.E(op, errs.Unavailable, "cannot write to %s (%v)", drive.Name, err)
+			}
 		}
 	}
 	d.moved.Store(true)
 	return nil
+}
+
+func saveFormat(fsys fs.FS) error {
+	original, _, err := readFile(fsys, formatPath, formatBytesMax)
+	if err != nil {
+		return err
+	}
+	return fsys.(WritableFS).Replace(originalFormatPath, original)
 }
 
 func markDrive(fsys fs.FS) error {
@@ -88,15 +127,19 @@ func markDrive(fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
-	w := fsys.(WritableFS)
-	if err := w.Replace(originalFormatPath, original); err != nil {
-		return err
-	}
-	return w.Replace(formatPath, marked)
+	return fsys.(WritableFS).Replace(formatPath, marked)
 }
 
 // blockBytes is the least space that a file takes on common file systems.
 const blockBytes = 4 << 10
+
+// StoredBytes returns the size of a version after MinIO's compression and encryption.
+func (v *Version) StoredBytes() int64 {
+	if v.record == nil {
+		return v.Size
+	}
+	return v.record.storedBytes()
+}
 
 // DiskBytes estimates the space that the files of a key take on all drives.
 func (k *Key) DiskBytes() (n int64) {

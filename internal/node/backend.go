@@ -188,7 +188,7 @@ func (b *backend) openOperations() {
 	p := admin.Parts{
 		Config: b.cfg, View: b, Volumes: b.repairVolumes(), Coordinator: b.coord, Jobs: b.info.monitor.Jobs,
 		Disks: allDisks{own: b.info.disks, name: name, others: b.peers}, Layout: b.volumes, Erasers: b.eraser(),
-		Notes: b,
+		Notes: b, Resume: b,
 	}
 	if !b.alone() {
 		p.Remote, p.Scrubs = b.remote, b
@@ -203,6 +203,7 @@ func (b *backend) openOperations() {
 func (b *backend) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	if g := b.gateway.Load(); g != nil {
 		g.AddStatusNotes(ctx, st)
+		b.noteRingKey(ctx, st)
 	}
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/httpclient"
+	"minikv/internal/ops"
 )
 
 // ringSlots returns the ways to unlock the key ring. A cluster node uses the current and the old
@@ -19,13 +21,10 @@ import (
 // ring.key, and creates the file when it stores its first secret, unless it has MinIO's KMS key.
 func (n *Node) ringSlots() []keyring.Slot {
 	file := keyring.File{Read: n.dir.RingKey, Repair: n.dir.RepairRingKey}
-	var slots []keyring.Slot
-	if m := n.opt.MinIO; m != nil && m.KMSKey != "" {
-		slots = append(slots, keyring.MinIOKey(m.KMSKey))
-	} else if !n.cfg.Clustered() {
-		file.Make = n.dir.MakeRingKey
-		return []keyring.Slot{file}
+	if !n.cfg.Clustered() {
+		return n.ringSlotsAlone(file)
 	}
+	var slots []keyring.Slot
 	if len(n.cfg.ClusterSecret) >= keyring.SecretLenMin {
 		slots = append(slots, keyring.Secret(n.cfg.ClusterSecret))
 	}
@@ -36,6 +35,33 @@ func (n *Node) ringSlots() []keyring.Slot {
 		slots = append(slots, file)
 	}
 	return slots
+}
+
+func (n *Node) ringSlotsAlone(file keyring.File) []keyring.Slot {
+	key := n.opt.MinIOKey
+	if key.Value == "" || key.CreatesRingKey {
+		file.Make = n.dir.MakeRingKey
+	}
+	if key.Value == "" {
+		return []keyring.Slot{file}
+	}
+	file.Optional = true
+	return []keyring.Slot{keyring.MinIOKey(key.Value), file}
+}
+
+// noteRingKey gives the steps that protect a store which has both MinIO's KMS key and ring.key.
+func (b *backend) noteRingKey(ctx context.Context, st *ops.StatusAnswer) {
+	ring := b.info.ring.Load()
+	switch {
+	case b.opt.MinIOKey.Value == "" || ring == nil:
+	case b.cfg.Clustered():
+		st.Notes = append(st.Notes, keyring.MinIOKeyName+" does not lock the key ring of a cluster: see minikv keyring status")
+	case ring.HasKeyFile(ctx):
+		st.Notes = append(st.Notes, fmt.Sprintf("the volume alone decrypts the store, because it has %s. To protect it: "+
+			"check that minikv keyring status shows that %s unlocks all keys; stop the server; "+
+			"move ring.key off every disk, and keep it for older backups; start the server, and run minikv keyring rotate",
+			b.dir.RingKeyPath(), keyring.MinIOKeyName))
+	}
 }
 
 // RingTrouble returns the reason why this node cannot unlock the key ring, or "" if it can.

@@ -9,6 +9,7 @@ import (
 	"minikv/gateway"
 	"minikv/gateway/keyring"
 	"minikv/gateway/objects"
+	"minikv/internal/miniofolder"
 	"minikv/internal/node/admin"
 	"minikv/internal/object"
 	"minikv/internal/telemetry"
@@ -48,7 +49,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.onClose("the gateway", func() error { n.gateway.Close(); return nil })
 	n.onClose("the jobs", n.monitor.Jobs.Close) // jobs use the gateway, so they must be closed before it
-	if n.opt.MinIO != nil && n.backend.RingTrouble(ctx) != "" {
+	if n.opt.AsMinIO && n.backend.RingTrouble(ctx) != "" {
 		n.log.Error("the key ring is locked: if the store was first started with " + keyring.MinIOKeyName + ", set it to the same value again")
 	}
 	if b := n.backend.backups; b != nil {
@@ -87,6 +88,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,
 		Waiting: n.waiting, ComesBack: n.reclaimNotice, StatusNotes: n.opt.StatusNotes,
 	}
+	opt.MinIOKeyName, _, _ = miniofolder.ParseKMSKey(n.opt.MinIOKey.Value) // A malformed value names no key.
 	opt.LDAP = c.LDAP
 	opt.LDAP.Dial = n.opt.DialOutside
 	if n.opt.MinIO != nil {

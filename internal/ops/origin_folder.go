@@ -16,13 +16,19 @@ const (
 	FolderChanged    = "changed"
 	FolderFailing    = "failing"
 	FolderUnreadable = "unreadable"
+
+	FolderMovedSinceBackup = "moved-since-backup"
 )
+
+// MovedSinceBackupAdvice is for a restored store that lacks objects which have left MinIO's folder.
+const MovedSinceBackupAdvice = "Resuming can delete the only copy of those objects. Restore a later backup, or put the files back; " +
+	"to give the objects up, run minikv resume --discard-moved"
 
 // FolderCopy is the state of a bucket whose origin is MinIO's data folder. It names no keys,
 // because its readers may not be allowed to list them.
 type FolderCopy struct {
 	Bucket       string   `json:"bucket"`                  // bucket name
-	State        string   `json:"state"`                   // scanning, waiting, copying, verifying, no-space, held (by losses), changed, failing or unreadable
+	State        string   `json:"state"`                   // scanning, waiting, copying, verifying, no-space, held (by losses), changed, failing, unreadable or moved-since-backup
 	Keys         uint64   `json:"keys"`                    // keys that were left to copy when the server started
 	Bytes        uint64   `json:"bytes"`                   // size of their versions
 	CopiedKeys   uint64   `json:"copied_keys"`             // keys that were copied since
@@ -30,8 +36,9 @@ type FolderCopy struct {
 	MissingBytes uint64   `json:"missing_bytes,omitempty"` // disk space that is missing for the rest
 	FolderBytes  uint64   `json:"folder_bytes,omitempty"`  // estimated disk space of the bucket's files in the folder
 	Move         bool     `json:"move,omitempty"`          // whether takeover.move is set
+	MovePending  bool     `json:"move_pending,omitempty"`  // whether that move has yet to begin
 	Losses       []string `json:"losses,omitempty"`        // the losses that were found so far, and are not accepted
-	Error        string   `json:"error,omitempty"`         // why the folder is unreadable
+	Error        string   `json:"error,omitempty"`         // why the folder is unreadable, or counts as moved
 }
 
 // Text describes the state, and what the operator can do about it.
@@ -53,6 +60,8 @@ func (c FolderCopy) Text() string {
 	case FolderChanged:
 		return fmt.Sprintf("%s, which MinIO has used since, or which was moved. Changes of keys that are already copied do not show. "+
 			"Stop MinIO, and run minikv origin update, or do without them with minikv origin copy %s --accept-loss changes", text, c.Bucket)
+	case FolderMovedSinceBackup:
+		return fmt.Sprintf("the restored %s, but %s. %s", text, c.Error, MovedSinceBackupAdvice)
 	case FolderUnreadable:
 		return fmt.Sprintf("%s, which cannot be read, so listings and uncopied keys get 503: %s", text, c.Error)
 	}
@@ -60,6 +69,9 @@ func (c FolderCopy) Text() string {
 }
 
 func (c FolderCopy) spaceText() string {
+	if c.MovePending {
+		return fmt.Sprintf("its copy needs %s more disk space, and the move has not begun: minikv status says why", BytesText(c.MissingBytes))
+	}
 	if c.Move {
 		return fmt.Sprintf("its move needs %s more disk space. Enlarge the volume, delete objects, or lower volume.reserve and ballast.size; "+
 			"minikv origin copy %s names the keys that do not fit",
@@ -77,6 +89,8 @@ func (c FolderCopy) Problems() (all []Problem) {
 		FolderChanged:    ProblemOriginChanged,
 		FolderFailing:    ProblemOriginFailing,
 		FolderUnreadable: ProblemOriginFailing,
+
+		FolderMovedSinceBackup: ProblemMovedSinceBackup,
 	}
 	if kind, bad := kinds[c.State]; bad {
 		all = append(all, Problem{Code: kind.Code, Health: kind.Health, Message: c.Text()})

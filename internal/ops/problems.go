@@ -212,7 +212,11 @@ var (
 	ProblemOriginSpace = newProblem("origin-space", Degraded,
 		"A bucket is served from MinIO's folder, because its copy does not fit.", "See [too little space](../guides/migrate-from-minio.md#too-little-space).")
 	ProblemMovePaused = newProblem("origin-move-paused", Degraded,
-		"`takeover.move` is set, but files cannot be removed safely from MinIO's folder.", "Remove the cause that the message names.")
+		"`takeover.move` is set, but the move could not finish, or files cannot be removed safely from MinIO's folder.",
+		"Remove the cause that the message names.")
+	ProblemMovedSinceBackup = newProblem("origin-moved-since-backup", Degraded,
+		"The restored backup expects files in MinIO's folder that have been moved or deleted since.",
+		"[Restore a later backup](../guides/recovery.md#a-backup-from-before-a-move), and do not resume this one.")
 	ProblemOriginLosses = newProblem("origin-losses", Degraded,
 		"Objects or settings of a bucket cannot be copied from MinIO's folder.", "[Resolve or accept the losses](../guides/migrate-from-minio.md#losses).")
 	ProblemOriginChanged = newProblem("origin-changed", Degraded,

@@ -1,12 +1,15 @@
 package ops
 
-import "reflect"
+import (
+	"reflect"
+	"slices"
+)
 
 // OriginLosses is the operation on the losses of a store that has taken over MinIO's data folder.
 var OriginLosses = newOp[TakeoverLossesRequest, TakeoverLosses](Spec{
-	Name: "origin/losses", Kind: Do, Place: Gateway,
+	Name: "origin/losses", Kind: Do, Place: Gateway, Timeout: JobMax,
 	Description: "Lists, and optionally accepts, what the first start on MinIO's data folder could not take over: identities, " +
-		"the server configuration and whole buckets.",
+		"the server configuration and whole buckets. Before a move, it includes the losses of all buckets.",
 })
 
 // TakeoverLossesRequest names the losses to accept.
@@ -14,17 +17,17 @@ type TakeoverLossesRequest struct {
 	AcceptLoss []string `json:"accept_loss,omitempty"` // properties whose loss no longer degrades the status
 }
 
-// TakeoverLosses describes what a store lacks of a MinIO deployment, apart from the objects and
-// settings of its buckets.
+// TakeoverLosses describes what a store lacks of a MinIO deployment. It has the objects and
+// settings of buckets only before a move.
 type TakeoverLosses struct {
-	Losses   []OriginLoss `json:"losses,omitempty"`    // one entry for each lost property
+	Losses   []OriginLoss `json:"losses,omitempty"`    // one entry for each lost property of the store or of a bucket
 	NotTaken []string     `json:"not_taken,omitempty"` // the first 100 identities and buckets that are missing, with the reasons
 }
 
 // Unaccepted returns the properties of the losses that are not accepted.
 func (t *TakeoverLosses) Unaccepted() (properties []string) {
 	for _, l := range t.Losses {
-		if !l.Accepted {
+		if !l.Accepted && !slices.Contains(properties, l.Property) {
 			properties = append(properties, l.Property)
 		}
 	}

@@ -264,6 +264,7 @@ func (u contextReader) Read(p []byte) (int, error) {
 // encryption keys that are unavailable. It appears only in JSON output, because
 // keyCheck.reportMissing has already printed it as text.
 func printRestored(e *env, r *coordinator.Restored, data, missingKeys string) error {
+	defer warnOfMinIOFolder(e, r, data, r.Made)
 	r.Outer = nil // only the restore itself needs these encrypted keys
 	if e.json {
 		return printJSON(e.out, struct {

@@ -69,6 +69,7 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 	if err != nil {
 		return cmp.Or(c.Context().Err(), asRepoError(err)) // an interrupted start fails with other errors
 	}
+	defer warnOfMinIOFolder(e, restored.Store, cfg.DataPaths()[0], restored.Backup.Time)
 	restored.Store.Outer = nil // only the restore itself needs these encrypted keys
 	if e.json {
 		if err := printJSON(e.out, restored); err != nil {

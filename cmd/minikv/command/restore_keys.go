@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	minioenv "minikv/cmd/minikv/minio/env"
 	"minikv/cmd/minikv/progress"
 	"minikv/coordinator"
 	"minikv/coordinator/backup"
@@ -63,12 +64,14 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 			slots = append(slots, keyring.Secret(s))
 		}
 	}
-	if key := os.Getenv(keyring.MinIOKeyName); key != "" {
+	vars, _ := minioenv.Read(os.Environ()) // A key that cannot be read is reported as missing.
+	if key, _ := vars.OptionalKMSKey(); key != "" {
 		slots = append(slots, keyring.MinIOKey(key))
 	}
 	if by := keyring.Lacking(ring, slots...); by != "" {
 		lacks = append(lacks, fmt.Sprintf("stored access keys and encrypted objects cannot be decrypted here yet: they were locked with %s. Copy the previous ring.key to %s, "+
-			"start the server with the previous cluster-secret, or pass either to minikv keyring unlock", by, filepath.Join(o.data, "ring.key")))
+			"start the server with the previous cluster-secret or MINIO_KMS_SECRET_KEY, or pass one of them to minikv keyring unlock",
+			by, filepath.Join(o.data, "ring.key")))
 	}
 	ctx, cancel := context.WithTimeout(ctx, vaultTimeout)
 	defer cancel()

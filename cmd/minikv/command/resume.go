@@ -23,10 +23,12 @@ func newResume(e *env) *cobra.Command {
 			"removed after the backup, and set the retention periods and legal holds again that were " +
 			"set after it.\n\n" +
 			"After the command, objects that are due expire, and the data of everything written after " +
-			"the backup is permanently deleted.",
+			"the backup is permanently deleted. If objects have been moved out of MinIO's folder since the backup, " +
+			"that includes their only copy, so the command is refused without --discard-moved.",
 	}
 	var q ops.ResumeRequest
 	c.Flags().BoolVar(&q.KeepUnreferenced, "keep-unreferenced", false, "resume only expiration, and keep the data that was written after the backup")
+	c.Flags().BoolVar(&q.DiscardMoved, "discard-moved", false, "give up the objects that have been moved out of MinIO's folder since the backup")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (*ops.ResumeAnswer, error) {
 		return ops.Call(ctx, cl, ops.Resume, &q, nil)
 	}, func(a *ops.ResumeAnswer) error {

@@ -20,6 +20,9 @@ type MinIOServer struct {
 	Drives  []string // nil if there is nothing to take over
 	Secrets miniofolder.Secrets
 
+	ShareElsewhere float64 // see gateway.MinIOFolder
+	CreatesRingKey bool    // see node.MinIOKey
+
 	StatusNotes []string     // see node.Options
 	OnDataDir   func() error // see node.Options
 }
@@ -40,10 +43,11 @@ func (s MinIOServer) takeover() *node.MinIO {
 		return nil
 	}
 	return &node.MinIO{
-		KMSKey: s.Secrets.KMSKey,
 		Folder: gateway.MinIOFolder{
 			Open:    func() (*miniofolder.Deployment, error) { return miniofolder.Open(s.Drives, s.Secrets) },
 			Prepare: transfer.PrepareTakeover(s.Secrets.RootUser),
+
+			ShareElsewhere: s.ShareElsewhere,
 		},
 	}
 }
@@ -54,7 +58,8 @@ func newOriginLosses(e *env) *cobra.Command {
 		Example: "  minikv origin losses\n  minikv origin losses --accept-loss server-config",
 		Long: "Show the identities, the server configuration and the whole buckets that the MinIO-compatible image " +
 			"could not take over at its first start. The status is degraded until these losses are accepted. " +
-			"For the objects and settings of a bucket, see minikv origin copy.\n\n" +
+			"For the objects and settings of a bucket, see minikv origin copy. While a move waits to begin, this command " +
+			"also shows and accepts those of all buckets, without copying anything.\n\n" +
 			"Exits with 8 if a loss is not accepted.",
 	}
 	accepted := addOriginLosses(c)

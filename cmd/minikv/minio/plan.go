@@ -33,6 +33,7 @@ type plan struct {
 	notes    []string  // warnings to log at startup
 	ignored  []string  // what MinIO would use, but a store with the legacy rules does not
 	takeover *takeover // nil unless the directories are, or were, MinIO's drives
+	kms      kmsPlan
 	// knownDirs has the entries of MinIO's only drive that request no bucket; see newBucketDirs.
 	knownDirs map[string]bool
 
@@ -144,6 +145,9 @@ func newPlan(args, environ []string) (*plan, error) {
 	if err := p.translateParity(); err != nil {
 		return nil, err
 	}
+	if err := p.planKMS(); err != nil {
+		return nil, err
+	}
 	p.translate()
 	return p, nil
 }
@@ -207,6 +211,9 @@ func (p *plan) setTLS(certs, configDir string) (err error) {
 	}
 	return nil
 }
+
+// dataDirs returns all data directories. The first may appear twice.
+func (p *plan) dataDirs() []string { return append([]string{p.data}, p.disks...) }
 
 func exists(name string) bool {
 	_, err := os.Stat(name)

@@ -83,27 +83,37 @@ func (p *plan) noteUnreadableConfig(cause error) {
 	p.ignored = append(p.ignored, what)
 }
 
-// statusNotes describes what a store with the legacy rules ignores.
+// statusNotes describes the settings that an existing store ignores.
 func (p *plan) statusNotes() (notes []string) {
 	for _, what := range p.ignored {
 		notes = append(notes, fmt.Sprintf("unlike MinIO, the store in %s ignores %s; see docs/reference/mc.md#stores-of-earlier-releases",
 			p.setup.LegacyStore, what))
 	}
-	return notes
+	return append(notes, p.kms.notes...)
 }
 
 // recordRules marks the open store as one that follows MinIO's rules. It runs before a new store
-// gets its metadata. One marked disk is enough, because the others may have failed.
-func (p *plan) recordRules() (err error) {
+// gets its metadata.
+func (p *plan) recordRules() error {
 	if p.setup.LegacyStore != "" {
 		return nil
 	}
+	if p.kms.only && p.takeover == nil {
+		if err := p.markStore(kmsFile); err != nil {
+			return err
+		}
+	}
+	return p.markStore(env.RulesFile)
+}
+
+// markStore creates an empty file on each disk. One is enough, because the others may have failed.
+func (p *plan) markStore(file string) (err error) {
 	marked := false
-	for _, dir := range append([]string{p.data}, p.disks...) {
+	for _, dir := range p.dataDirs() {
 		if !isStore(dir) {
 			continue
 		}
-		name := filepath.Join(dir, env.RulesFile)
+		name := filepath.Join(dir, file)
 		if _, err = os.Stat(name); err != nil {
 			err = vfs.AtomicWriteFile(vfs.OS(), name, nil, 0o600)
 		}

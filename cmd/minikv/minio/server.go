@@ -127,9 +127,11 @@ func (p *plan) run() int {
 	for i := 1; i < len(p.disks); i++ {
 		args = append(args, "--data", p.disks[i])
 	}
-	server := command.MinIOServer{StatusNotes: p.statusNotes(), OnDataDir: p.recordRules}
+	server := command.MinIOServer{StatusNotes: p.statusNotes(), OnDataDir: p.recordRules, CreatesRingKey: !p.kms.only}
+	server.Secrets.KMSKey = p.kms.key
 	if t := p.takeover; t != nil {
 		server.Drives, server.Secrets = t.drives, t.secrets
+		server.ShareElsewhere = t.shareElsewhere(p.dataDirs())
 	}
 	return server.Main(args)
 }

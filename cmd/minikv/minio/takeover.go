@@ -81,9 +81,6 @@ func (p *plan) planTakeover(paths []string) (stores []string, err error) {
 	case first:
 		return nil, fmt.Errorf("cannot take over MinIO's data, and nothing was changed: %w", err)
 	}
-	if key := filepath.Join(stores[0], "ring.key"); t.secrets.KMSKey != "" && exists(key) {
-		p.note("%s decrypts the store without %s. Remove it from each drive once minikv keyring status shows that the variable unlocks all keys", key, env.KMSKey)
-	}
 	p.takeover = t
 	return stores, nil
 }
@@ -195,6 +192,17 @@ func (t *takeover) claimDir(dir string) error {
 		}
 	}
 	return vfs.SyncDir(vfs.OS(), filepath.Dir(dir))
+}
+
+// shareElsewhere returns the fraction of the drives that share no file system with the stores.
+func (t *takeover) shareElsewhere(stores []string) float64 {
+	elsewhere := 0
+	for _, drive := range t.drives {
+		if !slices.ContainsFunc(stores, func(store string) bool { return sameDisk([]string{drive, store}) }) {
+			elsewhere++
+		}
+	}
+	return float64(elsewhere) / float64(max(1, len(t.drives)))
 }
 
 // autoParity is the number of parity pieces in the erasure code that minikv chooses by itself.

@@ -85,7 +85,7 @@ func (p *plan) translate() {
 				set["MINIO_CERTS_DIR"] = p.caDir
 			}
 		case usedVariables.MatchString(name), isLDAPVariable(name), serviceLinkVariables.MatchString(name):
-		case p.takeover != nil && strings.TrimSuffix(name, "_FILE") == env.KMSKey:
+		case strings.TrimSuffix(name, "_FILE") == env.KMSKey:
 		case why != "":
 			byReason[why] = append(byReason[why], name)
 		case ignoredVariables.MatchString(name):

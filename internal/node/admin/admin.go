@@ -33,6 +33,7 @@ type Parts struct {
 	Scrubs      Scrubs                   // nil for a single process
 	Coordinator *coordinator.Coordinator // this process's coordinator, or nil if it has none
 	Layout      LayoutCache              // this node's cached layout; may be nil
+	Resume      ResumeCheck              // may be nil
 	Notes       StatusNotes              // may be nil
 	// Remote forwards operations to the leader, and requests the status of other coordinators. It is
 	// nil for a single process.
@@ -67,8 +68,8 @@ func New(p Parts) *ops.Dispatcher {
 	d.Add(diskOps(p.View, p.Disks, d, moves)...)
 	if c := p.Coordinator; c != nil {
 		d.Coordinator = c
-		d.Add(slices.Concat(nodeOps(c, p.View), poolOps(c, p.View), repairOps(c, p.Volumes, metadataCheck{c, p.Config, p.Scrubs}),
-			group.handlers(), backupOps(c), clockOps(c), formatOps(c))...)
+		d.Add(slices.Concat(nodeOps(c, p.View), poolOps(c, p.View), repairOps(c, p.Volumes, p.Resume, metadataCheck{c, p.Config, p.Scrubs}),
+			group.handlers(), backupOps(c, p.Resume), clockOps(c), formatOps(c))...)
 		d.Add(eraseOp(p))
 	}
 	return d

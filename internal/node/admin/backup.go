@@ -12,12 +12,32 @@ import (
 	"minikv/internal/ops"
 )
 
-func backupOps(c *coordinator.Coordinator) []ops.Handler {
+// ResumeCheck lets the node's other roles refuse the end of the pause after a restore.
+type ResumeCheck interface {
+	CheckResume(context.Context) error
+}
+
+func checkResume(ctx context.Context, check ResumeCheck) error {
+	if check == nil {
+		return nil
+	}
+	return check.CheckResume(ctx)
+}
+
+func backupOps(c *coordinator.Coordinator, check ResumeCheck) []ops.Handler {
 	return []ops.Handler{
 		ops.Backup.HandleBytes(func(ctx context.Context, _ *ops.None, w io.Writer) error {
 			return retryAtLeader(c.Backup(ctx, w))
 		}),
 		ops.Resume.Handle(func(ctx context.Context, q *ops.ResumeRequest, _ ops.Progress) (*ops.ResumeAnswer, error) {
+			if q.KeepUnreferenced && q.DiscardMoved {
+				return nil, errs.E("", errs.Invalid, "--keep-unreferenced keeps the data that --discard-moved deletes: use only one of them")
+			}
+			if !q.KeepUnreferenced && !q.DiscardMoved {
+				if err := checkResume(ctx, check); err != nil {
+					return nil, err
+				}
+			}
 			err := c.ResumeExpiry(ctx)
 			if err == nil && !q.KeepUnreferenced {
 				err = c.ResumeCollection(ctx)
@@ -48,6 +68,9 @@ func askBackups(ctx context.Context, d *ops.Dispatcher, cfg *config.Config) *ops
 func describeBackups(a *ops.StatusAnswer, backups *ops.RepoStatusAnswer) {
 	if backups != nil {
 		a.Backup = backups
+		if a.CollectionPaused {
+			a.Notes = append(a.Notes, "the store was restored: no backup in its repository expires until you run minikv resume")
+		}
 		(&report{append(a.Problems, backups.Problems...)}).conclude(a)
 	}
 }

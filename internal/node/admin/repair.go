@@ -27,14 +27,15 @@ type Volumes interface {
 
 // repairOps returns the handlers for verify, repair and compact. They run only while coord is the
 // leader.
-func repairOps(coord *coordinator.Coordinator, v Volumes, metadata metadataCheck) []ops.Handler {
-	r := repairer{coord, v, metadata}
+func repairOps(coord *coordinator.Coordinator, v Volumes, resume ResumeCheck, metadata metadataCheck) []ops.Handler {
+	r := repairer{coord, v, resume, metadata}
 	return []ops.Handler{ops.Verify.Handle(r.verify), ops.Repair.Handle(r.repair), ops.Compact.Handle(r.compact)}
 }
 
 type repairer struct {
 	coord    *coordinator.Coordinator
 	volumes  Volumes
+	resume   ResumeCheck
 	metadata metadataCheck
 }
 
@@ -195,6 +196,9 @@ func (r repairer) compact(ctx context.Context, q *ops.CompactRequest, progress o
 		return nil, err
 	}
 	if q.Unnamed {
+		if err := checkResume(ctx, r.resume); err != nil {
+			return nil, err
+		}
 		if err := r.coord.ResumeOnlyCollection(ctx); err != nil {
 			return nil, err
 		}

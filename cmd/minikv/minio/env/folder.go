@@ -3,6 +3,7 @@ package env
 import (
 	"cmp"
 	"errors"
+	"os"
 
 	"minikv/internal/miniofolder"
 )
@@ -24,4 +25,15 @@ func (v Vars) FolderSecrets() (miniofolder.Secrets, error) {
 func (s *Setup) FolderSecrets() (miniofolder.Secrets, error) {
 	key, err := s.Vars.credential("kms_master_key", []string{KMSKey})
 	return miniofolder.Secrets{RootUser: s.MinIORoot.User.Value, RootPassword: s.MinIORoot.Password.Value, KMSKey: key.Value}, err
+}
+
+// OptionalKMSKey returns the value of KMSKey, or "". MinIO's image names a file for it that need
+// not exist; the absence of any other file is an error.
+func (v Vars) OptionalKMSKey() (string, error) {
+	imageFile := imageDefaults[KMSKey+fileSuffix]
+	key, err := v.credential(imageFile, []string{KMSKey})
+	if errors.Is(err, os.ErrNotExist) && v[KMSKey+fileSuffix] == imageFile {
+		return "", nil
+	}
+	return key.Value, err
 }

@@ -392,6 +392,7 @@ export type FolderCopy = {
   missing_bytes?: number;
   folder_bytes?: number;
   move?: boolean;
+  move_pending?: boolean;
   losses?: Array<string>;
   error?: string;
 };
@@ -1389,6 +1390,7 @@ export type ResumeAnswer = {
 
 export type ResumeRequest = {
   keep_unreferenced?: boolean;
+  discard_moved?: boolean;
 };
 
 export type SettingChange = {

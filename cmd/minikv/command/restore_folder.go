@@ -1,0 +1,42 @@
+package command
+
+import (
+	"fmt"
+	"path/filepath"
+	"time"
+
+	minioenv "minikv/cmd/minikv/minio/env"
+	"minikv/coordinator"
+	"minikv/internal/miniofolder"
+	"minikv/internal/ops"
+)
+
+// warnOfMinIOFolder says what has become of the files that a backup expects in MinIO's folder. Only
+// a store inside a drive shows where that folder is, and only its server can compare the keys.
+func warnOfMinIOFolder(e *env, r *coordinator.Restored, data string, made time.Time) {
+	if r.FolderBuckets.Count == 0 {
+		return
+	}
+	const seeStatus = "Start minio server on the drives: minikv status then says whether files are missing"
+	text := "They are unreadable if MinIO's files have been moved or deleted since the backup. " + seeStatus
+	if drive := driveAround(data); drive != "" {
+		switch began := miniofolder.MoveBegan(drive); {
+		case began.IsZero():
+			text = "Keep those files. " + seeStatus
+		case !made.IsZero() && began.After(made):
+			text = "MinIO's files have been moved since the backup, so those objects are unreadable. " + ops.MovedSinceBackupAdvice
+		default:
+			text = "A move has begun, and what it has moved since the backup is unreadable. " + seeStatus
+		}
+	}
+	fmt.Fprintf(e.err, "minikv: the backup lacks the objects that were still in MinIO's folder (buckets: %s). %s.\n", namesText(r.FolderBuckets), text)
+}
+
+// driveAround returns the drive of MinIO that has its store in data, or "".
+func driveAround(data string) string {
+	data, err := filepath.Abs(data)
+	if err != nil || filepath.Base(data) != minioenv.StoreDir || !miniofolder.IsDrive(filepath.Dir(data)) {
+		return ""
+	}
+	return filepath.Dir(data)
+}

@@ -1,0 +1,98 @@
+package minio
+
+// This file handles the settings that keep MinIO's master key off the volume. Ignoring one of them
+// would put ring.key beside the data.
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"minikv/cmd/minikv/minio/env"
+	"minikv/internal/miniofolder"
+)
+
+// kmsFile is an empty file in the data directories of a store that was created with env.KMSKey.
+// Other stores create ring.key, so that they keep opening without the variable.
+const kmsFile = "MINIO-KMS"
+
+var (
+	// externalKMS lists the variables that name a key server.
+	externalKMS = []string{"MINIO_KMS_KES_ENDPOINT", "MINIO_KMS_SERVER"}
+	// obsoleteKMS lists those that only old releases of MinIO read.
+	obsoleteKMS = []string{
+		"MINIO_KMS_MASTER_KEY", "MINIO_KMS_MASTER_KEY_FILE", "MINIO_SSE_MASTER_KEY", "MINIO_SSE_MASTER_KEY_FILE",
+		"MINIO_KMS_VAULT_ENDPOINT", "MINIO_SSE_VAULT_ENDPOINT",
+	}
+)
+
+// kmsPlan says what locks the key ring.
+type kmsPlan struct {
+	key   string   // the value of env.KMSKey, or ""
+	only  bool     // whether the store must not create ring.key
+	notes []string // for the status
+}
+
+// planKMS sets p.kms. It refuses a new store that would be less protected than its settings say.
+func (p *plan) planKMS() error {
+	isNew := !p.storeHas("coordinator") && !p.storeHas("FOUNDED")
+	createdWithKey := p.storeHas(kmsFile)
+	key, err := p.readKMSKey()
+	switch {
+	case err != nil && (isNew || createdWithKey):
+		return usageError{err}
+	case err != nil:
+		p.noteUnprotected(fmt.Sprintf("a setting that it cannot use (%v)", err))
+		return nil
+	case key != "":
+		p.kms.key = key
+		p.kms.only = isNew || createdWithKey || p.takeover != nil
+		return nil
+	case createdWithKey && !p.storeHas("ring.key"):
+		p.kms.notes = append(p.kms.notes, "the store was created with "+env.KMSKey+", which is not set: set it to the same value again")
+	}
+	return p.checkOtherKMS(isNew)
+}
+
+func (p *plan) readKMSKey() (string, error) {
+	if p.takeover != nil {
+		return p.takeover.secrets.KMSKey, nil
+	}
+	key, err := p.vars.OptionalKMSKey()
+	if err != nil || key == "" {
+		return "", err
+	}
+	_, _, err = miniofolder.ParseKMSKey(key)
+	return key, err
+}
+
+func (p *plan) checkOtherKMS(isNew bool) error {
+	var ignored []string
+	for _, name := range slices.Concat(externalKMS, obsoleteKMS) {
+		if p.vars[name] == "" {
+			continue
+		}
+		if isNew && slices.Contains(externalKMS, name) {
+			return usagef("%s: minikv cannot use this key server, and would keep its key beside the data. "+
+				"Set %s, or remove the variable to accept that", name, env.KMSKey)
+		}
+		ignored = append(ignored, name)
+	}
+	if ignored != nil {
+		p.noteUnprotected(strings.Join(ignored, ", "))
+	}
+	return nil
+}
+
+func (p *plan) noteUnprotected(ignored string) {
+	p.kms.notes = append(p.kms.notes, fmt.Sprintf("the store ignores %s, and relies on ring.key, with which the volume alone decrypts it. "+
+		"To protect it, restart with a valid %s, and see minikv status", ignored, env.KMSKey))
+}
+
+// storeHas reports whether any data directory has an entry of that name.
+func (p *plan) storeHas(name string) bool {
+	return slices.ContainsFunc(p.dataDirs(), func(dir string) bool {
+		return isStore(dir) && exists(filepath.Join(dir, name))
+	})
+}

@@ -1,0 +1,28 @@
+//go:build e2e && long
+
+package migration
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+)
+
+func TestStoreOfAReleaseThatIgnoredTheKMSVariableCanBeProtected(t *testing.T) {
+	t.Parallel()
+	drive := t.TempDir()
+	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: "09fae68", Wrap: asMinIO(t, drive, withKMSKey)})
+	bucket := n.Bucket(t)
+	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, "aws/s3"))
+	n.SetRelease(false)
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	require.Zero(t, putWithKMSKey(t, n.AWS(), n.Bucket(t), kmsKeyName))
+	n.SetRelease(true)
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	n.SetRelease(false)
+	require.True(t, decryptsWith(t, n, drive, bucket))
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	protectAsAdvised(t, n, drive, bucket)
+}

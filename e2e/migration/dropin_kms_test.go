@@ -1,0 +1,120 @@
+//go:build e2e
+
+package migration
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/e2e/internal/operator"
+	"minikv/internal/miniofolder/foldertest"
+)
+
+var kmsKeyName, _, _ = strings.Cut(foldertest.KMSKey, ":")
+
+// putWithKMSKey writes the object "key", and returns the HTTP status of a failure, or 0.
+func putWithKMSKey(t *testing.T, c *s3.Client, bucket, kmsKey string) int {
+	_, err := c.PutObject(t.Context(), &s3.PutObjectInput{
+		Bucket: &bucket, Key: new("key"), Body: strings.NewReader("secret"),
+		ServerSideEncryption: types.ServerSideEncryptionAwsKms, SSEKMSKeyId: &kmsKey,
+	})
+	if err == nil {
+		return 0
+	}
+	status, _ := harness.Status(err)
+	require.NotZero(t, status, err)
+	return status
+}
+
+// userWithoutKMSRights creates a user who may only read and write objects.
+func userWithoutKMSRights(t *testing.T, n *harness.Node) *s3.Client {
+	newSandbox(t).do("MC_HOST_m="+strings.Replace(n.S3, "//", "//"+harness.RootUser+":"+harness.RootPassword+"@", 1), `set -e
+		echo '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:GetObject","s3:PutObject"],"Resource":["arn:aws:s3:::*"]}]}' >p
+		mc admin policy create m objects p; mc admin user add m ann secret-of-ann; mc admin policy attach m objects --user ann`)
+	return n.AWSAs("ann", "secret-of-ann")
+}
+
+// decryptsWith restarts the server with these variables, and reports whether it serves the object.
+func decryptsWith(t *testing.T, n *harness.Node, drive, bucket string, env ...string) bool {
+	n.SetWrap(asMinIO(t, drive, env...))
+	n.Restart()
+	out, err := n.AWS().GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: new("key")})
+	if err != nil {
+		status, _ := harness.Status(err)
+		require.Equal(t, 503, status, err)
+		return false
+	}
+	require.NoError(t, out.Body.Close())
+	return true
+}
+
+func TestKMSVariableProtectsANewStore(t *testing.T) {
+	t.Parallel()
+	drive, file := t.TempDir(), t.TempDir()+"/key"
+	require.NoError(t, os.WriteFile(file, []byte(foldertest.KMSKey+"\n"), 0o600))
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive, "MINIO_KMS_SECRET_KEY_FILE="+file)})
+	n.Restart() // The store has no secret yet, and is no longer new.
+	bucket, ann := n.Bucket(t), userWithoutKMSRights(t, n)
+	require.Zero(t, putWithKMSKey(t, ann, bucket, kmsKeyName))
+	require.Zero(t, putWithKMSKey(t, ann, bucket, "arn:aws:kms:"+kmsKeyName))
+	require.Equal(t, "secret", string(harness.Get(t, ann, bucket, "key")))
+	require.Equal(t, 400, putWithKMSKey(t, n.AWS(), bucket, "other"))
+
+	require.False(t, decryptsWith(t, n, drive, bucket))
+	awaitNote(t, n, "created with MINIO_KMS_SECRET_KEY")
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	require.NoFileExists(t, drive+"/ring.key")
+	operator.Run(t, n, 0, "kms", "disable", kmsKeyName)
+	require.Equal(t, 400, putWithKMSKey(t, ann, bucket, kmsKeyName))
+}
+
+func TestStatusSaysHowToProtectAnExistingStore(t *testing.T) {
+	t.Parallel()
+	drive := t.TempDir()
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive)})
+	n.SetWrap(asMinIO(t, drive, withKMSKey))
+	n.Restart()
+	operator.Run(t, n, 0, "kms", "add", kmsKeyName)
+	bucket := n.Bucket(t)
+	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, kmsKeyName))
+	require.Equal(t, 403, putWithKMSKey(t, userWithoutKMSRights(t, n), bucket, kmsKeyName))
+	for _, unusable := range []string{"MINIO_KMS_SECRET_KEY=malformed", "MINIO_KMS_KES_ENDPOINT=https://127.0.0.1:1"} {
+		require.True(t, decryptsWith(t, n, drive, bucket, unusable))
+		awaitNote(t, n, "restart with a valid MINIO_KMS_SECRET_KEY")
+	}
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	protectAsAdvised(t, n, drive, bucket)
+}
+
+func protectAsAdvised(t *testing.T, n *harness.Node, drive, bucket string) {
+	const advice = "move ring.key off every disk"
+	awaitNote(t, n, advice)
+	require.Eventually(t, func() bool {
+		return strings.Contains(strings.Join(strings.Fields(n.CLI(t, "keyring", "status", "--json").Out), ""), `"MINIO_KMS_SECRET_KEY","Opens":1`)
+	}, time.Minute, 50*time.Millisecond)
+	require.NoError(t, n.Stop())
+	require.NoError(t, os.Remove(drive+"/ring.key"))
+	n.Run()
+	operator.Run(t, n, 0, "keyring", "rotate")
+	require.NotContains(t, operator.Run(t, n, 0, "status"), advice)
+	require.False(t, decryptsWith(t, n, drive, bucket))
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	require.NoFileExists(t, drive+"/ring.key")
+}
+
+func TestNewStoreRefusesKMSSettingsThatItCannotUse(t *testing.T) {
+	t.Parallel()
+	for name, value := range map[string]string{
+		"MINIO_KMS_SECRET_KEY": "short:YWJj", "MINIO_KMS_SECRET_KEY_FILE": "/secrets/absent",
+		"MINIO_KMS_KES_ENDPOINT": "https://127.0.0.1:1", "MINIO_KMS_SERVER": "https://127.0.0.1:1",
+	} {
+		newSandbox(t).do(name+"="+value, "! minio server /data 2>log && grep "+name+" log && test ! -e /data")
+	}
+}

@@ -1,0 +1,92 @@
+package origin
+
+// A backup from before the end of a move expects files in MinIO's folder that are gone. The only
+// copy of their data is on the volumes, where the restored metadata does not know it. Until the
+// operator decides, such a bucket keeps its origin and its inventory, which are the evidence.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// ErrStorePaused is the result of MovePaused between a restore and minikv resume.
+var ErrStorePaused = errs.E("", errs.Conflict, "the store was restored, and is paused until you run minikv resume")
+
+// isPaused reports whether the store may be paused after a restore. Such a pause never begins while
+// the process runs, but the cached layout can miss its end.
+func (s *Store) isPaused(ctx context.Context) bool {
+	if cached := s.Layout().GetCluster(); cached != nil && !cached.Keep {
+		return false
+	}
+	a, err := s.Metadata.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_Layout{Layout: new(metapb.LayoutQuery)}})
+	return err != nil || a.GetLayout().GetCluster().GetKeep()
+}
+
+// CheckResume returns errs.Conflict if the end of the pause after a restore may delete the only
+// copy of objects from MinIO's folder.
+func (s *Store) CheckResume(ctx context.Context) error {
+	if !s.isPaused(ctx) {
+		return nil
+	}
+	all, err := s.folderBuckets(ctx)
+	if err != nil {
+		return err
+	}
+	for _, f := range all {
+		if err := f.checkNotMovedSinceBackup(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// movedError is the refusal of checkNotMovedSinceBackup.
+type movedError struct{ error }
+
+func (e movedError) Unwrap() error { return e.error }
+
+func isMovedSinceBackup(err error) bool { return errors.As(err, new(movedError)) }
+
+func (f *folderBucket) checkNotMovedSinceBackup(ctx context.Context) error {
+	if !f.s.isPaused(ctx) {
+		return nil
+	}
+	evidence, err := f.evidenceOfMove(ctx)
+	if err != nil || evidence == "" {
+		return err
+	}
+	state := ops.FolderCopy{Bucket: f.row.Name, State: ops.FolderMovedSinceBackup, Error: evidence}
+	if f.s.folder != nil {
+		f.update(func(c *ops.FolderCopy) { c.State, c.Error = state.State, evidence })
+	}
+	return movedError{errs.E("origin", errs.Conflict, "%s", state.Text())}
+}
+
+// evidenceOfMove returns "" if the folder has all keys that the restored store expects there.
+func (f *folderBucket) evidenceOfMove(ctx context.Context) (string, error) {
+	if cause := f.checkReadable(f.row.Name); cause != nil {
+		return f.describeUnreadable(cause), nil
+	}
+	missing, err := f.hasMissingKeys(ctx)
+	if missing || err != nil {
+		return "its files have been moved or deleted since the backup", err
+	}
+	at, err := f.stage(ctx)
+	if at == notListed && f.s.isMarked() {
+		return "files have been moved out of it, and the backup has no complete list of them", err
+	}
+	return "", err
+}
+
+func (f *folderBucket) describeUnreadable(cause error) string {
+	if f.s.Layout().GetCluster().GetRestoredWithData() { // Its volumes have only the backup's data.
+		return ""
+	}
+	return fmt.Sprintf("its files cannot be read (%s), and may have been moved since the backup", errs.Message(cause))
+}
