@@ -110,7 +110,7 @@ func TestLDAPLikeMinIO(t *testing.T) {
 	_, err := own.mc("idp ldap ls root")
 	require.Error(t, err)
 	want := real.accessOfAll()
-	require.Subset(t, want, map[string]string{"own-key": ",rw,rw,", "bob": "rw,rw,rw,", "carl-key": "r,r,r,", "narrow-key": "r,,,"})
+	require.Subset(t, want, map[string]string{"own-key": "r,rw,rw,", "bob": "rw,rw,rw,", "carl-key": "r,r,r,", "narrow-key": "r,,,"})
 	require.Equal(t, want, own.accessOfAll())
 
 	for _, source := range []ldapStore{real, own} {
@@ -120,7 +120,7 @@ func TestLDAPLikeMinIO(t *testing.T) {
 			require.Zero(t, r.Code, r.Out+r.Err)
 			return r.Out
 		}
-		require.Contains(t, importUsers(), "made: 3 users, 2 groups, 2 policies, 6 access keys")
+		require.Contains(t, importUsers(), "made: 3 users, 2 groups, 3 policies, 6 access keys")
 		require.Equal(t, want, target.accessOfAll())
 
 		for _, line := range []string{"idp ldap accesskey rm root carl-key", "idp ldap policy detach root home --user ann"} {

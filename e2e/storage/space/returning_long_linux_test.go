@@ -73,3 +73,25 @@ func TestAddedDiskWithoutRoomForTheMetadataNamesWhatItLacks(t *testing.T) {
 		return len(st.Disks) == 3 && st.Disks[0].Metadata && st.Disks[1].Metadata && st.Disks[2].Metadata
 	})
 }
+
+func TestRepairWithoutRoomNamesWhatItLacks(t *testing.T) {
+	o := beforeOutage(t, harness.StartCluster(t, 3, nil, smallReserve...))
+	leaveFree(t, o.away.Data, 12*mib)
+	// The running database keeps its files open, but no snapshot is left to rebuild it from.
+	for _, pattern := range []string{"state/*/MANIFEST-*", "snapshots/*/db/MANIFEST-*"} {
+		manifests, err := filepath.Glob(filepath.Join(o.away.Data, "coordinator", pattern))
+		require.NoError(t, err)
+		for _, name := range manifests {
+			require.NoError(t, os.Remove(name))
+		}
+	}
+	require.NotZero(t, o.first.CLI(t, "verify", "--deep", "--repair").Code)
+	harness.StatusShows(t, o.first, "the missing bytes", func(st ops.StatusAnswer) bool {
+		return strings.Contains(strings.Join(st.Reasons, " "), "MiB more free space")
+	})
+	require.NoDirExists(t, filepath.Join(o.away.Data, "coordinator", "state", "rebuilt.tmp"))
+	leaveFree(t, o.away.Data, 36*mib)
+	o.first.CLI(t, "verify", "--deep", "--repair")
+	verified := o.first.CLI(t, "verify", "--deep")
+	require.Zero(t, verified.Code, verified.Out+verified.Err)
+}
