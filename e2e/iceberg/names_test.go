@@ -3,6 +3,8 @@
 package iceberg
 
 import (
+	"net/url"
+
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
@@ -27,6 +29,11 @@ func plusInNames(l lake) {
 		raw.want("204", "DELETE", route+"/a+b", "")
 	}
 
+	for name, otherName := range map[string]string{"C++11": "C%2B+11", "k  l": "k+%20l"} {
+		l.create(name)
+		raw.want(invalid, "DELETE", tables+"/"+otherName+purge, "")
+	}
+
 	spaced := l.create("a b")
 	l.create("a+b")
 	raw.want(invalid, "DELETE", tables+"/a+b"+purge, "")
@@ -49,10 +56,14 @@ func plusInNamespaces(l lake) {
 		raw.want("204", "DELETE", route+"%1Fa+b", "")
 		raw.want("200", "POST", route+"/properties", `{"updates":{"a":"b"}}`)
 		created := raw.want("200", "POST", route+"/tables", creation("c d"))
-		raw.want("204", "DELETE", route+"/tables/c+d", "")
+		escaped := "namespaces/" + url.QueryEscape(name)
+		if name == "a+b" { // no client means a plus sign in one name, and a space in the next
+			raw.want(invalid, "DELETE", route+"/tables/c+d", "")
+		}
+		raw.want("204", "DELETE", escaped+"/tables/c+d", "")
 		raw.want("200", "POST", route+"/register", registration("c+d", created.MetadataLocation))
 		require.Contains(l, raw.want("200", "GET", route+"/tables", "").text, identifier(name+"/c+d"))
-		raw.want("204", "DELETE", route+"/tables/c%2Bd"+purge, "")
+		raw.want("204", "DELETE", escaped+"/tables/c%2Bd"+purge, "")
 		raw.want("204", "DELETE", route, "")
 	}
 
@@ -60,6 +71,7 @@ func plusInNamespaces(l lake) {
 	l.namespace("a+b")
 	l.says(raw.want(invalid, "DELETE", route, ""), `"a+b" and "a b"`)
 	raw.want("200", "POST", "namespaces/a%20b/tables", creation("t"))
+	l.says(raw.want(invalid, "DELETE", route+"/tables/t"+purge, ""), `"a+b" and "a b"`)
 	raw.want("200", "POST", route+"/tables", creation("t"))
 	raw.want(invalid, "DELETE", route+"/tables/t"+purge, "")
 }

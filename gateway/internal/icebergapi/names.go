@@ -51,12 +51,42 @@ func (c *call) resolveNames() error {
 		c.id.Name = c.spaced.Name
 		c.id.Namespace, err = c.likelierNamespace(c.id.Namespace, c.spaced.Namespace)
 		return err
-	case len(found) > 1 && c.method == http.MethodDelete:
-		return badRequest("Nothing was dropped, because the + in the path can mean both %q and %q. "+
-			"Write a space as %%20 and a plus sign as %%2B, or rename one of them.", fullName(found[0]), fullName(found[1]))
+	case c.method == http.MethodDelete:
+		if err := c.checkDropIsUnambiguous(found); err != nil {
+			return err
+		}
 	}
 	c.id = found[0]
 	return nil
+}
+
+// checkDropIsUnambiguous refuses to drop found[0] if the client may mean something else, even
+// something that does not exist, as in DROP TABLE IF EXISTS.
+func (c *call) checkDropIsUnambiguous(found []iceberg.Identifier) error {
+	if len(found) > 1 {
+		return ambiguousDrop(found[0], found[1])
+	}
+	// A client writes all names in the same way, and the character that it escapes is not its raw +.
+	path, _ := sigv4.SplitTarget(c.HTTP.RequestURI)
+	asPlus, asSpace := found[0].Key() == c.id.Key(), found[0].Key() == c.spaced.Key()
+	switch {
+	case asPlus && strings.Contains(strings.ToUpper(path), "%2B"):
+		return ambiguousDrop(c.id, c.spaced)
+	case asSpace && strings.Contains(path, "%20"), !asPlus && !asSpace:
+		return ambiguousDrop(c.id, found[0])
+	case slices.Equal(c.id.Namespace, c.spaced.Namespace):
+		return nil
+	}
+	namespaces, err := c.existing([]iceberg.Identifier{{Namespace: c.id.Namespace}, {Namespace: c.spaced.Namespace}})
+	if len(namespaces) > 1 {
+		return ambiguousDrop(namespaces[0], namespaces[1])
+	}
+	return err
+}
+
+func ambiguousDrop(a, b iceberg.Identifier) error {
+	return badRequest("Nothing was dropped, because the + in the path can mean both %q and %q. "+
+		"Write a space as %%20 and a plus sign as %%2B, or rename one of them.", fullName(a), fullName(b))
 }
 
 func fullName(id iceberg.Identifier) string {
