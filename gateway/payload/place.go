@@ -193,7 +193,7 @@ func (w *Write) choose(t table, b *blob) (*attempt, error) {
 		case !t.hasMajority(row, w.uses):
 		case w.s.hasClaimed(row):
 			claimed = true
-		case w.confinesNeedlessly(t, row):
+		case w.hasBetterShard(t, row):
 		default:
 			w.mu.Unlock()
 			return w.newAttempt(t, b, id, nil), nil
@@ -465,6 +465,10 @@ func (a *attempt) checkQuorum() {
 			a.err = errs.E("payload.place", errs.Unavailable, "too few replicas of shard %d are reachable", a.row.Shard)
 		}
 		a.decide(a.err)
+		return
+	}
+	if a.awaitsOneZone() {
+		a.recheckLater()
 	}
 }
 

@@ -48,6 +48,24 @@ func (a *attempt) checkSpread() {
 	a.decide(nil)
 }
 
+// awaitsOneZone reports whether an attempt lacks a majority, and only waits for several replicas
+// that share a zone. The caller must hold w.mu.
+func (a *attempt) awaitsOneZone() bool {
+	return len(a.pending) > 1 && !layout.Spans(a.t.l, a.row.Members, func(v uint32) bool { return contains(a.pending, v) }, nil)
+}
+
+// checkSilentMajority gives up an attempt whose majority needs silent volumes, if another shard
+// does without them. The caller must hold w.mu.
+func (a *attempt) checkSilentMajority() {
+	silent := a.silentVolumes()
+	awaited := func(v uint32) bool { return a.mayConfirm(v) && !contains(silent, v) }
+	if !a.t.hasMajority(a.row, awaited) && a.w.hasBetterShard(a.t, a.row) {
+		a.decide(errPlaceAgain)
+		return
+	}
+	a.recheckLater()
+}
+
 // checkConfinement returns an error if a blob must not count as written in one zone, although no
 // call to another zone is awaited. The caller must hold w.mu.
 func (a *attempt) checkConfinement(afterSilence bool) error {
@@ -64,7 +82,7 @@ func (a *attempt) checkConfinement(afterSilence bool) error {
 	if afterSilence && !w.relocates {
 		return nil
 	}
-	if layout.SpreadOf(a.t.l, a.row.Members, a.hasConfirmed) < w.widestSpread(a.t) {
+	if w.canSpread(a.t, layout.SpreadOf(a.t.l, a.row.Members, a.hasConfirmed)+1) {
 		return errPlaceAgain
 	}
 	if w.relocates {
@@ -92,7 +110,7 @@ func (a *attempt) hasRefused(volume uint32) bool {
 	return !a.mayConfirm(volume) && a.w.lane(volume).refused()
 }
 
-// recheckLater calls checkSpread again after silenceCheckEvery. The caller must hold w.mu.
+// recheckLater checks for silent volumes after silenceCheckEvery. The caller must hold w.mu.
 func (a *attempt) recheckLater() {
 	if a.recheck != nil {
 		return
@@ -101,8 +119,12 @@ func (a *attempt) recheckLater() {
 		a.w.mu.Lock()
 		defer a.w.mu.Unlock()
 		a.recheck = nil
-		if !a.decided {
+		switch {
+		case a.decided:
+		case a.t.hasMajority(a.row, a.hasConfirmed):
 			a.checkSpread()
+		default:
+			a.checkSilentMajority()
 		}
 	})
 }
@@ -128,36 +150,35 @@ func (w *Write) promising(volume uint32) bool {
 	return !w.lane(volume).refused() && !w.s.isDown(volume) && !w.s.failing.has(volume)
 }
 
-// widestSpread returns the widest spread that a new blob is likely to get in any shard. The caller
-// must hold w.mu.
-func (w *Write) widestSpread(t table) (widest layout.Spread) {
+// canSpread reports whether any shard is likely to give a new blob a majority, with the given
+// spread or a wider one. The caller must hold w.mu.
+func (w *Write) canSpread(t table, least layout.Spread) bool {
 	var numbers []uint32
 	for _, v := range t.l.Volumes {
 		if w.promising(v.Number) {
 			numbers = append(numbers, v.Number)
 		}
 	}
-	promising := func(v uint32) bool { return contains(numbers, v) }
-	inUse := func(v uint32) bool { return promising(v) && w.uses(v) }
-	limit := layout.SpreadOf(t.l, numbers, nil)
-	for _, row := range t.l.Shards {
-		if widest == limit {
-			break
-		}
-		if t.hasMajority(row, inUse) && !w.s.hasClaimed(row) {
-			widest = max(widest, layout.SpreadOf(t.l, row.Members, promising))
-		}
-	}
-	return widest
-}
-
-// confinesNeedlessly reports whether a blob in this shard is likely to miss a second zone, which it
-// would reach in another shard. The caller must hold w.mu.
-func (w *Write) confinesNeedlessly(t table, row *metapb.ShardRow) bool {
-	if layout.Spans(t.l, row.Members, w.promising, nil) || !t.hasMajority(row, w.promising) {
+	if layout.SpreadOf(t.l, numbers, nil) < least {
 		return false
 	}
-	return layout.SpreadOf(t.l, row.Members, w.promising) < w.widestSpread(t)
+	promising := func(v uint32) bool { return contains(numbers, v) }
+	inUse := func(v uint32) bool { return promising(v) && w.uses(v) }
+	return slices.ContainsFunc(t.l.Shards, func(row *metapb.ShardRow) bool {
+		return t.hasMajority(row, inUse) && !w.s.hasClaimed(row) && layout.SpreadOf(t.l, row.Members, promising) >= least
+	})
+}
+
+// hasBetterShard reports whether a shard is likely to miss its second zone, while another would
+// reach one, or would at least have a majority. The caller must hold w.mu.
+func (w *Write) hasBetterShard(t table, row *metapb.ShardRow) bool {
+	if layout.Spans(t.l, row.Members, w.promising, nil) {
+		return false
+	}
+	if !t.hasMajority(row, w.promising) {
+		return w.canSpread(t, layout.OneNode)
+	}
+	return w.canSpread(t, layout.SpreadOf(t.l, row.Members, w.promising)+1)
 }
 
 // reviveLanes uses the replicas of a shard that were dropped for lag again, if the others are in

@@ -120,6 +120,21 @@ func TestSilentZoneIsAwaitedOnce(t *testing.T) {
 	})
 }
 
+func TestWritesLeaveShardsWhoseMajorityIsInASilentZone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := zonedCluster("aabb", 8, 64<<10)
+		c.fakes[3].prepare, c.fakes[4].prepare = hanging, hanging
+		s := zoneStore(t, c, Options{})
+		for range 20 {
+			began := time.Now()
+			_, written := mustWrite(t, s, body(1000))
+			requireSpread(t, c, written, layout.SeveralNodes)
+			require.Less(t, time.Since(began), layout.ZoneSilence+time.Second)
+			time.Sleep(failingFor / 3) // the store forgets which volumes were silent
+		}
+	})
+}
+
 func TestOnlyNewDataIsAcceptedInOneZone(t *testing.T) {
 	for _, kind := range []errs.Kind{errs.Unavailable, errs.StorageFull} {
 		synctest.Test(t, func(t *testing.T) {
