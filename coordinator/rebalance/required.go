@@ -191,8 +191,8 @@ func (p *planner) target(shard uint32, stay []*volume, from *volume) (best *volu
 }
 
 // awaitsSecondZone reports whether the move of a working replica would leave its shard in one zone
-// or on one node, only because a better target is down (I38). The move then waits until that volume
-// is back, out or removed.
+// or on one node, only because a better target is down or full (I38). The move then waits until
+// that volume can take the shard, or no longer takes any.
 func (p *planner) awaitsSecondZone(shard uint32, stay []*volume, from, to *volume) bool {
 	if from == nil || from.lost() || from.down || layout.IsSlot(shard) {
 		return false
@@ -206,7 +206,6 @@ func (p *planner) awaitsSecondZone(shard uint32, stay []*volume, from, to *volum
 	}
 	after := spreadWith(to)
 	return after < spreadWith(from) && slices.ContainsFunc(p.plan.volumes, func(v *volume) bool {
-		absent := v.down || v.unreported
-		return absent && meta.TakesShards(v.row) && spreadWith(v) > after
+		return meta.TakesShards(v.row) && spreadWith(v) > after
 	})
 }

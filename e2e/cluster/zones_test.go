@@ -203,7 +203,7 @@ func TestStatusNamesShardsThatWereRebuiltInOneZone(t *testing.T) {
 		})
 
 		require.NoError(t, z.far.Open())
-		site.AwaitStatus(t, z.Node, "a healthy store", site.Healthy)
+		site.AwaitStatus(t, z.Node, "the repair", func(a *ops.StatusAnswer) bool { return !hasProblem(ops.ProblemDataInOneZone)(a) })
 		z.requireSurvival(t, objects)
 	})
 }

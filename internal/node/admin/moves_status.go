@@ -159,25 +159,32 @@ func judgeReturnedVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 // rebalancing.
 const roomyPercent = 85
 
-// judgeConfinedShards reports the shards that have only one zone, while volumes in another zone are
-// out because they were silent. The blobs of such a shard have no missing rows to show that (I38).
+// judgeConfinedShards reports the shards that have only one zone or node, although the store has
+// another, even one that is out for its silence. No missing rows show that (I38).
 func judgeConfinedShards(l *metapb.Layout, r *report) {
-	var silent []uint32
+	var usable []uint32
 	for _, v := range l.GetVolumes() {
-		if v.Silent {
-			silent = append(silent, v.Number)
+		if v.Silent || meta.TakesShards(v) {
+			usable = append(usable, v.Number)
 		}
 	}
-	confined := 0
+	possible := layout.SpreadOf(l, usable, nil)
+	var oneZone, oneNode int
 	for _, row := range l.GetShards() {
-		inOneZone := len(row.Members) > 1 && layout.SpreadOf(l, row.Members, nil) < layout.SeveralZones
-		if inOneZone && layout.SpreadOf(l, slices.Concat(row.Members, silent), nil) == layout.SeveralZones {
-			confined++
+		switch {
+		case len(row.Members) < 2 || layout.SpreadOf(l, row.Members, nil) >= possible:
+		case possible == layout.SeveralZones && layout.Volume(l, row.Members[0]).GetZone() != "":
+			oneZone++
+		default:
+			oneNode++
 		}
 	}
-	if confined > 0 {
-		r.add(ops.ProblemDataInOneZone, "the data of %s exists in only one zone, and would be lost with it, "+
-			"until the volumes that are out in another zone are back or replaced", ops.CountText(confined, "shard"))
+	const until = "and would be lost with it, until rebalancing has moved replicas to another"
+	if oneZone > 0 {
+		r.add(ops.ProblemDataInOneZone, "the data of %s exists in only one zone, %s", ops.CountText(oneZone, "shard"), until)
+	}
+	if oneNode > 0 {
+		r.add(ops.ProblemDataOnOneNode, "the data of %s exists on only one node, %s", ops.CountText(oneNode, "shard"), until)
 	}
 }
 
