@@ -5,9 +5,11 @@ import (
 	"time"
 )
 
-// mayBeAway reports whether d has the metadata of a node without which the cluster keeps working.
+// mayBeAway reports whether d has the metadata of a node without which the cluster keeps working,
+// and whether the Raft log is short enough for that node to fall out of it.
 func (s *sim) mayBeAway(d *disk) bool {
-	return s.home.clustered() && d.hasMetadata() && s.claimedTolerance().Nodes > 0
+	shortLog := s.plan.trailingEntries <= 50 && s.plan.snapshotBytes <= 64<<10
+	return shortLog && s.home.clustered() && d.hasMetadata() && s.claimedTolerance().Nodes > 0
 }
 
 // returnWithFullDisk stops the node of d while the Raft log moves on, and starts it without room
@@ -15,14 +17,14 @@ func (s *sim) mayBeAway(d *disk) bool {
 func (s *sim) returnWithFullDisk(rng *rand.Rand, d *disk) {
 	s.logf("fault", "%s is away, and returns with a full disk", d.machine.name)
 	release := d.machine.stop()
-	for range 8 {
-		time.Sleep(2 * time.Second)
+	for range 50 {
+		time.Sleep(time.Second / 2)
 		pick(rng, s.buckets).burst()
 	}
 	// Another program keeps taking the space that the node frees.
 	release()
 	for range 30 {
-		s.fillDisk(d, 1<<20)
+		s.fillDisk(d, 256<<10)
 		time.Sleep(time.Second)
 	}
 	d.resize(diskBytesMax)
