@@ -1,12 +1,12 @@
 package raftnet
 
 import (
-	"strings"
 	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 
