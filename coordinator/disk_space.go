@@ -139,13 +139,16 @@ func (c *Coordinator) Reserve(total uint64) uint64 { return c.space.minFree(tota
 func (c *Coordinator) MissingBallast() int64 { return c.space.missingBallast.Load() }
 
 // SnapshotRoom describes the room for a Raft snapshot from the leader. It returns nil if the size
-// of the disk is unknown.
+// of the disk is unknown, and while a snapshot is arriving in that room.
 func (c *Coordinator) SnapshotRoom() *coordpb.SnapshotRoom {
+	own, refused := c.node.SnapshotSizes()
+	if refused == 0 && c.node.AwaitsSnapshot() {
+		return nil
+	}
 	free, total, err := c.cfg.Space()
 	if err != nil || total == 0 {
 		return nil
 	}
-	own, refused := c.node.SnapshotSizes()
 	return &coordpb.SnapshotRoom{
 		MetadataBytes: max(own, c.space.metadata.Load()), RefusedBytes: refused,
 		RoomBytes: int64(free) - space.CopyHeadroom(int64(total)), BallastBytes: c.MissingBallast(),

@@ -43,6 +43,9 @@ func (c *Coordinator) worthShrinking(share int64) bool {
 	if c.space.room() >= shrinkRoom && !c.sharesTightDisk() {
 		return false
 	}
+	if c.node.AwaitsSnapshot() { // a compaction would take its room, for tables that it replaces
+		return false
+	}
 	return c.node.UncompactedBytes()+c.trimmedMetadata.Load() >= metadata/share
 }
 

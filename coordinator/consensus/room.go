@@ -16,10 +16,11 @@ func temporary(o kv.Options) kv.Options {
 	return o
 }
 
-// refusedSnapshot is a leader's snapshot for which the disk had no room.
-type refusedSnapshot struct {
-	index uint64
-	size  int64
+// offeredSnapshot is a snapshot that a leader has begun to send.
+type offeredSnapshot struct {
+	index   uint64
+	size    int64
+	refused bool // the disk had no room for it
 }
 
 // admitSnapshot returns errs.StorageFull if the disk has no room for a leader's snapshot (C11).
@@ -31,11 +32,10 @@ func (n *Node) admitSnapshot(m *raft.InstallSnapshotRequest) error {
 		n.snaps.dropFallback()
 	}
 	err := check()
+	n.offered.Store(&offeredSnapshot{m.LastLogIndex, m.Size, err != nil})
 	if err == nil {
-		n.refused.Store(nil)
 		return nil
 	}
-	n.refused.Store(&refusedSnapshot{m.LastLogIndex, m.Size})
 	const msg = "this coordinator cannot catch up until its disk has more free space; minikv status names the remedies"
 	if ok, _ := n.logFilter.allow(msg, nil); ok {
 		n.opts.Log.Error(msg, zap.String("cause", errs.Plain(err)))
@@ -79,11 +79,18 @@ func (s *snapshotStore) dropFallback() {
 // SnapshotSizes returns the size of the snapshot that this node would send as the leader, and that
 // of a snapshot which it needs but has no room for. Each is 0 if there is none.
 func (n *Node) SnapshotSizes() (own, refused int64) {
-	if r := n.refused.Load(); r != nil && n.Applied() < r.index {
+	if r := n.offered.Load(); r != nil && r.refused && n.Applied() < r.index {
 		refused = r.size
 	}
 	if all, _ := n.snaps.List(); len(all) > 0 { // the scrub reports unreadable snapshots
 		own = all[0].Size
 	}
 	return own, refused
+}
+
+// AwaitsSnapshot reports whether a leader's snapshot, which is arriving or was refused, has yet to
+// replace this node's database.
+func (n *Node) AwaitsSnapshot() bool {
+	offered := n.offered.Load()
+	return offered != nil && n.Applied() < offered.index
 }

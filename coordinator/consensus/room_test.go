@@ -141,6 +141,21 @@ func TestFailedRestoreLeavesNoCopy(t *testing.T) {
 	require.Equal(t, before, hash(t, n))
 }
 
+func TestSnapshotIsAwaitedUntilItIsRestored(t *testing.T) {
+	_, m, stream, _ := leaderWithSnapshot(t)
+	n := behindNode(t, vfs.NewMem())
+	require.False(t, n.AwaitsSnapshot())
+	require.Error(t, n.admitSnapshot(&raft.InstallSnapshotRequest{LastLogIndex: m.Index, Size: 1 << 50}))
+	require.True(t, n.AwaitsSnapshot())
+	must(t, n.admitSnapshot(&raft.InstallSnapshotRequest{LastLogIndex: m.Index, Size: m.Size}))
+	id := storeSnapshot(t, n, m, stream)
+	_, refused := n.SnapshotSizes()
+	require.Zero(t, refused)
+	require.True(t, n.AwaitsSnapshot())
+	must(t, restoreSnapshot(t, n, id))
+	require.False(t, n.AwaitsSnapshot())
+}
+
 func TestRebuildWithoutRoomChangesNothing(t *testing.T) {
 	mem := vfs.NewMem()
 	n := behindNode(t, mem)
