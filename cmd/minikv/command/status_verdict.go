@@ -64,7 +64,13 @@ func printVerdict(w io.Writer, st *ops.StatusAnswer, space string) {
 }
 
 // manualLink matches a Markdown link from the reference to another page of the manual.
-var manualLink = regexp.MustCompile(`\[([^]]*)\]\(\.\./([^)]*)\)`)
+var manualLink = regexp.MustCompile(`\[([^]]*)\]\(([^)]*)\)`)
+
+// plainLinks replaces each manualLink with its text and the path of its page.
+func plainLinks(markdown string) string {
+	text := manualLink.ReplaceAllString(markdown, "$1 (docs/reference/$2)")
+	return strings.ReplaceAll(text, "reference/../", "")
+}
 
 // nextSteps returns the advice for each kind of problem in st. A remedy never stands alone, because
 // the advice says what must be done before it is run.
@@ -76,7 +82,7 @@ func nextSteps(st *ops.StatusAnswer) (steps []string) {
 		return []string{"follow the messages above, and remove no volume until the search after the restore has ended"}
 	}
 	for _, kind := range ops.ProblemKinds() {
-		advice := string(kind.Code) + ": " + manualLink.ReplaceAllString(kind.Action, "$1 (docs/$2)")
+		advice := string(kind.Code) + ": " + plainLinks(kind.Action)
 		for _, p := range st.Problems {
 			if p.Code != kind.Code {
 				continue

@@ -21,3 +21,10 @@ func TestRemediesFollowTheirPreconditions(t *testing.T) {
 	st.Searching = true
 	require.NotContains(t, strings.Join(nextSteps(st), "\n"), "minikv disk")
 }
+
+func TestAdviceHasNoMarkdownLinks(t *testing.T) {
+	for _, kind := range ops.ProblemKinds() {
+		st := &ops.StatusAnswer{Health: ops.Degraded, Problems: []ops.Problem{{Code: kind.Code}}}
+		require.NotRegexp(t, `\]\(|\*\*|\.\./|/#`, nextSteps(st)[0])
+	}
+}

@@ -240,12 +240,8 @@ func judgeDisks(a *ops.StatusAnswer, r *report) {
 			}
 		}
 		if n.Up && copies < n.MetadataCopiesWanted {
-			lacking := ""
-			if n.MetadataCopyLacking > 0 {
-				lacking = "; the disk with the most room lacks " + ops.BytesText(n.MetadataCopyLacking)
-			}
 			r.add(ops.ProblemMetadataCopiesMissing, "the metadata of %s is on %d disks instead of %d: another copy is made as soon as a disk has space for it%s",
-				n.Node, copies, n.MetadataCopiesWanted, lacking)
+				n.Node, copies, n.MetadataCopiesWanted, copyLackingText(a, n))
 		}
 	}
 }

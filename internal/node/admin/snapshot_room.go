@@ -2,7 +2,9 @@ package admin
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"minikv/internal/ops"
 	"minikv/proto/coordpb"
@@ -36,18 +38,64 @@ func describeSnapshotRoom(all []ops.StatusCoordinator, replies []*coordpb.Status
 // to which that would happen after an outage.
 func judgeSnapshotRoom(a *ops.StatusAnswer, r *report) {
 	for _, c := range a.Coordinators {
-		lacking := ops.BytesText(c.SnapshotLacking)
+		lacking := lackingText(a, c)
 		switch {
 		case c.SnapshotRefused && c.SnapshotLacking == 0:
 			r.add(ops.ProblemCoordinatorBehind, "coordinator %s has room again, and waits for a copy of the metadata from the leader", c.Node)
 		case c.SnapshotRefused:
-			r.add(ops.ProblemCoordinatorNoRoom, "coordinator %s cannot catch up: its disk lacks %s for a copy of the metadata. "+
+			r.add(ops.ProblemCoordinatorNoRoom, "coordinator %s cannot catch up: %s for a copy of the metadata. "+
 				"Free that much space or enlarge the disk, and it catches up by itself%s", c.Node, lacking, deletionAdvice(a, c))
 		case c.Voter && c.SnapshotLacking > 0:
-			r.add(ops.ProblemCoordinatorLowRoom, "coordinator %s could not catch up after an outage: its disk lacks %s for a second copy "+
+			r.add(ops.ProblemCoordinatorLowRoom, "coordinator %s could not catch up after an outage: %s for a second copy "+
 				"of the metadata. Free that much space or enlarge the disk before you stop its node", c.Node, lacking)
 		}
 	}
+}
+
+// lackingText says which disks of a coordinator lack how much for a snapshot.
+func lackingText(a *ops.StatusAnswer, c ops.StatusCoordinator) string {
+	disks := disksByRoom(a, c.Node, true)
+	if len(disks) == 0 {
+		return "its disk lacks " + ops.BytesText(c.SnapshotLacking)
+	}
+	// A mirror has the free space of its second best disk.
+	enough := disks[min(1, len(disks)-1)].Free + c.SnapshotLacking
+	var texts []string
+	for _, d := range disks {
+		if d.Free < enough {
+			texts = append(texts, fmt.Sprintf("its disk %s lacks %s", d.Path, ops.BytesText(enough-d.Free)))
+		}
+	}
+	return strings.Join(texts, " and ")
+}
+
+// disksByRoom returns a node's working disks with or without the metadata, by descending free
+// space. It returns none for a node with one disk.
+func disksByRoom(a *ops.StatusAnswer, node string, withMetadata bool) (disks []ops.Disk) {
+	for _, d := range a.Disks {
+		works := d.ID != "" && d.Health == ops.DiskUp
+		if works && d.Node == node && d.Metadata == withMetadata {
+			disks = append(disks, d)
+		}
+	}
+	slices.SortStableFunc(disks, func(x, y ops.Disk) int { return cmp.Compare(y.Free, x.Free) })
+	return disks
+}
+
+// copyLackingText says what a node lacks for another copy of the metadata, if that is known.
+func copyLackingText(a *ops.StatusAnswer, n ops.StatusNode) string {
+	if n.MetadataCopyLacking == 0 {
+		return ""
+	}
+	text := "; the disk with the most room lacks " + ops.BytesText(n.MetadataCopyLacking)
+	var paths []string
+	for _, d := range disksByRoom(a, n.Node, false) {
+		paths = append(paths, d.Path)
+	}
+	if len(paths) == 0 {
+		return text
+	}
+	return text + " (without a copy: " + strings.Join(paths, ", ") + ")"
 }
 
 // deletionAdvice tells how a coordinator can make room by giving up its outdated metadata. It
