@@ -10,6 +10,7 @@ import (
 	"minikv/internal/node/backups"
 	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
+	"minikv/internal/repo"
 )
 
 // Restored is the result of Restore.
@@ -46,7 +47,7 @@ func Restore(ctx context.Context, opt Options, backup string, progress ops.Progr
 	result := new(Restored)
 	wasUsed, err := n.loadAlone(ctx, backup, progress, result)
 	if err := errors.Join(err, n.close()); err != nil {
-		return nil, err
+		return nil, n.explainFullDisks(ctx, backup, err)
 	}
 	// The metadata is replaced while the coordinator is closed, so only the directories are reopened.
 	if err := n.openDataDirectories(); err != nil {
@@ -56,15 +57,19 @@ func Restore(ctx context.Context, opt Options, backup string, progress ops.Progr
 	return result, errors.Join(err, n.close())
 }
 
-// checkBackup returns the ID of the backup to restore. It finds a wrong passphrase or location, and
-// damaged metadata, before any directory is created.
-func (n *Node) checkBackup(ctx context.Context, id string) (string, error) {
+func (n *Node) openRepository(ctx context.Context) (*repo.Repository, error) {
 	o := backups.Options{Access: n.cfg.Backup.Access()}
 	o.Access.FS, o.Access.Dial = n.opt.FS, n.opt.DialOutside
 	if n.opt.AdjustBackups != nil {
 		n.opt.AdjustBackups(&o)
 	}
-	r, err := backups.Open(ctx, &n.cfg.Backup, o.Access)
+	return backups.Open(ctx, &n.cfg.Backup, o.Access)
+}
+
+// checkBackup returns the ID of the backup to restore. It finds a wrong passphrase or location, and
+// damaged metadata, before any directory is created.
+func (n *Node) checkBackup(ctx context.Context, id string) (string, error) {
+	r, err := n.openRepository(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -62,27 +62,36 @@ func (r *Repository) ExtractDatabase(ctx context.Context, m *Manifest, fs vfs.FS
 	return files.Wait()
 }
 
-// checkRoom returns an error unless the database of a backup fits into dir. A manifest has only the
-// compressed sizes, so the last piece of each file is read if its length matters.
+// checkRoom returns an error unless the database of a backup fits into dir.
 func (r *Repository) checkRoom(ctx context.Context, m *Manifest, fs vfs.FS, dir string) error {
 	size := int64(0)
 	for _, f := range m.Database {
 		size += int64(len(f.Pieces)) * pieceBytes
 	}
+	if space.CheckCopy(fs, dir, size) == nil {
+		return nil
+	}
+	size, err := r.DatabaseSize(ctx, m)
+	if err != nil {
+		return err
+	}
+	return space.CheckCopy(fs, dir, size)
+}
+
+// DatabaseSize returns the size of a backup's database. A manifest has only the compressed sizes,
+// so it reads the last piece of each file.
+func (r *Repository) DatabaseSize(ctx context.Context, m *Manifest) (size int64, err error) {
 	for _, f := range m.Database {
-		if space.CheckCopy(fs, dir, size) == nil {
-			return nil
-		}
 		if len(f.Pieces) == 0 {
 			continue
 		}
 		last, err := r.readAnyPiece(ctx, f.Pieces[len(f.Pieces)-1])
 		if err != nil {
-			return err
+			return 0, err
 		}
-		size -= pieceBytes - int64(len(last))
+		size += int64(len(f.Pieces)-1)*pieceBytes + int64(len(last))
 	}
-	return space.CheckCopy(fs, dir, size)
+	return size, nil
 }
 
 // CheckDatabase is like ExtractDatabase, but writes nothing.

@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,6 +72,40 @@ func TestCommandsNeedRoomForOneCopyOfTheMetadata(t *testing.T) {
 	try("restore", "--repo", repo, "--password-file", passphrase, "--data", data)
 	st, _ := harness.StatusOf(t, harness.Start(t, harness.Options{Data: data, Args: smallReserve}))
 	require.EqualValues(t, metadata/mib*keysPerMiB, st.Counts.Objects)
+}
+
+func TestRestoreWorksWithTheSpaceThatItNames(t *testing.T) {
+	t.Parallel()
+	repo, passphrase := filepath.Join(t.TempDir(), "repo"), filepath.Join(t.TempDir(), "passphrase")
+	require.NoError(t, os.WriteFile(passphrase, []byte("a passphrase that is long enough"), 0o600))
+	n := harness.Start(t, harness.Options{Args: []string{"--backup.to", repo, "--backup.password-file", passphrase}})
+	growMetadata(t, n, 0, 12)
+	require.NoError(t, harness.PutKey(t.Context(), n.AWS(harness.Retries), "minikv", "large", harness.Noise(1, 30*mib)))
+	for _, verb := range []string{"init", "backup"} {
+		require.Zero(t, n.CLI(t, "repo", verb).Code)
+	}
+	for _, c := range []struct {
+		free     uint64
+		twoDisks bool
+	}{{45 * mib, false}, {10 * mib, false}, {10 * mib, true}} {
+		data := smallDisk(t, "1m")
+		disk := filepath.Dir(data)
+		require.NoError(t, os.MkdirAll(data, 0o700))
+		args := []string{"restore", "--repo", repo, "--password-file", passphrase, "--data", data}
+		if c.twoDisks {
+			args = append(args, "--data", filepath.Dir(smallDisk(t, "300m")))
+		}
+		env := map[string]string{"MINIKV_ACCESS_KEY": harness.RootUser, "MINIKV_SECRET_KEY": harness.RootPassword}
+		leaveFree(t, disk, c.free)
+		r := harness.Command(t, env, args...)
+		named := regexp.MustCompile(regexp.QuoteMeta(data) + ` needs about \d+ MiB, so (\d+) MiB more`).FindStringSubmatch(r.Err)
+		require.NotNil(t, named, r.Err)
+		lacking, err := strconv.ParseUint(named[1], 10, 64)
+		require.NoError(t, err)
+		leaveFree(t, disk, usageOf(t, disk).AvailBytes+lacking*mib)
+		r = harness.Command(t, env, args...)
+		require.Zero(t, r.Code, r.Err)
+	}
 }
 
 func requireNoFiles(t *testing.T, dir string) {
