@@ -41,8 +41,9 @@ type takeoverRecord struct {
 	Deployment string `json:"deployment"`
 	Finished   bool   `json:"finished"`
 	// An interrupted takeover continues only while stateOfFolder returns FolderState.
-	FolderState   string `json:"folder_state,omitempty"`
-	HasIdentities bool   `json:"has_identities,omitempty"`
+	FolderState    string `json:"folder_state,omitempty"`
+	HasIdentities  bool   `json:"has_identities,omitempty"`
+	HasPolicyNames bool   `json:"has_policy_names,omitempty"` // see completePolicyNames
 	ops.TakeoverLosses
 }
 
@@ -84,6 +85,9 @@ func (g *Gateway) openMinIOFolder(ctx context.Context, ready func(context.Contex
 	}
 	if err != nil {
 		return errs.Wrap("taking over MinIO's folder", err)
+	}
+	if err := g.completePolicyNames(ctx, r); err != nil { // a full store must still start
+		g.log.Warn(policyNamesMissing, zap.Error(err))
 	}
 	for _, l := range r.Losses {
 		if !l.Accepted {
@@ -166,6 +170,9 @@ func (g *Gateway) noteTakeoverLosses(ctx context.Context, st *ops.StatusAnswer) 
 	ctx, cancel := context.WithTimeout(ctx, takeoverReadMax)
 	defer cancel()
 	r, _ := g.readTakeover(ctx) // The status reports by itself if the metadata is unavailable.
+	if r.Finished && !r.HasPolicyNames {
+		st.Notes = append(st.Notes, policyNamesMissing)
+	}
 	g.addFolderChanges(ctx, &r)
 	if slices.Contains(r.Unaccepted(), origin.LostChanges) {
 		st.AddProblem(ops.Problem{

@@ -108,7 +108,7 @@ func (g *Gateway) importFolderSetup(ctx context.Context, folder *miniofolder.Dep
 		return err
 	}
 	if r.FolderState != state {
-		*r = takeoverRecord{Deployment: folder.ID(), FolderState: state}
+		*r = takeoverRecord{Deployment: folder.ID(), FolderState: state, HasPolicyNames: true}
 	}
 	if err := g.recordTakeoverStart(ctx, *r); err != nil {
 		return err

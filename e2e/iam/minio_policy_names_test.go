@@ -160,3 +160,11 @@ func TestImportLeavesTheShortNameOfABuiltinPolicyInUse(t *testing.T) {
 	require.Empty(t, s.writable(ann))
 	require.Equal(t, "mine", s.writable(s.userWith("bob", "readonly")))
 }
+
+func TestStatusNamesWhoMayNeedAPolicyThatAnOldImportRenamed(t *testing.T) {
+	s := startNamesStore(t)
+	require.Empty(t, s.admin("PUT", "add-canned-policy?name=minio-writeonly", onlyMine))
+	s.userWith("ann", "writeonly")
+	require.Contains(t, strings.Join(s.status().Notes, " "), "user ann has")
+	require.Empty(t, s.status().Problems)
+}

@@ -24,7 +24,7 @@ type hidingPolicy struct {
 	row     *metapb.IdentityRow
 	builtin string
 	certain bool // false if an operator may have chosen the prefix
-	stock   bool // it is MinIO's own readonly, which no operator has put there
+	meant   bool // whoever has attached the built-in policy may have meant this one
 }
 
 // HiddenAttachments returns those of the root account. It authorizes nothing.
@@ -52,7 +52,7 @@ func (x *Directory) HiddenAttachments(ctx context.Context) (all []HiddenAttachme
 func hiddenAttachmentsOf(k kind, who *metapb.IdentityRow, policies []hidingPolicy) (all []HiddenAttachment) {
 	for _, p := range policies {
 		hasOwn := slices.Contains(who.Attached, p.row.Id)
-		suspect := hasOwn || (p.certain && !p.stock)
+		suspect := hasOwn || p.meant
 		if suspect && slices.Contains(who.Attached, p.builtin) {
 			all = append(all, HiddenAttachment{k.arnKind(), who.Name, p.builtin, p.row.Name, hasOwn && p.certain})
 		}
@@ -75,7 +75,10 @@ func (d *Draft) hidingPolicies() (all []hidingPolicy, err error) {
 			return nil, err
 		}
 		certain := (name == row.Name || name == replaced) && !isCaseVariant(name)
-		all = append(all, hidingPolicy{row, builtinARN(name), certain, isMinIOReadonly(name, minioText(row))})
+		// An archive that 0.5.0 or earlier has imported leaves no trace of the original names.
+		maybeRenamed := row.Imported == "" && !isCaseVariant(name)
+		meant := (certain || maybeRenamed) && !isMinIOReadonly(name, minioText(row))
+		all = append(all, hidingPolicy{row, builtinARN(name), certain, meant})
 	}
 	return all, nil
 }

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -146,6 +147,28 @@ func (d *Draft) omissions(everyone []*metapb.IdentityRow) (all []minioadmin.Omis
 	return all, nil
 }
 
+// exportedBuiltins has the texts of built-in policies in a form that MinIO accepts. It rejects a
+// whole archive for the resource "*", or for an action that it does not know.
+var exportedBuiltins = map[string]string{
+	"AdministratorAccess":    allowOnMinIO("admin:*", "kms:*", "s3:*"),
+	"AmazonS3FullAccess":     allowOnMinIO("s3:*"),
+	"AmazonS3ReadOnlyAccess": allowOnMinIO("s3:Get*", "s3:List*"),
+	"writeonly":              allowOnMinIO("s3:PutObject"),
+	"diagnostics":            allowOnMinIO("admin:ServerInfo"),
+}
+
+// allowOnMinIO returns a policy with a statement for each action.
+func allowOnMinIO(actions ...string) string {
+	statements := each(actions, func(action string) string {
+		resource := ""
+		if strings.HasPrefix(action, "s3:") {
+			resource = `,"Resource":["arn:aws:s3:::*"]`
+		}
+		return `{"Effect":"Allow","Action":["` + action + `"]` + resource + `}`
+	})
+	return `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
+}
+
 // exportPolicies records the policies of a user or group in the mapping to. MinIO has no inline
 // policies, so each one is exported as a managed policy with a generated name.
 func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping, who *metapb.IdentityRow, policies map[string]*shownPolicy) {
@@ -161,11 +184,12 @@ func exportPolicies(all *minioadmin.Identities, to map[string]minioadmin.Mapping
 		// Export the text of a built-in policy that MinIO lacks, or that has a different meaning there.
 		if own, ok := strings.CutPrefix(id, builtinPrefix); ok && (minioBuiltinActions[name] == "" || name == "readonly") {
 			name = own
+			text := cmp.Or(exportedBuiltins[own], iam.Managed[id])
 			// The text must not replace that of a policy that hides the built-in one.
-			for all.Policies[name] != nil && string(all.Policies[name]) != iam.Managed[id] {
+			for all.Policies[name] != nil && string(all.Policies[name]) != text {
 				name += "-builtin"
 			}
-			all.Policies[name] = json.RawMessage(iam.Managed[id])
+			all.Policies[name] = json.RawMessage(text)
 		}
 		names = append(names, name)
 	}

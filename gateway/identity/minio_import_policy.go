@@ -32,8 +32,7 @@ func (i *importer) importPolicies() error {
 			return err
 		}
 		if i.policies[name] == "" {
-			texts[name] = json.RawMessage(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` +
-				strings.ReplaceAll(minioBuiltinActions[name], " ", `","`) + `"],"Resource":["arn:aws:s3:::*"]}]}`)
+			texts[name] = minioBuiltinText(name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
@@ -42,6 +41,11 @@ func (i *importer) importPolicies() error {
 		}
 	}
 	return nil
+}
+
+func minioBuiltinText(name string) json.RawMessage {
+	return json.RawMessage(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` +
+		strings.ReplaceAll(minioBuiltinActions[name], " ", `","`) + `"],"Resource":["arn:aws:s3:::*"]}]}`)
 }
 
 // useHidingPolicy gives a name that the archive does not define the meaning that it has here, if
@@ -65,6 +69,11 @@ func (i *importer) importNamedPolicy(name, text string, used bool) error {
 		return nil
 	}
 	written := i.all.Own != nil && slices.Contains(i.all.Own.Written, name)
+	exportedByMinikv := i.all.Own != nil && !written
+	if exportedByMinikv && exportedBuiltins[name] != "" && sameText(exportedBuiltins[name], text) {
+		i.policies[name] = builtinPrefix + name
+		return nil
+	}
 	var as string
 	store := func(d *Draft) (t Taken, err error) {
 		if as, err = i.localName(d, name, builtin); err != nil {

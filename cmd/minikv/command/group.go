@@ -15,7 +15,7 @@ func newGroups(e *env) *cobra.Command {
 	add := &cobra.Command{Use: "add NAME", Short: "Create a group", Args: oneArg("name")}
 	policies := add.Flags().StringSlice("policy", nil, "policy to attach; may be repeated")
 	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
-		return noResult{}, createIdentity(ctx, cl, "Group", request{"GroupName": args[0]}, *policies, nil)
+		return noResult{}, createIdentity(ctx, e, cl, "Group", request{"GroupName": args[0]}, *policies, nil)
 	}, printNothing)
 	list := &cobra.Command{Use: "list", Short: "List groups", Args: noArgs}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, _ []string) ([]identity.Group, error) {

@@ -41,7 +41,7 @@ func callIAM[A any](ctx context.Context, cl *client.Client, verb string, q reque
 // createIdentity creates a user, group or role, as noun says, attaches the managed policies, and
 // calls finish if it is not nil. If one of the later steps fails, it deletes the new identity, so
 // that a retry does not fail because the name is taken.
-func createIdentity(ctx context.Context, cl *client.Client, noun string, q request, policies []string, finish func() error) (err error) {
+func createIdentity(ctx context.Context, e *env, cl *client.Client, noun string, q request, policies []string, finish func() error) (err error) {
 	name := noun + "Name"
 	if _, err := callIAM[noResult](ctx, cl, "Create"+noun, q); err != nil {
 		return err
@@ -56,6 +56,7 @@ func createIdentity(ctx context.Context, cl *client.Client, noun string, q reque
 			return err
 		}
 	}
+	warnOfBuiltinPolicies(ctx, e, cl, policies)
 	if finish == nil {
 		return nil
 	}

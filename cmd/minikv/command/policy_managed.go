@@ -3,7 +3,9 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -77,9 +79,33 @@ func newAttachmentChange(e *env, use, short, verb string) *cobra.Command {
 		if !some {
 			return noResult{}, usagef("minikv policy %s takes --user, --group or --role", use)
 		}
+		if verb == "Attach" {
+			warnOfBuiltinPolicies(ctx, e, cl, args)
+		}
 		return noResult{}, nil
 	}, printNothing)
 	return c
+}
+
+// warnOfBuiltinPolicies warns of each attached name that has meant a built-in policy, although the
+// account seems to have MinIO's policy of that name.
+func warnOfBuiltinPolicies(ctx context.Context, e *env, cl *client.Client, attached []string) {
+	if len(attached) == 0 {
+		return
+	}
+	own, err := listIAM[identity.Policy](ctx, cl, "ListPolicies", "Policies", request{"Scope": "Local"})
+	if err != nil { // the right to attach policies does not include that to list them
+		return
+	}
+	exists := func(name string) bool {
+		return slices.ContainsFunc(own, func(p identity.Policy) bool { return strings.EqualFold(p.PolicyName, name) })
+	}
+	for _, name := range attached {
+		if exists("minio-"+name) && !exists(name) {
+			fmt.Fprintf(e.err, "warning: %[1]s is the built-in policy, which applies to all buckets. "+
+				"If you meant the policy from MinIO, detach %[1]s and attach minio-%[1]s\n", name)
+		}
+	}
 }
 
 func twoArgs(what string) cobra.PositionalArgs {

@@ -28,7 +28,7 @@ func newRoles(e *env) *cobra.Command {
 		if err != nil {
 			return noResult{}, err
 		}
-		err = createIdentity(ctx, cl, "Role", request{"RoleName": args[0], "AssumeRolePolicyDocument": text}, *policies, nil)
+		err = createIdentity(ctx, e, cl, "Role", request{"RoleName": args[0], "AssumeRolePolicyDocument": text}, *policies, nil)
 		return noResult{}, err
 	}, printNothing)
 	list := &cobra.Command{Use: "list", Short: "List roles", Args: noArgs}

@@ -41,7 +41,7 @@ func newUserAdd(e *env) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		err = createIdentity(ctx, cl, "User", request{"UserName": user}, *policies, func() error {
+		err = createIdentity(ctx, e, cl, "User", request{"UserName": user}, *policies, func() error {
 			for _, g := range *groups {
 				if _, err := callIAM[noResult](ctx, cl, "AddUserToGroup", request{"UserName": user, "GroupName": g}); err != nil {
 					return err
