@@ -118,11 +118,17 @@ func (g *Gateway) attachFolder(ctx context.Context, bucket string, losses []ops.
 // takeoverLosses implements ops.OriginLosses.
 func (g *Gateway) takeoverLosses(ctx context.Context, q *ops.TakeoverLossesRequest, _ ops.Progress) (*ops.TakeoverLosses, error) {
 	r, err := g.readTakeover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := g.Origins.CheckAcceptable(ctx, q.AcceptLoss, r.Losses); err != nil {
+		return nil, err
+	}
 	before := len(r.Unaccepted())
 	for i, l := range r.Losses {
 		r.Losses[i].Accepted = l.Accepted || slices.Contains(q.AcceptLoss, l.Property)
 	}
-	if err == nil && len(r.Unaccepted()) < before {
+	if len(r.Unaccepted()) < before {
 		err = g.writeTakeover(ctx, r)
 	}
 	if err == nil && slices.Contains(q.AcceptLoss, origin.LostChanges) {
@@ -169,6 +175,11 @@ func (g *Gateway) noteTakeoverLosses(ctx context.Context, st *ops.StatusAnswer) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, takeoverReadMax)
 	defer cancel()
+	if err := g.Origins.CheckBackupKnowsMove(ctx); errors.Is(err, origin.ErrMovedSinceBackup) {
+		kind := ops.ProblemMovedSinceBackup
+		st.AddProblem(ops.Problem{Code: kind.Code, Health: kind.Health, Message: errs.Message(err)})
+		return // Neither an update nor an accepted loss is the remedy.
+	}
 	r, _ := g.readTakeover(ctx) // The status reports by itself if the metadata is unavailable.
 	if r.Finished && !r.HasPolicyNames {
 		st.Notes = append(st.Notes, policyNamesMissing)

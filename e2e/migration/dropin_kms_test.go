@@ -118,3 +118,39 @@ func TestNewStoreRefusesKMSSettingsThatItCannotUse(t *testing.T) {
 		newSandbox(t).do(name+"="+value, "! minio server /data 2>log && grep "+name+" log && test ! -e /data")
 	}
 }
+
+func TestStoreWithoutItsKMSVariableCreatesNoRingKey(t *testing.T) {
+	t.Parallel()
+	drive := t.TempDir()
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive, withKMSKey)})
+	n.SetWrap(asMinIO(t, drive))
+	n.Restart()
+	upload := &s3.PutObjectInput{Bucket: new(n.Bucket(t)), Key: new("key"), ServerSideEncryption: types.ServerSideEncryptionAes256}
+	_, err := n.AWS().PutObject(t.Context(), upload)
+	require.ErrorContains(t, err, "MINIO_KMS_SECRET_KEY")
+	require.NoFileExists(t, drive+"/ring.key")
+	_, err = n.AWS().GetObject(t.Context(), &s3.GetObjectInput{Bucket: new("minio"), Key: new("kms/v1/key/status")})
+	require.ErrorContains(t, err, "KMS API is not implemented")
+
+	require.NoError(t, os.Remove(drive+"/MINIO-KMS"))
+	_, err = n.AWS().PutObject(t.Context(), upload)
+	require.NoError(t, err)
+	require.NotContains(t, operator.Run(t, n, 0, "status"), "same value again")
+}
+
+func TestRestoreWithKMSVariableCreatesNoRingKey(t *testing.T) {
+	t.Parallel()
+	repository, passphrase, restored := t.TempDir(), t.TempDir()+"/passphrase", t.TempDir()
+	require.NoError(t, os.WriteFile(passphrase, []byte("correct horse battery"), 0o600))
+	env := []string{withKMSKey, "MINIKV_BACKUP_TO=" + repository, "MINIKV_BACKUP_PASSWORD_FILE=" + passphrase, "MINIKV_BACKUP_EVERY=off"}
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, t.TempDir(), env...)})
+	bucket := n.Bucket(t)
+	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, kmsKeyName))
+	operator.Run(t, n, 0, "repo", "init")
+	operator.Run(t, n, 0, "repo", "backup")
+	r := harness.Command(t, map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey},
+		"restore", "--password-file", passphrase, "--repo", repository, "--data", restored)
+	require.Zero(t, r.Code, r.Err)
+	require.True(t, decryptsWith(t, n, restored, bucket, withKMSKey))
+	require.NoFileExists(t, restored+"/ring.key")
+}

@@ -134,6 +134,7 @@ func testRestoreAroundMove(t *testing.T, fromRepository bool) {
 	env := []string{"MINIKV_BACKUP_TO=" + repository, "MINIKV_BACKUP_PASSWORD_FILE=" + passphrase, "MINIKV_BACKUP_EVERY=off"}
 	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive, env...)})
 	operator.AwaitProblem(t, n, ops.ProblemOriginLosses)
+	require.Contains(t, n.CLI(t, "origin", "losses", "--accept-loss", "encryption").Err, "origin copy data")
 	early, replaced := []string{operator.TakeBackup(t, n)}, store+"/coordinator"
 	if fromRepository {
 		operator.Run(t, n, 0, "repo", "init")
@@ -178,4 +179,22 @@ func testRestoreAroundMove(t *testing.T, fromRepository bool) {
 	require.NotContains(t, restore(late), "moved")
 	operator.Run(t, n, 0, "resume")
 	require.Equal(t, secret, harness.Get(t, n.AWS(), "data", "secret"))
+}
+
+func TestBackupWithoutOriginsNoticesALaterMove(t *testing.T) {
+	t.Parallel()
+	drive := encryptedDrive(t, []byte("secret"))
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive, withKMSKey)})
+	awaitNoOrigins(t, n)
+	backup := operator.TakeBackup(t, n)
+	n.SetWrap(asMinIO(t, drive, withKMSKey, withMove))
+	n.Restart()
+	awaitRemoval(t, drive+"/data/secret")
+	require.NoError(t, n.Stop())
+	require.NoError(t, os.RemoveAll(drive+"/.minikv/coordinator"))
+	require.Contains(t, harness.Command(t, nil, "restore", "--data", drive+"/.minikv", backup).Err, "moved since the backup")
+	n.Run()
+	operator.AwaitProblem(t, n, ops.ProblemMovedSinceBackup)
+	require.Contains(t, n.CLI(t, "resume").Err, "--discard-moved")
+	operator.Run(t, n, 0, "resume", "--discard-moved")
 }

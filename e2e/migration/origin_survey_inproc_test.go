@@ -5,6 +5,7 @@ package migration
 import (
 	"fmt"
 	"maps"
+	"syscall"
 	"testing"
 	"testing/fstest"
 
@@ -45,6 +46,7 @@ func TestMoveWaitsUntilTheResultFits(t *testing.T) {
 			s := startFolderStore(t, origin.FolderOptions{Open: f.Open, Move: true, ShareElsewhere: c.elsewhere}, "", []string{"data", "large"})
 			s.free.Store(1 << 20)
 			s.requireMoveWaits(f, "do not fit")
+			s.requireMoveWaits(f, `The largest key is "large/0"`)
 			s.free.Store(5 << 20)
 			done, _ := s.copy("large")
 			require.True(t, done.Ended)
@@ -77,4 +79,18 @@ func TestLossesAreAcceptedWithoutRoomForACopy(t *testing.T) {
 	_, err = s.Origins.EndAccepting(t.Context(), "data", false, []string{"damaged"})
 	require.NoError(t, err)
 	require.Equal(t, []string{"garbled/xl.meta", "later/xl.meta", "notes.txt"}, filesIn(f))
+}
+
+func TestMoveDoesNotCountOnHardLinkedFiles(t *testing.T) {
+	t.Parallel()
+	f := folderWith(foldertest.Layout{}, "small")
+	for i := range 8 {
+		f.Put("data", fmt.Sprint(i), foldertest.Version{Data: harness.Noise(1, 256<<10)})
+	}
+	for _, file := range f.Drives[0] {
+		file.Sys = &syscall.Stat_t{Nlink: 2}
+	}
+	s := startMoveOnFolder(t, f, "", "data")
+	s.free.Store(1 << 20)
+	s.requireMoveWaits(f, "hard links")
 }

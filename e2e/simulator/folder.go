@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -107,11 +106,10 @@ func (b *bucket) attachFolder() {
 	b.must(b.home.gateway().running().gateway.Origins.SetFolder(context.Background(), b.name), "attaching the folder")
 }
 
-// discardMovedFlag returns the flag for minikv resume. Only metadata that was salvaged during a
-// move can lack moved keys, and the audit checks that loss.
+// discardMovedFlag returns the flag for minikv resume. Restored or salvaged metadata may precede
+// the move, and the audit checks for lost keys.
 func (s *sim) discardMovedFlag() string {
-	isMoving := s.plan.has(folderMove) && slices.ContainsFunc(s.buckets, func(b *bucket) bool { return b.hasOrigin })
-	return fmt.Sprint("--discard-moved=", isMoving)
+	return fmt.Sprint("--discard-moved=", s.plan.has(folderMove))
 }
 
 // settleFolder waits until the worker has copied the bucket and removed its origin.

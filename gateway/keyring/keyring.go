@@ -256,10 +256,12 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 	if key != nil {
 		return nil
 	}
+	lockedWith := describeSlots(row.Slots, r.nameOf)
 	remedy := "pass that secret to minikv keyring unlock"
 	hasSecret := slices.ContainsFunc(r.slots, func(s Slot) bool { return s.kind() == kindSecret })
 	needsSecret := slices.ContainsFunc(row.Slots, func(s *metapb.RingSlot) bool { return s.Kind == kindSecret })
 	if needsSecret && !hasSecret { // The row does not show which of the two secrets it was.
+		lockedWith += " or " + MinIOKeyName
 		remedy += ". If the store had " + MinIOKeyName + ", start minio server with it again instead"
 	}
 	// A gateway has no slot in, for example, a cluster that grew from a single process and has a short
@@ -274,7 +276,7 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 			}
 		}
 	}
-	return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: it was locked with %s; %s", describeSlots(row.Slots, r.nameOf), remedy)
+	return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: it was locked with %s; %s", lockedWith, remedy)
 }
 
 // unwrapAny returns the key of a row, unwrapped with the first slot that can, or nil if none can.
@@ -291,6 +293,9 @@ func unwrapAny(row *metapb.RingRow, slots []Slot) []byte {
 func (r *Ring) add(ctx context.Context, number uint32) error {
 	if len(r.slots) == 0 {
 		return errs.E("", errs.InvalidRequest, "cannot store secrets: %s", noSlotRemedy)
+	}
+	if err := r.checkNewKey(number); err != nil {
+		return err
 	}
 	if err := metadata.RaiseLevel(ctx, r.meta, object.LevelIdentity); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"minikv/internal/errs"
+	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
 
@@ -51,6 +52,34 @@ func (s *Store) changeAccepted(ctx context.Context, bucket string, change func(l
 		return s.setDocument(ctx, row, cmd)
 	})
 	return accepted, err
+}
+
+// CheckAcceptable refuses a property that only a bucket has lost, unless MoveLosses can accept it.
+func (s *Store) CheckAcceptable(ctx context.Context, accept []string, ofStore []ops.OriginLoss) error {
+	if len(accept) == 0 || s.folder == nil || s.isMovePending() {
+		return nil
+	}
+	buckets, err := s.folderBuckets(ctx)
+	if err != nil {
+		return err
+	}
+	for _, f := range buckets {
+		c, err := s.FolderCopy(ctx, f.row.Name)
+		if err != nil {
+			return err
+		}
+		if c == nil {
+			continue
+		}
+		for _, property := range c.Losses {
+			isOfStore := property == LostChanges || slices.ContainsFunc(ofStore, func(l ops.OriginLoss) bool { return l.Property == property })
+			if slices.Contains(accept, property) && !isOfStore {
+				return errs.E("origin", errs.Conflict, "this command accepts the losses of buckets only while a move waits to begin: "+
+					"run minikv origin copy %s --accept-loss %s", c.Bucket, property)
+			}
+		}
+	}
+	return nil
 }
 
 // MoveLosses returns the losses of all buckets while a move has not begun, and otherwise nothing.

@@ -60,5 +60,8 @@ func (s *Store) AcceptFolderChanges(ctx context.Context) error {
 }
 
 func (s *Store) acceptLastWrite(ctx context.Context, last string) error {
+	if err := s.CheckBackupKnowsMove(ctx); err != nil { // The old time may be the only evidence.
+		return err
+	}
 	return metadata.SetStoreDocument(object.WithCaller(ctx, nil), s.Metadata, lastWriteDocument, []byte(last))
 }

@@ -2,10 +2,12 @@ package origin
 
 import (
 	"context"
+	"fmt"
 	"math/bits"
 
 	"minikv/internal/miniofolder"
 	"minikv/internal/object"
+	"minikv/internal/ops"
 )
 
 // moveFit estimates the space that a whole move needs. All amounts are raw bytes.
@@ -18,6 +20,10 @@ type moveFit struct {
 	// classes groups the keys by the logarithm of their size, because small keys can make room for
 	// large ones.
 	classes [64]sizeClass
+
+	linked      int64  // the files that other hard links keep
+	largestKey  string // the uncopied key that needs the most space, with its bucket
+	largestCost int64
 }
 
 type sizeClass struct {
@@ -103,6 +109,17 @@ func (s *space) missingForMove(ctx context.Context, m *moveFit) (uint64, error) 
 	withTenthMargin := withWaste(m.peak(0)) + logs - spare
 	missing := max(0, min(withMoveMargin, withTenthMargin))
 	return uint64(missing + missing/5), nil // The margins take their share of a larger disk.
+}
+
+// describeLack gives the remedies. Deleting a version through the store is none, because that
+// copies its key first.
+func (m *moveFit) describeLack(missing uint64) string {
+	text := fmt.Sprintf("The objects do not fit even after MinIO's files are freed: they need about %s more disk space. "+
+		"The largest key is %q, whose versions need %s at once. ", ops.BytesText(missing), m.largestKey, ops.BytesText(uint64(m.largestCost)))
+	if m.linked > 0 {
+		text += fmt.Sprintf("Other hard links keep %s of the files until you remove those links. ", ops.BytesText(uint64(m.linked)))
+	}
+	return text + "Enlarge the volume; or go back to MinIO, delete objects or versions there, return, and run minikv origin update"
 }
 
 // logBytes allows for the logs and open segments that a new store has yet to create on each disk.

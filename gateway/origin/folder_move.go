@@ -7,7 +7,7 @@ package origin
 //   - releaseWritten, for the keys that clients write or delete;
 //   - sweep, for whatever those two have missed, as after a crash.
 //
-// A move has no state of its own on disk. A key leaves the folder only when it is known locally,
+// A move does not store its progress. A key leaves the folder only when it is known locally,
 // so a reader that asks the folder first and the store afterward never misses it.
 
 import (
@@ -159,7 +159,13 @@ func (s *Store) checkMayRemove(ctx context.Context, from *miniofolder.Deployment
 	if err := s.checkSafeToMove(ctx); err != nil { // A survey can take long.
 		return err
 	}
-	m := s.mover()
+	if err := s.mover().mark(from); err != nil {
+		return err
+	}
+	return ignoreFull(s.recordMark(ctx))
+}
+
+func (m *mover) mark(from *miniofolder.Deployment) error {
 	m.marking.Lock()
 	defer m.marking.Unlock()
 	return from.MarkMoved()

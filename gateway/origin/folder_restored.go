@@ -8,7 +8,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
+	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -43,7 +45,56 @@ func (s *Store) CheckResume(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return s.CheckBackupKnowsMove(ctx)
+}
+
+// markedDocument has the result of isMarked, so that a backup shows whether it precedes the move.
+const markedDocument = "minio-marked"
+
+// ErrMovedSinceBackup also covers what the backup has no trace of, such as MinIO's later writes.
+var ErrMovedSinceBackup = errs.E("origin", errs.Conflict,
+	"MinIO's files have been moved since the backup, which may lack some of their objects. %s", ops.MovedSinceBackupAdvice)
+
+// recordMark brings markedDocument up to date, unless it is the evidence of a paused store.
+func (s *Store) recordMark(ctx context.Context) error {
+	if s.isPaused(ctx) {
+		return ErrStorePaused
+	}
+	if m := s.mover(); m != nil {
+		m.marking.Lock()
+		defer m.marking.Unlock()
+	}
+	from, _ := s.folder.deployment() // The status reports an unreadable folder.
+	if from == nil {
+		return nil
+	}
+	ctx = object.WithCaller(ctx, nil)
+	marked := strconv.FormatBool(from.IsMoved())
+	recorded, err := metadata.StoreDocument(ctx, s.Metadata, markedDocument)
+	if err != nil || string(recorded) == marked {
+		return err
+	}
+	return metadata.SetStoreDocument(ctx, s.Metadata, markedDocument, []byte(marked))
+}
+
+// CheckBackupKnowsMove returns ErrMovedSinceBackup if the store is paused after the restore of a
+// backup from before the move.
+func (s *Store) CheckBackupKnowsMove(ctx context.Context) error {
+	if !s.isPaused(ctx) || !s.isMarked() {
+		return nil
+	}
+	recorded, err := metadata.StoreDocument(object.WithCaller(ctx, nil), s.Metadata, markedDocument)
+	if err != nil || string(recorded) == "true" {
+		return err
+	}
+	if len(recorded) > 0 {
+		return ErrMovedSinceBackup
+	}
+	// A backup of 0.5.0 has no record, and shows only whether MinIO has run since.
+	if err := s.CheckFolderUnchanged(ctx); !errors.Is(err, ErrFolderChanged) {
+		return err
+	}
+	return ErrMovedSinceBackup
 }
 
 // movedError is the refusal of checkNotMovedSinceBackup.

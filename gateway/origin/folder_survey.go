@@ -5,14 +5,12 @@ package origin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
-	"minikv/internal/ops"
 )
 
 // lossCounts has the number of keys that have each kind of loss.
@@ -65,8 +63,7 @@ func (s *Store) checkMoveCanFinish(ctx context.Context) error {
 	}
 	var causes []string
 	if missing > 0 {
-		causes = append(causes, fmt.Sprintf("The objects do not fit even after MinIO's files are freed: they need about %s more disk space. "+
-			"Enlarge the volume, or delete objects", ops.BytesText(missing)))
+		causes = append(causes, survey.fit.describeLack(missing))
 	}
 	if len(open) > 0 {
 		causes = append(causes, "It waits for losses, which minikv origin losses names. Resolve them, or run minikv origin losses --accept-loss "+
@@ -154,12 +151,17 @@ func (f *folderBucket) surveyKeyForMove(k folderKey, fit *moveFit, found lossCou
 	lost := rows.Losses(k.Key)
 	var freed int64
 	if k.Leftovers == 0 && len(lost) == 0 {
-		freed = k.DiskBytes()
+		freed = k.FreedBytes()
+		fit.linked += k.DiskBytes() - freed
 	}
 	if k.known || f.row.Origin == 0 {
 		fit.addCopied(freed)
 		return
 	}
 	found.addKey(lost)
-	fit.addUncopied(f.costInStore(k.Key), freed)
+	cost := f.costInStore(k.Key)
+	fit.addUncopied(cost, freed)
+	if cost.reserved > fit.largestCost {
+		fit.largestKey, fit.largestCost = f.row.Name+"/"+k.Name, cost.reserved
+	}
 }

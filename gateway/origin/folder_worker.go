@@ -59,7 +59,11 @@ func (s *Store) RunFolderCopy(ctx context.Context) {
 		background.Go(func() { s.releaseWritten(ctx) })
 	}
 	w := &folderWorker{s: s, jobs: map[string]*folderJob{}}
+	markRecorded := false
 	for {
+		if !markRecorded {
+			markRecorded = s.recordMark(ctx) == nil
+		}
 		if w.hasWork(ctx) {
 			w.takeTurn(ctx)
 		}

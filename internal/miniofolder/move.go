@@ -159,6 +159,38 @@ func (k *Key) DiskBytes() (n int64) {
 	return n
 }
 
+// FreedBytes is DiskBytes without the files that another hard link keeps.
+func (k *Key) FreedBytes() int64 {
+	if k.records == nil && len(k.Versions) > 0 {
+		if file, isFile := k.Versions[0].source.(plainFile); isFile && vfs.HardLinked(file.info) {
+			return 0
+		}
+	}
+	n := k.DiskBytes()
+	for _, records := range k.records {
+		if len(records) == 0 || records[0].file == nil {
+			continue
+		}
+		if meta := records[0].file.info; vfs.HardLinked(meta) {
+			n -= meta.Size() + blockBytes
+		}
+		for _, r := range records {
+			n -= r.linkedPartBytes()
+		}
+	}
+	return max(0, n)
+}
+
+func (r *record) linkedPartBytes() (n int64) {
+	for _, number := range r.numbers {
+		info, err := fs.Lstat(r.file.fsys, r.file.dir+"/"+uuidText(r.dataDir)+"/part."+strconv.FormatInt(number, 10))
+		if err == nil && vfs.HardLinked(info) {
+			n += info.Size()
+		}
+	}
+	return n
+}
+
 // Remove unlinks the files that the metadata of a key names, and the directories that become empty.
 // It refuses a key that has changed since it was read. MarkMoved must have succeeded.
 //

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"path/filepath"
 	"time"
 
 	"minikv/gateway/keyring"
@@ -43,17 +44,45 @@ func (n *Node) ringSlotsAlone(file keyring.File) []keyring.Slot {
 		file.Make = n.dir.MakeRingKey
 	}
 	if key.Value == "" {
+		file.CheckFirstKey = n.checkMayUseRingKey
 		return []keyring.Slot{file}
 	}
 	file.Optional = true
 	return []keyring.Slot{keyring.MinIOKey(key.Value), file}
 }
 
+// MinIOKeyFile is an empty file in the data directories of a store that was created with MinIO's
+// KMS key. Other stores create ring.key, so that they keep opening without the variable.
+const MinIOKeyFile = "MINIO-KMS"
+
+const minioKeyMissing = "the store was created with " + keyring.MinIOKeyName + ", which is not set: set it to the same value again"
+
+// checkMayUseRingKey keeps a store that was created with MinIO's KMS key from using ring.key.
+func (n *Node) checkMayUseRingKey() error {
+	for _, dir := range n.cfg.DataPaths() {
+		if _, err := n.opt.files().Stat(filepath.Join(dir, MinIOKeyFile)); err == nil {
+			return errs.E("", errs.InvalidRequest, "cannot store secrets: %s. To keep the key beside the data instead, "+
+				"remove the file %s from each data directory", minioKeyMissing, MinIOKeyFile)
+		}
+	}
+	return nil
+}
+
+func isEmptyOrLocked(ctx context.Context, ring *keyring.Ring) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	since, err := ring.Since(ctx)
+	return err == nil && (since.IsZero() || ring.Check(ctx) != nil)
+}
+
 // noteRingKey gives the steps that protect a store which has both MinIO's KMS key and ring.key.
 func (b *backend) noteRingKey(ctx context.Context, st *ops.StatusAnswer) {
 	ring := b.info.ring.Load()
 	switch {
-	case b.opt.MinIOKey.Value == "" || ring == nil:
+	case ring == nil:
+	case b.opt.MinIOKey.IsMissing && isEmptyOrLocked(ctx, ring):
+		st.Notes = append(st.Notes, minioKeyMissing)
+	case b.opt.MinIOKey.Value == "":
 	case b.cfg.Clustered():
 		st.Notes = append(st.Notes, keyring.MinIOKeyName+" does not lock the key ring of a cluster: see minikv keyring status")
 	case ring.HasKeyFile(ctx):

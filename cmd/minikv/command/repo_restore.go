@@ -59,15 +59,23 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 	if disks := len(cfg.DataPaths()); c.Flags().Changed("replication") && cfg.Replication > disks {
 		return usagef("--replication %d needs as many data directories, but there are %d: repeat --data", cfg.Replication, disks)
 	}
+	kmsKey, err := kmsKeyOfEnvironment()
+	if err != nil {
+		return usageError{err}
+	}
 	cfg.LogLevel = "error"
 	process.LimitMemory(cfg.MemoryLimit, zap.NewNop())
 	e.interrupted = "repeat the command to continue the restore"
 	events := repoEvents{e.progress(), e}
-	restored, err := node.Restore(c.Context(), node.Options{Config: cfg, Fatal: process.Exit, Log: e.err, FS: e.fs}, r.backup,
+	opt := node.Options{Config: cfg, Fatal: process.Exit, Log: e.err, FS: e.fs, MinIOKey: node.MinIOKey{Value: kmsKey}}
+	restored, err := node.Restore(c.Context(), opt, r.backup,
 		func(event any) error { return events.show(event.(ops.RepoEvent)) })
 	events.End()
 	if err != nil {
 		return cmp.Or(c.Context().Err(), asRepoError(err)) // an interrupted start fails with other errors
+	}
+	if kmsKey != "" {
+		fmt.Fprintln(e.err, "minikv: MINIO_KMS_SECRET_KEY takes the place of ring.key: start minio server with the same value.")
 	}
 	defer warnOfMinIOFolder(e, restored.Store, cfg.DataPaths()[0], restored.Backup.Time)
 	restored.Store.Outer = nil // only the restore itself needs these encrypted keys

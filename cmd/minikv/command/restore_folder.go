@@ -15,6 +15,7 @@ import (
 // a store inside a drive shows where that folder is, and only its server can compare the keys.
 func warnOfMinIOFolder(e *env, r *coordinator.Restored, data string, made time.Time) {
 	if r.FolderBuckets.Count == 0 {
+		warnOfLaterMove(e, driveAround(data), made)
 		return
 	}
 	const seeStatus = "Start minio server on the drives: minikv status then says whether files are missing"
@@ -30,6 +31,14 @@ func warnOfMinIOFolder(e *env, r *coordinator.Restored, data string, made time.T
 		}
 	}
 	fmt.Fprintf(e.err, "minikv: the backup lacks the objects that were still in MinIO's folder (buckets: %s). %s.\n", namesText(r.FolderBuckets), text)
+}
+
+// warnOfLaterMove is for a backup that expects no files. MinIO may have written more after it.
+func warnOfLaterMove(e *env, drive string, made time.Time) {
+	if drive == "" || made.IsZero() || !miniofolder.MoveBegan(drive).After(made) {
+		return
+	}
+	fmt.Fprintf(e.err, "minikv: MinIO's files have been moved since the backup, which may lack some of their objects. %s.\n", ops.MovedSinceBackupAdvice)
 }
 
 // driveAround returns the drive of MinIO that has its store in data, or "".

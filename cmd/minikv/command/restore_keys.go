@@ -19,6 +19,7 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/internal/config"
+	"minikv/internal/miniofolder"
 	"minikv/internal/node"
 	"minikv/internal/node/datadir"
 )
@@ -89,6 +90,17 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	}
 	o.missing = strings.Join(lacks, "; ")
 	return nil
+}
+
+// kmsKeyOfEnvironment returns the value of MINIO_KMS_SECRET_KEY, or "" if it is not set.
+func kmsKeyOfEnvironment() (string, error) {
+	vars, _ := minioenv.Read(os.Environ()) // MinIO's other settings must not stop a restore.
+	key, err := vars.OptionalKMSKey()
+	if err != nil || key == "" {
+		return "", err
+	}
+	_, _, err = miniofolder.ParseKMSKey(key)
+	return key, err
 }
 
 // peekHeader returns the header of a backup and a reader for the whole backup, including the

@@ -68,8 +68,9 @@ func newServe(e *env) *cobra.Command {
 		err = node.Run(ctx, node.Options{
 			Config: cfg, Fatal: process.Exit, Log: e.err, Reloads: reloads,
 			MinIO: minio.takeover(), StatusNotes: minio.StatusNotes, OnDataDir: minio.OnDataDir,
-			AsMinIO: e.minio != nil, MinIOKey: node.MinIOKey{Value: minio.Secrets.KMSKey, CreatesRingKey: minio.CreatesRingKey},
-			Reload: func() (*config.Config, error) { return config.Load(cmd.Flags(), os.Environ()) },
+			AsMinIO:  e.minio != nil,
+			MinIOKey: node.MinIOKey{Value: minio.Secrets.KMSKey, CreatesRingKey: minio.CreatesRingKey, IsMissing: minio.LacksKMSKey},
+			Reload:   func() (*config.Config, error) { return config.Load(cmd.Flags(), os.Environ()) },
 		}, e.out)
 		var setting node.SettingError
 		if errors.As(err, &setting) {

@@ -22,6 +22,7 @@ type MinIOServer struct {
 
 	ShareElsewhere float64 // see gateway.MinIOFolder
 	CreatesRingKey bool    // see node.MinIOKey
+	LacksKMSKey    bool    // see node.MinIOKey.IsMissing
 
 	StatusNotes []string     // see node.Options
 	OnDataDir   func() error // see node.Options
@@ -87,3 +88,6 @@ func newOriginLosses(e *env) *cobra.Command {
 	}
 	return c
 }
+
+// KMSFile marks a store that was created with MinIO's KMS key.
+const KMSFile = node.MinIOKeyFile

@@ -9,13 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"minikv/cmd/minikv/command"
 	"minikv/cmd/minikv/minio/env"
 	"minikv/internal/miniofolder"
 )
-
-// kmsFile is an empty file in the data directories of a store that was created with env.KMSKey.
-// Other stores create ring.key, so that they keep opening without the variable.
-const kmsFile = "MINIO-KMS"
 
 var (
 	// externalKMS lists the variables that name a key server.
@@ -29,15 +26,17 @@ var (
 
 // kmsPlan says what locks the key ring.
 type kmsPlan struct {
-	key   string   // the value of env.KMSKey, or ""
-	only  bool     // whether the store must not create ring.key
-	notes []string // for the status
+	key     string   // the value of env.KMSKey, or ""
+	only    bool     // whether the store must not create ring.key
+	marks   bool     // whether the store gets command.KMSFile
+	missing bool     // whether it has that file, but no key
+	notes   []string // for the status
 }
 
 // planKMS sets p.kms. It refuses a new store that would be less protected than its settings say.
 func (p *plan) planKMS() error {
 	isNew := !p.storeHas("coordinator") && !p.storeHas("FOUNDED")
-	createdWithKey := p.storeHas(kmsFile)
+	createdWithKey := p.storeHas(command.KMSFile)
 	key, err := p.readKMSKey()
 	switch {
 	case err != nil && (isNew || createdWithKey):
@@ -47,11 +46,11 @@ func (p *plan) planKMS() error {
 		return nil
 	case key != "":
 		p.kms.key = key
-		p.kms.only = isNew || createdWithKey || p.takeover != nil
+		p.kms.marks = isNew || createdWithKey
+		p.kms.only = p.kms.marks || p.takeover != nil
 		return nil
-	case createdWithKey && !p.storeHas("ring.key"):
-		p.kms.notes = append(p.kms.notes, "the store was created with "+env.KMSKey+", which is not set: set it to the same value again")
 	}
+	p.kms.missing = createdWithKey
 	return p.checkOtherKMS(isNew)
 }
 

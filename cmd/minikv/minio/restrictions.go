@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"minikv/cmd/minikv/command"
 	"minikv/cmd/minikv/minio/env"
 	"minikv/internal/units"
 	"minikv/internal/vfs"
@@ -98,8 +99,8 @@ func (p *plan) recordRules() error {
 	if p.setup.LegacyStore != "" {
 		return nil
 	}
-	if p.kms.only && p.takeover == nil {
-		if err := p.markStore(kmsFile); err != nil {
+	if p.kms.marks {
+		if err := p.markStore(command.KMSFile); err != nil {
 			return err
 		}
 	}

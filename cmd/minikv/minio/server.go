@@ -127,7 +127,10 @@ func (p *plan) run() int {
 	for i := 1; i < len(p.disks); i++ {
 		args = append(args, "--data", p.disks[i])
 	}
-	server := command.MinIOServer{StatusNotes: p.statusNotes(), OnDataDir: p.recordRules, CreatesRingKey: !p.kms.only}
+	server := command.MinIOServer{
+		StatusNotes: p.statusNotes(), OnDataDir: p.recordRules,
+		CreatesRingKey: !p.kms.only, LacksKMSKey: p.kms.missing,
+	}
 	server.Secrets.KMSKey = p.kms.key
 	if t := p.takeover; t != nil {
 		server.Drives, server.Secrets = t.drives, t.secrets

@@ -14,6 +14,7 @@ const (
 	controlPrefix    = "/v20180820/"
 	controlOperation = "S3Control"
 	minioAdminPrefix = "/minio/admin/"
+	minioKMSPrefix   = "/minio/kms/v1/"
 )
 
 // refuseControlAPI refuses requests for the S3 Control API with the error that AWS returns where
@@ -28,10 +29,12 @@ func (c *call) refuseControlAPI() error {
 }
 
 // refuseMisroutedMinIOAdmin returns a helpful error for a MinIO admin request that reached the S3
-// API because it was signed for a region. It returns nil if a bucket named minio exists, since the
-// request may address that bucket.
+// API because it was signed for a region, or is about the KMS. It returns nil if a bucket named
+// minio exists, since the request may address that bucket.
 func (c *call) refuseMisroutedMinIOAdmin() error {
-	if c.target.VirtualHost || !strings.HasPrefix(c.target.RawPath, minioAdminPrefix) {
+	isKMS := strings.HasPrefix(c.target.RawPath, minioKMSPrefix)
+	isAdmin := isKMS || strings.HasPrefix(c.target.RawPath, minioAdminPrefix)
+	if c.target.VirtualHost || !isAdmin {
 		return nil
 	}
 	bucket, _, err := c.target.Names()
@@ -39,6 +42,9 @@ func (c *call) refuseMisroutedMinIOAdmin() error {
 		return nil
 	}
 	c.op, c.Operation = nil, "MinIOAdmin"
+	if isKMS {
+		return s3.Errorf(s3.CodeNotImplemented, "MinIO's KMS API is not implemented. Use minikv kms.")
+	}
 	return s3.Errorf(s3.CodeNotImplemented, "The bucket minio does not exist. Requests to MinIO's admin API must be signed with an empty region.")
 }
 
