@@ -46,7 +46,7 @@ func TestMoveWaitsUntilTheResultFits(t *testing.T) {
 			s := startFolderStore(t, origin.FolderOptions{Open: f.Open, Move: true, ShareElsewhere: c.elsewhere}, "", []string{"data", "large"})
 			s.free.Store(1 << 20)
 			s.requireMoveWaits(f, "do not fit")
-			s.requireMoveWaits(f, `The largest key is "large/0"`)
+			s.requireMoveWaits(f, "The largest key is in the bucket large,")
 			s.free.Store(5 << 20)
 			done, _ := s.copy("large")
 			require.True(t, done.Ended)

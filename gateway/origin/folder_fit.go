@@ -22,7 +22,7 @@ type moveFit struct {
 	classes [64]sizeClass
 
 	linked      int64  // the files that other hard links keep
-	largestKey  string // the uncopied key that needs the most space, with its bucket
+	largestIn   string // the bucket of the uncopied key that needs the most space
 	largestCost int64
 }
 
@@ -112,10 +112,11 @@ func (s *space) missingForMove(ctx context.Context, m *moveFit) (uint64, error) 
 }
 
 // describeLack gives the remedies. Deleting a version through the store is none, because that
-// copies its key first.
+// copies its key first. It names no key, because a reader of the status may not list the bucket.
 func (m *moveFit) describeLack(missing uint64) string {
 	text := fmt.Sprintf("The objects do not fit even after MinIO's files are freed: they need about %s more disk space. "+
-		"The largest key is %q, whose versions need %s at once. ", ops.BytesText(missing), m.largestKey, ops.BytesText(uint64(m.largestCost)))
+		"The largest key is in the bucket %s, and its versions need %s at once. ", ops.BytesText(missing), m.largestIn,
+		ops.BytesText(uint64(m.largestCost)))
 	if m.linked > 0 {
 		text += fmt.Sprintf("Other hard links keep %s of the files until you remove those links. ", ops.BytesText(uint64(m.linked)))
 	}

@@ -162,6 +162,6 @@ func (f *folderBucket) surveyKeyForMove(k folderKey, fit *moveFit, found lossCou
 	cost := f.costInStore(k.Key)
 	fit.addUncopied(cost, freed)
 	if cost.reserved > fit.largestCost {
-		fit.largestKey, fit.largestCost = f.row.Name+"/"+k.Name, cost.reserved
+		fit.largestIn, fit.largestCost = f.row.Name, cost.reserved
 	}
 }
