@@ -244,9 +244,11 @@ func testBatchReads(t *testing.T, large bool) {
 }
 
 // TestHotKeysDoNotSlowIterations checks that an iteration that skips many old values of a key
-// triggers one flush, which removes them.
-func TestHotKeysDoNotSlowIterations(t *testing.T) {
-	d := open(t, vfs.NewMem(), "db")
+// triggers one flush, which removes them. In simulated time, no pause between the writes starts an
+// earlier flush.
+func TestHotKeysDoNotSlowIterations(t *testing.T) { withStore(t, testHotKeys) }
+
+func testHotKeys(t *testing.T, d *DB) {
 	for i := range 3 * skippedRowsMax {
 		b := d.NewBatch()
 		require.NoError(t, b.Set([]byte("hot"), binary.BigEndian.AppendUint64(nil, uint64(i))))
