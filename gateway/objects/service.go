@@ -33,7 +33,8 @@ type Options struct {
 	WriteLimit time.Duration
 	// Day is the length of a day in lifecycle rules. Zero means 24 h.
 	Day time.Duration
-	// VolumeTimeout is the timeout of one call to a volume. Zero means 30 s.
+	// VolumeTimeout is the timeout of one call to a volume. A prepare on another node times out only
+	// if it makes no progress for that long. Zero means 30 s.
 	VolumeTimeout time.Duration
 	// OnBadReplica, if not nil, is called for each replica that fails a read or a write, for logs and
 	// metrics. It must not block.

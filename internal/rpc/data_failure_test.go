@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -181,6 +182,47 @@ func TestStalledSenderLosesReceiveBudget(t *testing.T) {
 	require.NoError(t, err)
 	<-ended
 	require.Zero(t, len(v.blobs[blobID(1)]))
+}
+
+// A prepare outlasts dataStallMax while the peer reads pieces, and fails once the peer stops.
+func TestPrepareEndsWhenItsConnectionStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pieces, pause = 3, dataStallMax - time.Second
+		near, far := net.Pipe()
+		go func() {
+			_, _ = io.CopyN(io.Discard, far, dataRequestLen) // a failure changes the elapsed time
+			for range pieces {
+				time.Sleep(pause)
+				_, _ = io.CopyN(io.Discard, far, pieceHeaderLen+pieceMax)
+			}
+		}()
+		blob := randomBytes((pieces + 1) * pieceMax)
+		h := frameHeader{id: blobID(1), total: uint32(len(blob))}
+		k := &dataCall{call: &call{ctx: t.Context()}, conn: &dataConn{Conn: near}}
+		began := time.Now()
+		_, err := k.prepare(&dataRequest{kind: dataPrepare, length: h.total, id: h.id}, h, [][]byte{blob})
+		require.Error(t, err)
+		require.Equal(t, pieces*pause+dataStallMax, time.Since(began))
+	})
+}
+
+// The server waits for its receive budget only as long as a client waits for the server.
+func TestWaitForReceiveBudgetEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &dataServerConn{v: &volumeServer{budget: semaphore.NewWeighted(BlobMax)}}
+		require.NoError(t, c.reserve(t.Context(), BlobMax))
+
+		began := time.Now()
+		require.ErrorIs(t, c.reserve(t.Context(), 1), errConnLost)
+		require.Equal(t, dataStallMax, time.Since(began))
+
+		brief, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		require.True(t, errs.Is(c.reserve(brief, 1), errs.SlowDown))
+
+		time.AfterFunc(time.Second, func() { c.v.budget.Release(BlobMax) })
+		require.NoError(t, c.reserve(t.Context(), 1))
+	})
 }
 
 // No single-bit error in a response may turn a refusal into a success, or mark a blob as durable.
