@@ -9,7 +9,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -42,8 +41,7 @@ type diskAccess struct {
 
 // withIdleServer runs a test on a server that has stored objects, and then rested for a while.
 func withIdleServer(t *testing.T, args []string, test func(*testing.T, *idleServer)) {
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)))
+	site.Simulate(t, func(t *testing.T) {
 		network, s := new(memnet.Network), new(idleServer)
 		s.network = network
 		n := inproc.NewNode(t, network, "n1", args...)
@@ -57,7 +55,6 @@ func withIdleServer(t *testing.T, args []string, test func(*testing.T, *idleServ
 		time.Sleep(3 * time.Minute)
 		test(t, s)
 		require.NoError(t, n.Stop())
-		time.Sleep(time.Minute) // lets the connections end
 	})
 }
 
