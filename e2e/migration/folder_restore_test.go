@@ -198,3 +198,29 @@ func TestBackupWithoutOriginsNoticesALaterMove(t *testing.T) {
 	require.Contains(t, n.CLI(t, "resume").Err, "--discard-moved")
 	operator.Run(t, n, 0, "resume", "--discard-moved")
 }
+
+// The operator puts MinIO's files back after a move, but the copy is cut short.
+func TestResumeNeedsWholeFilesInTheFolder(t *testing.T) {
+	t.Parallel()
+	drive := encryptedDrive(t, harness.Noise(1, 200_000))
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive)})
+	operator.AwaitProblem(t, n, ops.ProblemOriginLosses)
+	backup, files := operator.TakeBackup(t, n), filesOfMinIO(t, drive)
+	require.NoError(t, n.Stop())
+	require.NoError(t, os.RemoveAll(drive+"/.minikv/coordinator"))
+	require.Contains(t, harness.Command(t, nil, "restore", "--data", drive+"/.minikv", backup).Out, "restored")
+	n.Run()
+
+	parts, err := fs.Glob(os.DirFS(drive), "data/secret/*/part.1")
+	require.NoError(t, err)
+	require.Len(t, parts, 1)
+	for _, name := range []string{parts[0], "data/secret/xl.meta"} {
+		path := filepath.Join(drive, name)
+		require.NoError(t, os.Truncate(path, int64(len(files[name])/2)))
+		require.Contains(t, n.CLI(t, "resume").Err, "--discard-moved", "%s is short", name)
+		require.NoError(t, os.Remove(path))
+		require.Contains(t, n.CLI(t, "resume").Err, "--discard-moved", "%s is missing", name)
+		require.NoError(t, os.WriteFile(path, []byte(files[name]), 0o600))
+	}
+	operator.Run(t, n, 0, "resume")
+}

@@ -128,11 +128,33 @@ func (f *folderBucket) evidenceOfMove(ctx context.Context) (string, error) {
 	if missing || err != nil {
 		return "its files have been moved or deleted since the backup", err
 	}
+	incomplete, err := f.hasIncompleteKeys(ctx)
+	if incomplete || err != nil {
+		return "some of its files are incomplete, and may have been moved since the backup", err
+	}
 	at, err := f.stage(ctx)
 	if at == notListed && f.s.isMarked() {
 		return "files have been moved out of it, and the backup has no complete list of them", err
 	}
 	return "", err
+}
+
+// hasIncompleteKeys reports whether an uncopied key lacks data that the volumes may have.
+func (f *folderBucket) hasIncompleteKeys(ctx context.Context) (found bool, err error) {
+	if f.s.Layout().GetCluster().GetRestoredWithData() {
+		return false, nil
+	}
+	err = f.eachAwaited(ctx, func(key string) error {
+		if found {
+			return nil
+		}
+		k, err := f.lookup(key)
+		if err == nil && k.Exists() {
+			found, err = k.IsIncomplete()
+		}
+		return err
+	})
+	return found, err
 }
 
 func (f *folderBucket) describeUnreadable(cause error) string {

@@ -29,6 +29,8 @@ func checkReads(t *testing.T, f *foldertest.Folder) {
 	if k == nil {
 		return
 	}
+	_, err := k.IsIncomplete()
+	require.NoError(t, err)
 	for _, v := range k.Versions {
 		for _, offset := range []int64{0, v.Size / 2} {
 			length := min(v.Size-offset, 1<<20)

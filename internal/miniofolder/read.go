@@ -29,6 +29,48 @@ func (v *Version) Open(offset, length int64) (io.ReadCloser, error) {
 	return &reader{v: v, offset: offset, left: length}, nil
 }
 
+// IsIncomplete reports whether the key's metadata is damaged, or the end of one of its parts cannot
+// be read, as after an interrupted copy of the folder. It needs no decryption key.
+func (k *Key) IsIncomplete() (bool, error) {
+	if k.Loss.isDamage() {
+		return true, nil
+	}
+	for _, v := range k.Versions {
+		err := v.readEndsOfParts()
+		if isTransient(err) {
+			return false, unavailable(err)
+		}
+		if err != nil || v.Loss.isDamage() {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (l *Loss) isDamage() bool { return l != nil && l.Property == LostDamaged }
+
+func (v *Version) readEndsOfParts() error {
+	hasParts := v.source != nil && !v.DeleteMarker && (v.Loss == nil || v.Loss.Property == LostEncryption)
+	if !hasParts {
+		return nil
+	}
+	for i, size := range v.record.storedSizes {
+		if size == 0 {
+			continue
+		}
+		part, err := v.source.open(i, size-1)
+		if err != nil {
+			return err
+		}
+		_, err = io.ReadFull(part, make([]byte, 1))
+		_ = part.Close() // The files were only read.
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // reader joins the parts of a version.
 type reader struct {
 	v      *Version

@@ -138,7 +138,11 @@ func TestEveryFormatGivesEveryRange(t *testing.T) {
 			}
 			d, random := openOnDisk(t, f), rand.New(rand.NewPCG(1, 1))
 			for key, data := range want {
-				v := lookup(t, d, key).Versions[0]
+				k := lookup(t, d, key)
+				incomplete, err := k.IsIncomplete()
+				require.NoError(t, err)
+				require.False(t, incomplete, key)
+				v := k.Versions[0]
 				requireData(t, data, v)
 				if strings.HasPrefix(key, "parts") {
 					require.Equal(t, []miniofolder.Part{{Number: 1, Size: 140_000}, {Number: 3, Size: 70_000}, {Number: 7}}, v.Parts)
@@ -152,7 +156,7 @@ func TestEveryFormatGivesEveryRange(t *testing.T) {
 					require.NoError(t, err)
 					require.True(t, bytes.Equal(data[offset:][:length], got), "%q at %d+%d", key, offset, length)
 				}
-				_, err := v.Open(1, v.Size)
+				_, err = v.Open(1, v.Size)
 				require.True(t, errs.Is(err, errs.InvalidRange))
 			}
 		})
