@@ -69,6 +69,8 @@ func TestKMSVariableProtectsANewStore(t *testing.T) {
 
 	require.False(t, decryptsWith(t, n, drive, bucket))
 	awaitNote(t, n, "created with MINIO_KMS_SECRET_KEY")
+	require.Contains(t, n.CLI(t, "keyring", "unlock", file).Err, "remove the file MINIO-KMS")
+	require.Contains(t, n.CLI(t, "keyring", "rotate", "--lost").Err, "remove the file MINIO-KMS")
 	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
 	require.NoFileExists(t, drive+"/ring.key")
 	operator.Run(t, n, 0, "kms", "disable", kmsKeyName)

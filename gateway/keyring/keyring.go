@@ -294,9 +294,6 @@ func (r *Ring) add(ctx context.Context, number uint32) error {
 	if len(r.slots) == 0 {
 		return errs.E("", errs.InvalidRequest, "cannot store secrets: %s", noSlotRemedy)
 	}
-	if err := r.checkNewKey(number); err != nil {
-		return err
-	}
 	if err := metadata.RaiseLevel(ctx, r.meta, object.LevelIdentity); err != nil {
 		return err
 	}

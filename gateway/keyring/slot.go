@@ -45,17 +45,6 @@ type File struct {
 	// Optional makes the file a slot only while it exists. It is created only with the ring's first
 	// key, so its removal is final.
 	Optional bool
-	// CheckFirstKey, if not nil, can refuse the creation of the ring's first key.
-	CheckFirstKey func() error
-}
-
-func (r *Ring) checkNewKey(number uint32) error {
-	for _, s := range r.slots {
-		if f, isFile := s.(File); isFile && number == 1 && f.CheckFirstKey != nil {
-			return f.CheckFirstKey()
-		}
-	}
-	return nil
 }
 
 // presentSlots returns the slots without an optional file that is absent or damaged.

@@ -40,12 +40,12 @@ func (n *Node) ringSlots() []keyring.Slot {
 
 func (n *Node) ringSlotsAlone(file keyring.File) []keyring.Slot {
 	key := n.opt.MinIOKey
-	if key.Value == "" || key.CreatesRingKey {
-		file.Make = n.dir.MakeRingKey
-	}
 	if key.Value == "" {
-		file.CheckFirstKey = n.checkMayUseRingKey
+		file.Make = n.makeRingKeyUnlessProtected
 		return []keyring.Slot{file}
+	}
+	if key.CreatesRingKey {
+		file.Make = n.dir.MakeRingKey
 	}
 	file.Optional = true
 	return []keyring.Slot{keyring.MinIOKey(key.Value), file}
@@ -57,15 +57,15 @@ const MinIOKeyFile = "MINIO-KMS"
 
 const minioKeyMissing = "the store was created with " + keyring.MinIOKeyName + ", which is not set: set it to the same value again"
 
-// checkMayUseRingKey keeps a store that was created with MinIO's KMS key from using ring.key.
-func (n *Node) checkMayUseRingKey() error {
+// makeRingKeyUnlessProtected creates ring.key, unless the store was created with MinIO's KMS key.
+func (n *Node) makeRingKeyUnlessProtected() ([]byte, error) {
 	for _, dir := range n.cfg.DataPaths() {
 		if _, err := n.opt.files().Stat(filepath.Join(dir, MinIOKeyFile)); err == nil {
-			return errs.E("", errs.InvalidRequest, "cannot store secrets: %s. To keep the key beside the data instead, "+
+			return nil, errs.E("", errs.InvalidRequest, "cannot store secrets: %s. To keep the key beside the data instead, "+
 				"remove the file %s from each data directory", minioKeyMissing, MinIOKeyFile)
 		}
 	}
-	return nil
+	return n.dir.MakeRingKey()
 }
 
 func isEmptyOrLocked(ctx context.Context, ring *keyring.Ring) bool {
