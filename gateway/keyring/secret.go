@@ -4,12 +4,10 @@ import (
 	"context"
 	"crypto/hkdf"
 	"crypto/sha256"
-	"runtime/debug"
 	"slices"
 	"strings"
 
-	"golang.org/x/crypto/argon2"
-
+	"minikv/internal/argon"
 	"minikv/internal/memlimit"
 )
 
@@ -55,7 +53,7 @@ var secretMemory uint32 = 64 << 10
 func (s Secret) key(salt []byte, _ bool) ([]byte, error) {
 	// The key is derived even if memory stays short, because an error would count as a wrong secret.
 	_ = memlimit.Reserve(context.Background(), int64(secretMemory)<<10)
-	return argon2.IDKey([]byte(s), salt, 3, secretMemory, 4, keyLen), nil
+	return argon.Key(string(s), salt, 3, secretMemory, 4, keyLen), nil
 }
 
 // cachingSlot is a Slot that caches its derived keys. It is guarded by Ring.unlockMu.
@@ -124,6 +122,6 @@ func (r *Ring) deriveKeysEarly() {
 	}
 	r.unlockMu.Unlock()
 	if made {
-		debug.FreeOSMemory() // an idle process would otherwise keep Argon2's memory for minutes
+		argon.FreeMemory()
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"io"
 
 	"github.com/secure-io/sio-go"
-	"golang.org/x/crypto/argon2"
 
+	"minikv/internal/argon"
 	"minikv/internal/errs"
 	"minikv/internal/memlimit"
 )
@@ -71,7 +71,7 @@ func newKey(ctx context.Context, secret string, salt [saltBytes]byte, cipher byt
 	if err := memlimit.Reserve(ctx, keyKiB<<10); err != nil {
 		return nil, err
 	}
-	s, err := ciphers[cipher].Stream(argon2.IDKey([]byte(secret), salt[:], keyTime, keyKiB, keyThreads, keyBytes))
+	s, err := ciphers[cipher].Stream(argon.Key(secret, salt[:], keyTime, keyKiB, keyThreads, keyBytes))
 	return &Key{salt, cipher, s}, err
 }
 

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"unicode/utf8"
 
-	"golang.org/x/crypto/argon2"
 	"golang.org/x/text/unicode/norm"
 
+	"minikv/internal/argon"
 	"minikv/internal/crc32c"
 	"minikv/internal/errs"
 	"minikv/internal/memlimit"
@@ -124,7 +124,7 @@ func (k keyFile) wrapper(passphrase string) sealer {
 	// The key is derived even if memory stays short, because an error would count as a wrong
 	// passphrase.
 	_ = memlimit.Reserve(context.Background(), int64(k.memory())<<10)
-	wrapper := newSealer(argon2.IDKey([]byte(passphrase), k[14:keyHeaderLen], k.passes(), k.memory(), 4, keyLen))
+	wrapper := newSealer(argon.Key(passphrase, k[14:keyHeaderLen], k.passes(), k.memory(), 4, keyLen))
 	lastDerived.Store(&derivedKey{header, passphrase, wrapper})
 	return wrapper
 }

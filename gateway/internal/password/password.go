@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/crypto/argon2"
 	"golang.org/x/text/unicode/norm"
 
+	"minikv/internal/argon"
 	"minikv/internal/errs"
 	"minikv/internal/memlimit"
 )
@@ -66,6 +66,6 @@ func (h *Hasher) hash(ctx context.Context, password string, salt []byte) (string
 		return "", err
 	}
 	// Keyboards and operating systems encode the same accented letter in different ways.
-	key := argon2.IDKey([]byte(norm.NFC.String(password)), salt, passes, memoryKiB, 1, keyBytes)
+	key := argon.Key(norm.NFC.String(password), salt, passes, memoryKiB, 1, keyBytes)
 	return header + base64.RawStdEncoding.EncodeToString(salt) + "$" + base64.RawStdEncoding.EncodeToString(key), nil
 }
