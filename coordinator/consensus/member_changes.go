@@ -110,7 +110,7 @@ func (n *Node) TransferTo(id string) error {
 	} else if voters(servers) < 2 {
 		return errs.E(op, errs.Conflict, "there is no other voter")
 	}
-	return classifyChangeError(op, n.waitFuture(transferTimeout, transfer))
+	return classifyChangeError(op, n.waitFuture(n.electionTimeout().Scale(transferTimeout), transfer))
 }
 
 // AppendEmpty starts to append an entry without commands, and does not wait for it. It returns an

@@ -8,15 +8,15 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/kv"
+	"minikv/internal/election"
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 )
 
 // These are the timeouts and limits of Raft.
 const (
-	electionTimeout  = time.Second
 	standAgainAfter  = 50 * time.Millisecond  // until a single voter that has stepped down elects itself
-	leaseTimeout     = 500 * time.Millisecond // a leader steps down after this long without contact to a majority
+	leaseTimeout     = 500 * time.Millisecond // with the default election timeout; see Node.lease
 	appendEntriesMax = 16
 	// snapshotEveryEntries is Raft's own snapshot threshold, which it checks every few minutes. Under
 	// load, the limit of logSizes is reached first.
@@ -57,7 +57,7 @@ type Options struct {
 	SegmentBytes       int              // size of a log segment; by default 1 to 16 MiB
 	LogCacheBytes      int              // default 8 MiB
 	AppendHangMax      time.Duration    // default 5 s, or 1 min for a single voter
-	ElectionTimeout    time.Duration    // default 1 s
+	ElectionTimeout    time.Duration    // default 1 s; a longer one also lengthens the leader's lease
 	// TrailingEntries is the number of entries that stay in the log after a snapshot. By default,
 	// 1.5 to 64 MiB of entries stay. These defaults grow with the store and its disk.
 	TrailingEntries uint64
@@ -80,7 +80,7 @@ func (o *Options) setDefaults() error {
 	if o.Transport == nil {
 		setDefault(&o.AppendHangMax, appendHangMaxSingle)
 	}
-	setDefault(&o.ElectionTimeout, electionTimeout)
+	setDefault(&o.ElectionTimeout, election.DefaultTimeout)
 	setDefault(&o.LogCacheBytes, logCacheBytesMax)
 	setDefault(&o.AppendHangMax, appendHangMax)
 	return nil
@@ -93,11 +93,19 @@ func setDefault[T comparable](v *T, d T) {
 	}
 }
 
+func (n *Node) electionTimeout() election.Timeout { return election.Timeout(n.opts.ElectionTimeout) }
+
+// lease returns how long this node stays the leader without contact to a majority. Raft accepts no
+// election timeout that is shorter.
+func (n *Node) lease() time.Duration {
+	return min(n.electionTimeout().Scale(leaseTimeout), n.opts.ElectionTimeout)
+}
+
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = n.id
 	c.HeartbeatTimeout, c.ElectionTimeout = n.opts.ElectionTimeout, n.opts.ElectionTimeout
-	c.LeaderLeaseTimeout = min(leaseTimeout, c.HeartbeatTimeout)
+	c.LeaderLeaseTimeout = n.lease()
 	if n.opts.Transport == nil { // Raft wakes up to check the lease, which a single voter cannot lose
 		c.LeaderLeaseTimeout = c.HeartbeatTimeout
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"minikv/internal/election"
 	"minikv/internal/errs"
 )
 
@@ -34,6 +35,7 @@ type reads struct {
 	self      raft.ServerID
 	raft      readRaft
 	confirmer Confirmer // may be nil for a single voter
+	election  election.Timeout
 
 	readCount, roundCount atomic.Uint64 // the numbers of reads and of rounds, for Status
 
@@ -186,7 +188,7 @@ func (r *reads) oneRound() error {
 
 // begin returns the context for a round, which ends after confirmTimeout or when close is called.
 func (r *reads) begin() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(context.Background(), confirmTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.election.Scale(confirmTimeout))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.cancelRound = cancel

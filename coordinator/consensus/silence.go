@@ -48,7 +48,7 @@ func (n *Node) watchSilence() {
 		}
 		switch _, leader := n.raft.LeaderWithID(); {
 		case state == raft.Candidate && n.raft.CurrentTerm() == term:
-			err = n.setTimeouts(max(timeout/2, min(leaseTimeout, timeout)))
+			err = n.setTimeouts(n.lease())
 		case state == raft.Candidate && n.raft.ReloadableConfig().ElectionTimeout < timeout:
 			err = n.forceTimeoutCheck(timeout)
 		case state == raft.Follower && leader != "" && s.timedOut(n.raft.LastContact(), n.rank):

@@ -10,7 +10,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// transferTimeout bounds a leadership transfer.
+// transferTimeout bounds a leadership transfer. StepDown does not scale it with the election
+// timeout, because containers get only 10 s to stop.
 const transferTimeout = 3 * time.Second
 
 // transferRetryDelay is the pause before a transfer is retried while Raft still considers the

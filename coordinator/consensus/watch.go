@@ -70,8 +70,9 @@ func (n *Node) watchLeadership() {
 }
 
 // stuckTransferRefusals is the number of times that Raft may refuse a new leader's barrier because
-// of a leadership transfer, before the transfer counts as stuck. That takes at least 30 s. Refusals
-// are counted, and not timed, so that a machine that was suspended does not reach the limit.
+// of a leadership transfer, before the transfer counts as stuck. That takes at least 30 election
+// timeouts. Refusals are counted, and not timed, so that a machine that was suspended does not
+// reach the limit.
 //
 // hashicorp/raft never ends a transfer if the leader loses its term while the transfer waits for a
 // target whose replication is stalled. When that node is elected again, it refuses every entry but
@@ -115,7 +116,7 @@ func (n *Node) barrier() {
 			n.opts.Log.Warn(barrierFailed, zap.Uint64("term", term), zap.Error(err))
 		}
 		select {
-		case <-time.After(watchEvery):
+		case <-time.After(n.electionTimeout().Scale(watchEvery)):
 		case <-n.stop:
 			return
 		}

@@ -54,7 +54,7 @@ func (n *Node) emptyCoordinators() []consensus.Member {
 	for _, p := range n.cfg.Cluster {
 		s := n.Status()
 		if p.Name != n.cfg.Node {
-			ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
+			ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
 			var err error
 			s, err = n.Others.StatusOf(ctx, p.Address)
 			cancel()

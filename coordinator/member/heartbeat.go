@@ -57,7 +57,7 @@ func (n *Node) sendHeartbeats() {
 
 // sendHeartbeat sends one heartbeat and handles the reply, which it returns even if that fails.
 func (n *Node) sendHeartbeat() (*coordpb.JoinReply, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, heartbeatTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout.Scale(heartbeatTimeout))
 	defer cancel()
 	reply, err := n.Leader.Join(ctx, n.joinRequest())
 	if err != nil {

@@ -58,7 +58,7 @@ func (n *Node) checkPeer(addr, name string) error {
 // askPeer requests a coordinator's status. If name is not empty, it returns errs.Conflict if a node
 // with another name responds.
 func (n *Node) askPeer(addr, name string) (*coordpb.StatusReply, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
 	defer cancel()
 	s, err := n.Others.StatusOf(ctx, addr)
 	switch {
@@ -68,7 +68,7 @@ func (n *Node) askPeer(addr, name string) (*coordpb.StatusReply, error) {
 	case errs.Is(err, errs.Unavailable) || errs.Is(err, errs.Timeout):
 		// The shared RPC connection may be backing off after earlier failures, which hides the cause. A
 		// new dial shows whether the name resolves and whether anything listens.
-		ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
+		ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
 		defer cancel()
 		conn, derr := n.Dial(ctx, "tcp", addr)
 		if derr != nil {

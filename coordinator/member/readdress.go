@@ -16,7 +16,7 @@ import (
 // moved to another machine. A future leader could not reach either. lastLogged is the last message,
 // to avoid repeating it.
 func (n *Node) updateAddresses(members []consensus.Member, lastLogged *string) {
-	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
 	known, err := n.Leader.Nodes(ctx)
 	cancel()
 	if err != nil {
@@ -61,7 +61,7 @@ func (n *Node) memberAt(id, addr string) *coordpb.StatusReply {
 	if id == n.Group.ID() && addr == n.ports.RPCAddress {
 		return n.Status()
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
 	defer cancel()
 	s, err := n.Others.StatusOf(ctx, addr)
 	if err != nil || s.Incarnation != id {

@@ -20,7 +20,7 @@ func (n *Node) refuseSeparateStore(ctx context.Context) error {
 	}
 	own := n.Status().Cluster
 	for _, addr := range n.cfg.Coordinators() {
-		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+		ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
 		s, err := n.Others.StatusOf(ctx, addr)
 		cancel()
 		if err == nil && own != "" && s.Cluster != "" && s.Cluster != own {

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"minikv/internal/election"
 	"minikv/internal/ldap"
 
 	"minikv/internal/notifyconfig"
@@ -104,6 +105,7 @@ type Config struct {
 	// ClusterVolumes is the number of volumes that a new cluster waits for. Zero means the larger of
 	// Replication and the number of nodes in Cluster.
 	ClusterVolumes  int
+	ElectionTimeout election.Timeout
 	DownAfter       time.Duration // time without a heartbeat until a volume counts as down
 	OutAfter        time.Duration
 	CompareInterval time.Duration

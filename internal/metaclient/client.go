@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"minikv/internal/election"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/pace"
@@ -36,6 +37,9 @@ const (
 // Config configures a Client. The zero value is valid.
 type Config struct {
 	Log *zap.Logger
+	// ElectionTimeout is that of the coordinators. It scales the defaults of RetryFor and
+	// OutageCertain.
+	ElectionTimeout election.Timeout
 	// RetryFor is how long a command or query is retried, unless its context ends first. The default
 	// is 10 s.
 	RetryFor time.Duration
@@ -78,13 +82,14 @@ func New(ctx context.Context, coord Coordinator, cfg Config) (*Client, error) {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}
-	setDefault(&cfg.RetryFor, retryForDefault)
+	setDefault(&cfg.RetryFor, cfg.ElectionTimeout.Scale(retryForDefault))
 	setDefault(&cfg.RenewEvery, renewEveryDefault)
 	setDefault(&cfg.LayoutEvery, layoutEveryDefault)
 	c := &Client{coord: coord, cfg: cfg}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	setDefault(&c.cfg.OutageCertain, outageCertainDefault)
+	setDefault(&c.cfg.OutageCertain, cfg.ElectionTimeout.Scale(outageCertainDefault))
 	c.outage.failoverWait = c.outageCertain
+	c.outage.election = cfg.ElectionTimeout
 	c.outage.log = c.cfg.Log
 	c.outage.ctx = c.ctx
 	c.outage.base = time.Now()

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"minikv/internal/election"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -25,6 +26,7 @@ const (
 // outage tracks since when no leader has responded. During an outage, a goroutine probes the
 // coordinators, so that its end is noticed even without requests.
 type outage struct {
+	election     election.Timeout
 	failoverWait func() time.Duration
 	log          *zap.Logger
 	probe        func(ctx context.Context) error
@@ -97,7 +99,7 @@ func (o *outage) watch() {
 		if o.stopWatchingIfOver() { // a probe or a request has reached the leader
 			return
 		}
-		ctx, cancel := context.WithTimeout(o.ctx, outageProbeMax)
+		ctx, cancel := context.WithTimeout(o.ctx, o.election.Scale(outageProbeMax))
 		err := o.probe(ctx)
 		cancel()
 		if o.ctx.Err() != nil {

@@ -117,7 +117,7 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 		}
 		calls.Ended(peer, method, took, kind, traceID)
 	}
-	b.remote = rpc.NewCoordinatorClient(b.pool, rpc.CoordinatorConfig{}, cfg.Coordinators()...)
+	b.remote = rpc.NewCoordinatorClient(b.pool, rpc.CoordinatorConfig{ElectionTimeout: cfg.ElectionTimeout}, cfg.Coordinators()...)
 	b.leader = member.NewLeader(b.remote)
 	b.volumes = &volumes{cfg: cfg, log: b.log, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress, clients: map[uint32]cachedClient{}}
 	b.member = member.New(cfg, b.ports, member.Parts{
@@ -278,7 +278,7 @@ func (b *backend) enter(ctx context.Context) error {
 			return err
 		}
 	}
-	mc := metaclient.Config{Log: b.log.Named("meta"), RenewEvery: b.cfg.EpochInterval / 2}
+	mc := metaclient.Config{Log: b.log.Named("meta"), RenewEvery: b.cfg.EpochInterval / 2, ElectionTimeout: b.cfg.ElectionTimeout}
 	if b.alone() {
 		mc.RenewEvery = math.MaxInt64 // a renewal would wake the disks, and the next write replaces an expired session
 	} else {

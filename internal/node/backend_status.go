@@ -65,7 +65,7 @@ func (b *backend) ready(ctx context.Context) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, readyMax)
+	ctx, cancel := context.WithTimeout(ctx, b.cfg.ElectionTimeout.Scale(readyMax))
 	defer cancel()
 	_, err := b.Stats(ctx)
 	return err

@@ -30,7 +30,7 @@ func (b *backend) baseCoordinatorConfig() coordinator.Config {
 	if cfg.VolumeReserve > 0 {
 		cc.MinFree = func(uint64) uint64 { return uint64(cfg.VolumeReserve) }
 	}
-	cc.Raft.ElectionTimeout = b.opt.Intervals.Election
+	cc.Raft.ElectionTimeout = time.Duration(cfg.ElectionTimeout)
 	return cc
 }
 

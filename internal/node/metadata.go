@@ -136,7 +136,8 @@ func salvageCommand(e *integrity.UnusableError, dir *datadir.Dir) string {
 // backupOfLeader requests a metadata backup from the leader and writes it to w. It retries for a
 // while if an election is in progress.
 func (b *backend) backupOfLeader(ctx context.Context, w io.Writer) error {
-	const electionMax, retryDelay = 10 * time.Second, 200 * time.Millisecond
+	const retryDelay = 200 * time.Millisecond
+	electionMax := b.cfg.ElectionTimeout.Scale(10 * time.Second)
 	for began := time.Now(); ; {
 		_, err := b.remote.Operate(ctx, ops.Backup.Spec, []byte("{}"), writerSink{w})
 		if !errs.Is(err, errs.NotProposed) || time.Since(began) > electionMax || pace.Sleep(ctx, retryDelay) != nil {

@@ -72,6 +72,7 @@ func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret,
 	add := func(setting, value string) {
 		all = append(all, &coordpb.Fingerprint{Setting: setting, Mac: secret.Fingerprint(setting, []byte(value))})
 	}
+	add("election-timeout", time.Duration(cfg.ElectionTimeout).String())
 	if cfg.Has(config.RoleGateway) {
 		users := *a.users.Load()
 		root := users[0]

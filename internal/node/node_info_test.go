@@ -52,7 +52,7 @@ func TestSettingFingerprints(t *testing.T) {
 		"one user less":       {of(gateway, secret, true, root, a), "users"},
 		"moved bytes":         {of(gateway, secret, true, root, user("as", ""), b), "users"},
 		"root's password":     {of(gateway, secret, true, user("root", "q"), a, b), "root-password"},
-		"another cluster":     {of(gateway, "cluster-secret-9876543210", true, root, a, b), "region rest-bucket root-password root-user users"},
+		"another cluster":     {of(gateway, "cluster-secret-9876543210", true, root, a, b), "election-timeout region rest-bucket root-password root-user users"},
 		"the region":          {of(&config.Config{Roles: gateway.Roles, Region: "x", RESTBucket: "b"}, secret, true, root, a, b), "region"},
 		"a value as username": {of(gateway, secret, true, user("p", "root"), a, b), "root-password root-user"},
 	} {

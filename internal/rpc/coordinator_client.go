@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/certs"
+	"minikv/internal/election"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/rpc/secure"
@@ -24,8 +25,11 @@ const attemptMax = 2 * time.Second
 
 // CoordinatorConfig configures a CoordinatorClient. The zero value is valid.
 type CoordinatorConfig struct {
-	// AttemptMax is the timeout of one proposal or read at one coordinator. The default is 2 s.
+	// AttemptMax is the timeout of one proposal or read at one coordinator. The default is two
+	// election timeouts.
 	AttemptMax time.Duration
+	// ElectionTimeout is that of the coordinators. It scales the search for the leader.
+	ElectionTimeout election.Timeout
 }
 
 // CoordinatorClient calls the coordinators on other nodes. It finds the leader and follows changes
@@ -45,10 +49,10 @@ type CoordinatorClient struct {
 // (host:port).
 func NewCoordinatorClient(p *Pool, cfg CoordinatorConfig, addrs ...string) *CoordinatorClient {
 	if cfg.AttemptMax == 0 {
-		cfg.AttemptMax = attemptMax
+		cfg.AttemptMax = cfg.ElectionTimeout.Scale(attemptMax)
 	}
 	c := &CoordinatorClient{pool: p, cfg: cfg}
-	c.finder.getStatus, c.finder.times = c.StatusOf, defaultFindTimes
+	c.finder.getStatus, c.finder.times = c.StatusOf, defaultFindTimes.scaled(cfg.ElectionTimeout)
 	c.finder.set(addrs)
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"minikv/internal/election"
 	"minikv/internal/errs"
 	"minikv/proto/coordpb"
 )
@@ -24,11 +25,22 @@ type findTimes struct {
 	probeAfter time.Duration
 	// probeEvery is the interval at which the check for a replaced leader is repeated.
 	probeEvery time.Duration
+	// quorumFresh is how long a majority of the voters counts as up after it has responded.
+	quorumFresh time.Duration
 }
 
 var defaultFindTimes = findTimes{
 	max: time.Second, grace: 20 * time.Millisecond, stragglers: 250 * time.Millisecond,
-	probeAfter: 500 * time.Millisecond, probeEvery: 200 * time.Millisecond,
+	probeAfter: 500 * time.Millisecond, probeEvery: 200 * time.Millisecond, quorumFresh: 2 * time.Second,
+}
+
+// scaled returns t with the limits on replies lengthened for an election timeout. The other times
+// stay, so that a client finds a new leader as soon as it is elected.
+func (t findTimes) scaled(timeout election.Timeout) findTimes {
+	t.max = timeout.Scale(t.max)
+	t.stragglers = timeout.Scale(t.stragglers)
+	t.quorumFresh = timeout.Scale(t.quorumFresh)
+	return t
 }
 
 // findAddrsMax limits the number of coordinator addresses that a leaderFinder collects and queries.
@@ -261,15 +273,12 @@ func majorityAmong(replies []*coordpb.StatusReply) bool {
 	})
 }
 
-// quorumFresh is how long a majority of the voters counts as up after it has responded.
-const quorumFresh = 2 * time.Second
-
 // MajorityUp reports whether a majority of the voters responded to a recent search for the leader.
 // If none of them is the leader, they are holding an election.
 func (c *CoordinatorClient) MajorityUp() bool {
 	c.finder.mu.Lock()
 	defer c.finder.mu.Unlock()
-	return time.Since(c.finder.majoritySeen) < quorumFresh
+	return time.Since(c.finder.majoritySeen) < c.finder.times.quorumFresh
 }
 
 // learn replaces the discovered addresses with members. The seeds are kept, because they may be

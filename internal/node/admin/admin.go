@@ -56,7 +56,7 @@ type LayoutCache interface {
 // New returns the dispatcher of a node, with the handlers of this package.
 func New(p Parts) *ops.Dispatcher {
 	d := new(ops.Dispatcher)
-	group := raftGroup{coord: p.Coordinator, cfg: p.Config, transferring: make(chan struct{}, 1)}
+	group := raftGroup{coord: p.Coordinator, cfg: p.Config, election: p.Config.ElectionTimeout, transferring: make(chan struct{}, 1)}
 	if p.Remote != nil {
 		d.Remote, group.statusOf = raiseCheckingCaller{p.Remote}, p.Remote.StatusOf
 	}
@@ -65,7 +65,7 @@ func New(p Parts) *ops.Dispatcher {
 	}
 	moves := func(ctx context.Context) *ops.RebalanceAnswer { return askMoves(ctx, d) }
 	d.Add(statusOp(p, d, moves), startJobOp(p.Jobs, d))
-	d.Add(diskOps(p.View, p.Disks, d, moves)...)
+	d.Add(diskOps(p.View, p.Disks, d, moves, p.Config.ElectionTimeout)...)
 	if c := p.Coordinator; c != nil {
 		d.Coordinator = c
 		d.Add(slices.Concat(nodeOps(c, p.View), poolOps(c, p.View), repairOps(c, p.Volumes, p.Resume, metadataCheck{c, p.Config, p.Scrubs}),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"minikv/coordinator/meta"
 	"minikv/internal/layout"
@@ -15,11 +16,11 @@ import (
 
 // describeDamage adds to a status how the missing replicas and pieces affect their objects. It has
 // its own timeout, because a hanging volume may have used up the timeout of the status.
-func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []*coordpb.StatusReply) {
+func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []*coordpb.StatusReply, timeout time.Duration) {
 	if a.Counts == nil || a.Counts.UnderReplicated == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusMax)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	q := &metapb.StatsQuery{Damage: true}
 	for _, volume := range a.Volumes {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"minikv/coordinator/meta"
+	"minikv/internal/election"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
@@ -46,14 +47,15 @@ func probeDisks(ctx context.Context, v View) (notes []string) {
 const diskSettleMax = 15 * time.Second
 
 type diskOperator struct {
-	view   View
-	disks  Disks
-	leader ops.Caller
-	moves  func(context.Context) *ops.RebalanceAnswer
+	election election.Timeout
+	view     View
+	disks    Disks
+	leader   ops.Caller
+	moves    func(context.Context) *ops.RebalanceAnswer
 }
 
-func diskOps(v View, disks Disks, leader ops.Caller, moves func(context.Context) *ops.RebalanceAnswer) []ops.Handler {
-	d := diskOperator{v, disks, leader, moves}
+func diskOps(v View, disks Disks, leader ops.Caller, moves func(context.Context) *ops.RebalanceAnswer, timeout election.Timeout) []ops.Handler {
+	d := diskOperator{timeout, v, disks, leader, moves}
 	return []ops.Handler{
 		ops.DiskList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.DiskListAnswer, error) {
 			probeDisks(ctx, v)
@@ -64,14 +66,14 @@ func diskOps(v View, disks Disks, leader ops.Caller, moves func(context.Context)
 }
 
 func (d diskOperator) list(ctx context.Context) (*ops.DiskListAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*statusMax)
+	ctx, cancel := context.WithTimeout(ctx, d.election.Scale(5*statusMax))
 	defer cancel()
 	known, err := d.view.Nodes(ctx)
 	if err != nil {
 		return nil, errs.Wrap(ops.DiskList.Name, err)
 	}
 	layout := d.view.CurrentLayout(ctx)
-	short, stop := context.WithTimeout(ctx, 2*statusMax)
+	short, stop := context.WithTimeout(ctx, d.election.Scale(2*statusMax))
 	defer stop()
 	moves := d.moves(short)
 	return &ops.DiskListAnswer{Disks: describeDisks(known, layout, statusVolumes(short, d.view, layout), moves)}, nil
@@ -179,7 +181,7 @@ func disksAt(all []ops.Disk, node, path string) (up bool, failed *ops.Disk) {
 // bytesOf returns the size of a volume's shards in bytes, or 0 if the leader cannot measure them in
 // time.
 func (d diskOperator) bytesOf(ctx context.Context, volume uint32) uint64 {
-	ctx, cancel := context.WithTimeout(ctx, 5*statusMax)
+	ctx, cancel := context.WithTimeout(ctx, d.election.Scale(5*statusMax))
 	defer cancel()
 	if plan, err := ops.Call(ctx, d.leader, ops.RebalancePlan, &ops.None{}, nil); err == nil {
 		for _, v := range plan.Volumes {

@@ -10,6 +10,7 @@ import (
 	"minikv/coordinator"
 	"minikv/coordinator/consensus"
 	"minikv/internal/config"
+	"minikv/internal/election"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/internal/rpc/raftnet"
@@ -18,8 +19,9 @@ import (
 
 // raftGroup implements the operations with which the leader lists and changes the Raft group.
 type raftGroup struct {
-	coord *coordinator.Coordinator
-	cfg   *config.Config
+	election election.Timeout
+	coord    *coordinator.Coordinator
+	cfg      *config.Config
 	// statusOf requests the status of the coordinator at an RPC address. It is nil for a single
 	// process.
 	statusOf func(ctx context.Context, addr string) (*coordpb.StatusReply, error)
@@ -111,7 +113,7 @@ func (g raftGroup) memberStatus(ctx context.Context, m consensus.Member) *coordp
 	if err != nil || g.statusOf == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusMax)
+	ctx, cancel := context.WithTimeout(ctx, g.election.Scale(statusMax))
 	defer cancel()
 	s, err := g.statusOf(ctx, addr)
 	if err != nil || s.Incarnation != m.ID || s.State == "Shutdown" {
@@ -129,7 +131,7 @@ func (g raftGroup) add(ctx context.Context, addr string) error {
 	if g.statusOf == nil {
 		return errAlone
 	}
-	ask, cancel := context.WithTimeout(ctx, 2*statusMax)
+	ask, cancel := context.WithTimeout(ctx, g.election.Scale(2*statusMax))
 	defer cancel()
 	s, err := g.statusOf(ask, addr)
 	switch {
@@ -258,7 +260,7 @@ func (g raftGroup) transfer(ctx context.Context, name string) (*ops.RaftTransfer
 	if err := g.coord.TransferTo(id); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	late := time.NewTimer(transferTimeout)
+	late := time.NewTimer(g.election.Scale(transferTimeout))
 	defer late.Stop()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

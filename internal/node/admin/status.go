@@ -70,7 +70,7 @@ const statusMax = time.Second
 // replies. One that does not respond in time is shown as down.
 func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
 	request := ctx
-	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
+	ctx, cancel := context.WithTimeout(ctx, cfg.ElectionTimeout.Scale(2*statusMax))
 	defer cancel()
 	layout := v.CurrentLayout(ctx)
 	a := &ops.StatusAnswer{Fsync: cfg.Fsync, Coordinators: []ops.StatusCoordinator{}, Nodes: []ops.StatusNode{}}
@@ -151,7 +151,7 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 			a.Counts.HeldMore = h.More
 		}
 	}
-	describeDamage(ctx, a, v, replies)
+	describeDamage(ctx, a, v, replies, cfg.ElectionTimeout.Scale(statusMax))
 	describeDiskUse(request, a, v, cfg, layout, stats) // a hung node may have used up ctx
 	noteWeakReplicas(a, layout)
 	judge(a, layout)

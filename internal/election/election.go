@@ -1,0 +1,19 @@
+// Package election derives time limits from Raft's election timeout. The limits on calls to
+// coordinators, and on waits for a leader, are written for [DefaultTimeout]. [Timeout.Scale]
+// lengthens them for a cluster that needs a longer one.
+package election
+
+import "time"
+
+// DefaultTimeout is the default of the setting election-timeout.
+const DefaultTimeout = time.Second
+
+// Timeout is how long a follower hears nothing from the leader before it starts an election. The
+// zero value stands for DefaultTimeout.
+type Timeout time.Duration
+
+// Scale lengthens limit by the ratio of t to DefaultTimeout. It never shortens a limit.
+func (t Timeout) Scale(limit time.Duration) time.Duration {
+	ratio := float64(t) / float64(DefaultTimeout)
+	return max(limit, time.Duration(float64(limit)*ratio))
+}
