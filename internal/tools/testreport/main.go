@@ -1,21 +1,17 @@
-// Command testreport runs go test with the given arguments. It prints the output of failed tests
-// and the result of each package, and ends with the list of skipped tests, grouped by reason.
+// Command testreport runs go test with the given arguments. It shows the progress, the output of
+// failed tests and the result of each package, and ends with the slowest and the skipped tests.
+//
+// If MINIKV_TEST_RESULTS names a file, it appends a line "pass|fail|skip PACKAGE TEST" to it for
+// each test.
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"os"
 	"os/exec"
-	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 )
 
@@ -39,90 +35,39 @@ func run(args []string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	var skips bytes.Buffer
-	err = report(events, os.Stdout, &skips)
-	printSkips(os.Stdout, skips.String())
-	return errors.Join(err, cmd.Wait())
+	r := newReport(os.Stdout, countPackages(args))
+	err = r.follow(events)
+	printSlowest(os.Stdout, r.results)
+	printSkips(os.Stdout, r.results)
+	printFailures(os.Stdout, r.results)
+	return errors.Join(err, cmd.Wait(), appendResults(os.Getenv("MINIKV_TEST_RESULTS"), r.results))
 }
 
-// event is a line of go test -json.
-type event struct{ Action, Package, Test, Output string }
-
-// logLine matches a line that a test has logged, such as the message of t.Skip, and captures its
-// text.
-var logLine = regexp.MustCompile(`(?m)^\s+\S+\.go:\d+: (.*)$`)
-
-// report prints the output of failed tests and the result of each package to out, and a line
-// "REASON<tab>TEST" for each skipped test to skips.
-func report(events io.Reader, out, skips io.Writer) error {
-	running := map[string]map[string][]byte{} // output of the running tests, by package and test
-	for d := json.NewDecoder(bufio.NewReader(events)); ; {
-		var e event
-		if err := d.Decode(&e); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
+// countPackages returns the number of packages that args name, or 0 if they have a pattern.
+func countPackages(args []string) (n int) {
+	for _, arg := range args {
+		if strings.HasSuffix(arg, "...") {
+			return 0
 		}
-		if running[e.Package] == nil {
-			running[e.Package] = map[string][]byte{}
-		}
-		tests := running[e.Package]
-		switch e.Action {
-		case "build-output":
-			fmt.Fprint(out, e.Output)
-		case "output":
-			if !strings.HasPrefix(e.Output, "=== ") {
-				tests[e.Test] = append(tests[e.Test], e.Output...)
-			}
-		case "pass", "skip", "fail":
-			finish(e, tests, out, skips)
-			delete(tests, e.Test)
+		if strings.HasPrefix(arg, "./") {
+			n++
 		}
 	}
+	return n
 }
 
-// finish reports the end of a test or, if the event names none, of a package.
-func finish(e event, tests map[string][]byte, out, skips io.Writer) {
-	text := tests[e.Test]
-	switch {
-	case e.Test == "" && e.Action == "fail": // also print the tests that a panic or a timeout cut short
-		for _, name := range slices.Backward(slices.Sorted(maps.Keys(tests))) {
-			fmt.Fprintf(out, "%s", tests[name])
-		}
-	case e.Test == "":
-		text = bytes.TrimSpace(text)
-		fmt.Fprintf(out, "%s\n", text[bytes.LastIndexByte(text, '\n')+1:])
-	case e.Action == "fail":
-		fmt.Fprintf(out, "%s", text)
-	case e.Action == "skip":
-		reason := []byte("no reason given")
-		if all := logLine.FindAllSubmatch(text, -1); all != nil {
-			reason = all[len(all)-1][1]
-		}
-		fmt.Fprintf(skips, "%s\t%s\n", reason, e.Test)
+func appendResults(path string, results []result) error {
+	if path == "" {
+		return nil
 	}
-}
-
-// namesMax is the maximum number of tests that are named for one reason.
-const namesMax = 4
-
-// printSkips prints the skipped tests that report has collected, grouped by reason.
-func printSkips(out io.Writer, skips string) {
-	tests := map[string][]string{} // by reason
-	for line := range strings.Lines(skips) {
-		reason, test, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		tests[reason] = append(tests[reason], test)
+	var lines strings.Builder
+	for _, r := range results {
+		fmt.Fprintln(&lines, r.Action, r.Package, r.Test)
 	}
-	if len(tests) == 0 {
-		fmt.Fprintln(out, "\nNo test was skipped.")
-		return
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
 	}
-	fmt.Fprintln(out, "\nSkipped tests, by reason:")
-	for _, reason := range slices.Sorted(maps.Keys(tests)) {
-		names := slices.Sorted(slices.Values(tests[reason]))
-		if more := len(names) - namesMax; more > 0 {
-			names = append(names[:namesMax], fmt.Sprintf("and %d more", more))
-		}
-		fmt.Fprintf(out, "  %s\n      %s\n", reason, strings.Join(names, ", "))
-	}
+	_, err = f.WriteString(lines.String())
+	return errors.Join(err, f.Close())
 }

@@ -2,10 +2,14 @@ package main
 
 import (
 	"bytes"
+	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -27,14 +31,51 @@ func TestCrashes(t *testing.T) { go panic("crash"); select {} }
 	events, err := cmd.Output()
 	require.Error(t, err)
 
-	var out, skips bytes.Buffer
-	require.NoError(t, report(bytes.NewReader(events), &out, &skips))
+	var out bytes.Buffer
+	r := newReport(&out, 1)
+	require.NoError(t, r.follow(bytes.NewReader(events)))
 	for _, want := range []string{"wrong answer", "--- FAIL: TestFails", "panic: crash", "FAIL\tsample"} {
 		require.Contains(t, out.String(), want)
 	}
 	require.NotContains(t, out.String(), "noise")
 
 	out.Reset()
-	printSkips(&out, skips.String())
+	printSkips(&out, r.results)
 	require.Equal(t, "\nSkipped tests, by reason:\n  needs curl\n      TestSkips\n", out.String())
+
+	out.Reset()
+	printFailures(&out, r.results)
+	require.Contains(t, out.String(), "\n  sample TestFails\n")
+
+	path := filepath.Join(dir, "results")
+	require.NoError(t, appendResults(path, r.results))
+	recorded, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Contains(t, string(recorded), "pass sample TestPasses\nskip sample TestSkips\nfail sample TestFails\n")
+}
+
+func TestProgressIsShownWhileNoPackageFinishes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		events, w := io.Pipe()
+		go func() {
+			defer w.Close()
+			time.Sleep(silenceMax + time.Second)
+			fmt.Fprintln(w, `{"Action":"output","Package":"a","Test":"TestA","Output":"=== RUN TestA\n"}`)
+			time.Sleep(silenceMax)
+			fmt.Fprintln(w, `{"Action":"output","Package":"a","Output":"ok a\n"} {"Action":"pass","Package":"a"}`)
+		}()
+		var out bytes.Buffer
+		require.NoError(t, newReport(&out, countPackages([]string{"-v", "./a", "./b"})).follow(events))
+		require.Equal(t, "[    0/2  0:20] compiling\n[    0/2  0:40] running a\n[    1/2  0:41] ok a\n", out.String())
+	})
+}
+
+func TestSlowestTestsAreListedOnce(t *testing.T) {
+	var results []result
+	for test, seconds := range map[string]float64{"TestA": 3, "TestA/x": 2, "TestB": 0, "TestB/parallel": 9, "TestFast": 0.5} {
+		results = append(results, result{event: event{Package: "p", Test: test, Elapsed: seconds}})
+	}
+	var out bytes.Buffer
+	printSlowest(&out, results)
+	require.Equal(t, "\nSlowest tests:\n     9.0 s  p TestB/parallel\n     3.0 s  p TestA\n", out.String())
 }
