@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -68,14 +69,21 @@ var (
 	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
+// headingsByPage caches the results of headings.
+var headingsByPage sync.Map
+
 // headings returns the set of anchors of a page's headings.
 func headings(t *testing.T, page string) map[string]bool {
+	if known, ok := headingsByPage.Load(page); ok {
+		return known.(map[string]bool)
+	}
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
 	all := map[string]bool{}
 	for _, m := range headingLine.FindAllStringSubmatch(string(text), -1) {
 		all[anchor(m[1])] = true
 	}
+	headingsByPage.Store(page, all)
 	return all
 }
 
