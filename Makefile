@@ -26,6 +26,10 @@ E2E_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//
 # These packages have first-tier tests that the tag e2e hides, so the checks read them twice.
 MIXED_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build !e2e' ./e2e | sed 's,/[^/]*$$,,' | sort -u)
 TESTENV   = GO=$(GO) MINIKV_BIN=$(CURDIR)/bin/minikv
+# Tests get the same random input in every run, unless MINIKV_TEST_SEED selects other input. Go's
+# test cache does not see the seed of rapid's property tests, so it is not used then.
+export RAPID_SEED ?= $(or $(MINIKV_TEST_SEED),1)
+TESTFLAGS ?= $(if $(MINIKV_TEST_SEED),-count=1)
 
 PREFIX   ?= /usr/local
 # EPOCH is the time of the commit. Using it as the build time makes the output reproducible.
@@ -35,7 +39,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 HOMEPAGE ?= $(shell git config remote.origin.url | sed -En -e 's,^git@([^:]+):,https://\1/,' -e 's,^https://([^/@]*@)?(.*[^/])$$,https://\2,' -e 's,\.git$$,,' -e '/^https:/p')
 RELEASE  ?= $(or $(and $(HOMEPAGE),$(HOMEPAGE)/releases/download/$(VERSION)),file://$(CURDIR)/bin/packages)
 
-.PHONY: help run build binary image image-minio install uninstall manual packages shared test race check fmt vet staticcheck lint flow arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
+.PHONY: help run build binary image image-minio install uninstall manual packages shared test stress race check fmt vet staticcheck lint flow arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
 
 build: binary bin/share/man/man1/minikv.1 ## build the static binary bin/minikv, and its man pages in bin/share
 
@@ -106,7 +110,7 @@ shared:
 	@$(GO) build $(TAGS) ./cmd/minikv/command ./e2e/harness
 
 test: shared binary bin/testreport ## run the unit tests, the simulation, and the tests of whole nodes in one process; needs only Go
-	@$(TESTENV) bin/testreport $(TAGS) -vet=off -timeout 20m $(PACKAGES)
+	@$(TESTENV) bin/testreport $(TAGS) -vet=off -timeout 20m $(TESTFLAGS) $(PACKAGES)
 
 # The packages run one at a time, because tests that measure time or memory must not run beside
 # other servers.
@@ -120,16 +124,21 @@ bin/testreport: $(wildcard internal/tools/testreport/*.go)
 # -short, property tests try a fifth of their random cases, because races depend on timing and not
 # on the data. The short run also skips slow packages whose code is sequential or is covered by
 # e2e/s3, the simulator, and the tests that use e2e/internal/site, which take minutes. `make race
-# RACE=` runs everything. It runs the latter tests last and one at a time, because their clusters
-# use real time: a leader steps down if the other nodes get no processor time for half a second.
+# RACE=` runs everything.
 RACE ?= -short
-REAL_TIME_FILES = $$(grep -rl --include='*_test.go' --exclude-dir=node_modules '"minikv/e2e/internal/site"' ./e2e)
-REAL_TIME_TESTS = ^($$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)[(]t .*/\1/p' $(REAL_TIME_FILES) | paste -sd '|' -))\$$
-RACE_SKIP = ./e2e/cluster ./e2e/softdelete $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference)
-RACE_TEST = $(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m
-race: binary ## run the tests under the race detector; needs a C compiler
-	@$(RACE_TEST) -skip "$(REAL_TIME_TESTS)" $$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
-	@[ -n "$(RACE)" ] || $(RACE_TEST) -p 1 -parallel 1 -run "$(REAL_TIME_TESTS)" $$(dirname $(REAL_TIME_FILES) | sort -u)
+SITE_FILES = $$(grep -rl --include='*_test.go' --exclude-dir=node_modules '"minikv/e2e/internal/site"' ./e2e)
+SITE_TESTS = ^($$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)[(]t .*/\1/p' $(SITE_FILES) | paste -sd '|' -))\$$
+RACE_SKIP  = ./e2e/cluster ./e2e/softdelete ./coordinator/meta ./e2e/iam ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference
+RACE_SHORT = -skip "$(SITE_TESTS)" $$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
+race: binary bin/testreport ## run the tests under the race detector; needs a C compiler
+	@$(TESTENV) CGO_ENABLED=1 GOGC=400 bin/testreport -race $(RACE) -vet=off -timeout 40m $(TESTFLAGS) $(if $(RACE),$(RACE_SHORT),$(PACKAGES))
+
+# BASE is the last commit that was pushed, or HEAD on a branch without an upstream.
+BASE  ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
+RUNS  ?= 20
+STALL ?= 800ms
+stress: binary ## repeat the tests that changed since BASE, or those that match TESTS, with new seeds and stalls
+	@$(TESTENV) $(GO) run ./internal/tools/stress -base '$(BASE)' -run '$(value TESTS)' -runs '$(RUNS)' -stall '$(STALL)'
 
 check: fmt vet staticcheck lint flow arch generated ## run the static checks: gofmt, vet, linters, control flow, import rules and generated files
 
@@ -161,10 +170,10 @@ flow:
 arch: ## check the import rules and the style rules of e2e/arch
 	$(GO) test ./e2e/arch
 
-generated: ## check that proto/metapb, the MD5 assembly and the generated pages of docs/reference are current
+generated: bin/testreport ## check that proto/metapb, the MD5 assembly and the generated pages of docs/reference are current
 	@cd internal/digest/md5lanes && before=$$(cksum blocks_amd64.s) && $(GO) generate . && \
 	if [ "$$before" != "$$(cksum blocks_amd64.s)" ]; then echo "$$PWD/blocks_amd64.s was stale: commit the new file"; exit 1; fi
-	$(GO) test -vet=off ./internal/tools/... ./cmd/internal/reference
+	GO=$(GO) bin/testreport -vet=off ./internal/tools/... ./cmd/internal/reference
 
 bench: binary bin/minikv-09fae68 ## benchmark clusters and single processes against a release and other servers; see docs/benchmarks.md
 	$(GO) run ./e2e/bench $(BENCHFLAGS)

@@ -16,7 +16,7 @@ import (
 var (
 	longTag      = regexp.MustCompile(`(?m)^//go:build .*\blong\b`)
 	testFunction = regexp.MustCompile(`(?m)^func (Test\w+)\(t `)
-	rowFormat    = regexp.MustCompile(`^([a-z0-9]+) +(short|full|both) +\d+(?:\+\d+)? +(\S+) +(\S+) +(\S.*)`)
+	rowFormat    = regexp.MustCompile(`^([a-z0-9]+) +(short|full|both) +\d+(?:\+\d+)? +(?:\d+|-) +(\S+) +(\S+) +(\S.*)`)
 	runsLong     = regexp.MustCompile(`\btests '?long\b`)
 )
 

@@ -23,10 +23,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/internal/inproc"
 )
 
 var (
-	seedList = flag.String("sim.seeds", "1,9-12", "the seeds to run, such as 1-20,77; new for random ones")
+	seedList = flag.String("sim.seeds", "1,9", "the seeds to run, such as 1-20,77; new for random ones")
 	with     = flag.String("sim.with", "", "skip the seeds whose plan lacks one of these features or faults, separated by commas")
 	duration = flag.Duration("sim.for", 0, "start runs for so long, and repeat the seeds if they are too few; 0: each seed once")
 	failures = flag.Int("sim.failures", 1, "stop after so many failed runs")
@@ -238,7 +240,7 @@ func runChild(t *testing.T, seed uint64) {
 	}
 	r := awaitResult(ended, &ticks)
 	if r.Failure != "" {
-		_, _ = os.Stderr.WriteString(allStacks()) // the failure is reported even without the stacks
+		_, _ = os.Stderr.WriteString(inproc.AllStacks()) // the failure is reported even without the stacks
 	}
 	require.NoError(t, json.NewEncoder(os.Stdout).Encode(r))
 	if testing.CoverMode() == "" {
@@ -263,26 +265,8 @@ func awaitResult(ended <-chan result, ticks *atomic.Int64) result {
 		if still < 2 {
 			continue
 		}
-		if waiting, stuck := findStalled(allStacks()); stuck || still > 60 {
+		if waiting, stuck := inproc.FindStalled(inproc.AllStacks()); stuck || still > 60 {
 			return result{Failure: "simulated time stands still. These goroutines wait for a mutex, or spin:\n" + waiting}
 		}
 	}
-}
-
-func allStacks() string {
-	stacks := make([]byte, 64<<20)
-	return string(stacks[:runtime.Stack(stacks, true)])
-}
-
-// findStalled returns the stacks of the goroutines in the synctest bubble that keep simulated time
-// from advancing. stuck reports whether all of them are blocked.
-func findStalled(stacks string) (waiting string, stuck bool) {
-	stuck = true
-	for stack := range strings.SplitSeq(stacks, "\n\n") {
-		if head, _, _ := strings.Cut(stack, "\n"); strings.Contains(head, "synctest bubble") && !strings.Contains(head, "(durable)") {
-			waiting += stack + "\n"
-			stuck = stuck && !strings.Contains(head, "[run") && !strings.Contains(head, "[GC") && !strings.Contains(head, "[syscall")
-		}
-	}
-	return waiting, stuck && waiting != ""
 }

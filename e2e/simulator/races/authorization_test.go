@@ -3,7 +3,6 @@ package races
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"sync"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/internal/testenv"
 )
 
 // TestSimulatedAccessBinds checks that changes of access rules take effect immediately. Bucket
@@ -30,11 +30,7 @@ import (
 //     (reads.leading in coordinator/consensus).
 func TestSimulatedAccessBinds(t *testing.T) {
 	t.Parallel()
-	seed := *simSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("seed %d", seed)
+	seed := testenv.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := openSim(t, seed)
 		defer s.close()

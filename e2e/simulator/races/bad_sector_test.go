@@ -3,7 +3,6 @@ package races
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"minikv/coordinator/consensus"
 	"minikv/e2e/harness"
 	"minikv/internal/integrity"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 )
 
@@ -23,10 +23,7 @@ import (
 // lost.
 func TestSimulatedBadSector(t *testing.T) {
 	t.Parallel()
-	seed := *simSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := testenv.Seed(t)
 	for n := range uint64(*simHistories / historiesPerRun) {
 		t.Run(fmt.Sprintf("seed-%d", seed+n), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { simBadSector(t, seed+n) })

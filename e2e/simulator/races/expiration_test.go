@@ -3,7 +3,6 @@ package races
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -27,8 +27,7 @@ const simDay = 2 * time.Second
 // that makes them expire, while leaders crash and their successors continue the scan. Objects that
 // were overwritten or untagged must remain, and all others must expire.
 func TestSimulatedExpiry(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testenv.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := openSim(t, seed, func(s *sim) { s.day = simDay })
 		defer s.close()

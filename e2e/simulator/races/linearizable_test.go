@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,13 +13,11 @@ import (
 
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
-var (
-	simHistories = flag.Int("sim.histories", 10, "how many histories of a cluster in one process are recorded and checked")
-	simSeed      = flag.Uint64("sim.seed", 0, "seed of the first history; 0: a random one")
-)
+var simHistories = flag.Int("sim.histories", 10, "how many histories of a cluster in one process are recorded and checked")
 
 const (
 	simPerCluster = 10 // histories per cluster
@@ -39,10 +36,7 @@ const (
 // simulated, so elections take no real time.
 func TestSimulated(t *testing.T) {
 	t.Parallel()
-	seed := *simSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := testenv.Seed(t)
 	for n := 0; n < *simHistories; n += simPerCluster {
 		t.Run(fmt.Sprintf("seed-%d", seed+uint64(n)), func(t *testing.T) {
 			var recorded []*hist.History

@@ -3,7 +3,6 @@ package races
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -26,8 +26,7 @@ const simVault = object.Bucket("vault")
 // while nodes crash. A version whose hold was acknowledged must remain, and all others must be
 // deleted.
 func TestSimulatedLocks(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testenv.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := openSim(t, seed, func(s *sim) { s.day = simDay })
 		defer s.close()

@@ -24,6 +24,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/metaclient"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 	"minikv/volume"
@@ -169,13 +170,14 @@ func recordCuts(t *testing.T) []*powercut {
 	full := make(chan struct{})
 	const survivals = 4
 	var next int64 = 1
+	rng := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	inject := vfs.NewInject(mem, vfs.Hooks{After: func(op vfs.Op, _ error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if op.N < next || !op.Kind.Changes() || len(cuts) >= survivals**powercutPoints {
 			return
 		}
-		next = op.N + 1 + rand.Int64N(60)
+		next = op.N + 1 + rng.Int64N(60)
 		for i, s := range []vfs.Survival{{Percent: 0}, {Percent: 50, Seed: uint64(op.N)}, {Percent: 100}, {Percent: 50, Torn: true, Seed: uint64(op.N) + 1}} {
 			c := &powercut{name: fmt.Sprintf("operation %d (%s %s), survival %d", op.N, op.Kind, op.Path, i), acked: l.copyOf(l.acked)}
 			c.fs = mem.CrashClone(s)

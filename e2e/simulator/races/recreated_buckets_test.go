@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,6 +16,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -79,8 +79,7 @@ func (r *bucketTracker) snapshot() (steps int, deleted map[string]bool) {
 // see the change (I2). A write that was authorized with an outdated bucket row must never reach a
 // later bucket of the same name.
 func TestSimulatedBucketsThatAreMadeAnew(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testenv.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := openSim(t, seed)
 		defer s.close()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -32,8 +32,7 @@ func (a simActor) Actor() string { return string(a) }
 // client overwrites and deletes its own keys, reads their earlier state through an alias (I20), and
 // restores them while another caller writes one of them (I21).
 func TestSimulatedRestores(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testenv.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := openSim(t, seed, func(s *sim) { s.versions, s.softDelete = seed%2 == 0, 10*time.Second })
 		defer s.close()

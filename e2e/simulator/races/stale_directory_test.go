@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 )
 
@@ -28,10 +28,7 @@ const (
 // lost. The two diverged logs must never be mixed.
 func TestSimulatedFolderPutBack(t *testing.T) {
 	t.Parallel()
-	seed := *simSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := testenv.Seed(t)
 	var lossReported, whole int
 	for n := range uint64(*simHistories / historiesPerRun) {
 		t.Run(fmt.Sprintf("seed-%d", seed+n), func(t *testing.T) {

@@ -4,13 +4,14 @@ package races
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	hist "minikv/e2e/history"
+
+	"minikv/internal/testenv"
 )
 
 // TestSimulatedStripes is like TestSimulated, on three nodes with three volumes each and a 4+2
@@ -19,10 +20,7 @@ import (
 // repair and rebuilds must restore full redundancy.
 func TestSimulatedStripes(t *testing.T) {
 	t.Parallel()
-	seed := *simSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := testenv.Seed(t)
 	for n := 0; n < *simHistories; n += simPerCluster {
 		t.Run(fmt.Sprintf("seed-%d", seed+uint64(n)), func(t *testing.T) {
 			var recorded []*hist.History

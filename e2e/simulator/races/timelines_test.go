@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/gateway/iam"
 	"minikv/gateway/objects"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -24,8 +24,7 @@ import (
 // mistaken for a rollback of the store (I34). At the same time, the coordinators rewrite their
 // files as they do to erase deleted data, which must lose no acknowledged write (I1).
 func TestSimulatedTimelines(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testenv.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := openSim(t, seed)
 		defer s.close()
