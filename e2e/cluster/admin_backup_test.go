@@ -96,47 +96,49 @@ func (x *adminSuite) backup(t *testing.T) {
 // waiting for the repair.
 func TestRestoredObjectThatMostVolumesHaveDeleted(t *testing.T) {
 	t.Parallel()
-	const bucket = "bucket"
-	network := new(memnet.Network)
-	cluster := inproc.StartCluster(t, network, 3, append([]string{"--code=off", "--queue.delay=1s", "--soft-delete.period=off"}, site.TwoDisks...)...)
-	leader, follower := site.LeaderOf(t, cluster)
-	s, objects := site.At(leader, network.NewHost().Client()), site.Contents{"key": make([]byte, 300<<10)}
-	replicas := func(a *ops.StatusAnswer) (blobs uint64) {
-		for _, v := range site.Filter(a.Volumes, func(v ops.StatusVolume) bool { return v.Node != follower.Name }) {
-			blobs += v.Blobs
+	site.Simulate(t, func(t *testing.T) {
+		const bucket = "bucket"
+		network := new(memnet.Network)
+		cluster := inproc.StartCluster(t, network, 3, append([]string{"--code=off", "--queue.delay=1s", "--soft-delete.period=off"}, site.TwoDisks...)...)
+		leader, follower := site.LeaderOf(t, cluster)
+		s, objects := site.At(leader, network.NewHost().Client()), site.Contents{"key": make([]byte, 300<<10)}
+		replicas := func(a *ops.StatusAnswer) (blobs uint64) {
+			for _, v := range site.Filter(a.Volumes, func(v ops.StatusVolume) bool { return v.Node != follower.Name }) {
+				blobs += v.Blobs
+			}
+			return blobs
 		}
-		return blobs
-	}
-	// These objects keep the segment in use, because a volume forgets a deletion once its segment is
-	// removed.
-	for key := range site.Numbered("neighbor", 20) {
-		objects[key] = objects["key"]
-	}
-	site.CreateBucket(t, s.S3, bucket)
-	s.PutAll(t, bucket, objects)
-	site.Await(t, s, ops.Verify, &ops.VerifyRequest{}, func(a *ops.VerifyAnswer) bool { return a.Sound })
-	site.Await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool { return replicas(a) == 2*21 })
-	var file download
-	_, err := s.Admin.Operate(t.Context(), ops.Backup.Spec, nil, &file)
-	require.NoError(t, err)
-	follower.Kill()
-	s.Remove(t, bucket, "key")
-	site.Await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool { return replicas(a) == 2*20 })
+		// These objects keep the segment in use, because a volume forgets a deletion once its segment is
+		// removed.
+		for key := range site.Numbered("neighbor", 20) {
+			objects[key] = objects["key"]
+		}
+		site.CreateBucket(t, s.S3, bucket)
+		s.PutAll(t, bucket, objects)
+		site.Await(t, s, ops.Verify, &ops.VerifyRequest{}, func(a *ops.VerifyAnswer) bool { return a.Sound })
+		site.Await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool { return replicas(a) == 2*21 })
+		var file download
+		_, err := s.Admin.Operate(t.Context(), ops.Backup.Spec, nil, &file)
+		require.NoError(t, err)
+		follower.Kill()
+		s.Remove(t, bucket, "key")
+		site.Await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool { return replicas(a) == 2*20 })
 
-	restore(t, cluster, &file)
-	site.Eventually(t, func() error {
-		_, events := site.DoWithEvents[ops.VerifyEvent](t, s, ops.Verify, &ops.VerifyRequest{Repair: true})
-		if !slices.ContainsFunc(events, func(e ops.VerifyEvent) bool {
-			return e.Problem != nil && e.Problem.Kind == "refused" && strings.Contains(e.Problem.Text, `"key" of bucket bucket`)
-		}) {
-			return errors.New("verify does not name the object")
-		}
-		return nil
+		restore(t, cluster, &file)
+		site.Eventually(t, func() error {
+			_, events := site.DoWithEvents[ops.VerifyEvent](t, s, ops.Verify, &ops.VerifyRequest{Repair: true})
+			if !slices.ContainsFunc(events, func(e ops.VerifyEvent) bool {
+				return e.Problem != nil && e.Problem.Kind == "refused" && strings.Contains(e.Problem.Text, `"key" of bucket bucket`)
+			}) {
+				return errors.New("verify does not name the object")
+			}
+			return nil
+		})
+		site.Await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool {
+			return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemReplicasRefused.Code })
+		})
+		s.RequireContents(t, bucket, objects)
+		s.PutAll(t, bucket, objects)
+		site.AwaitStatus(t, leader, "a healthy store", site.Healthy)
 	})
-	site.Await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool {
-		return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemReplicasRefused.Code })
-	})
-	s.RequireContents(t, bucket, objects)
-	s.PutAll(t, bucket, objects)
-	site.AwaitStatus(t, leader, "a healthy store", site.Healthy)
 }

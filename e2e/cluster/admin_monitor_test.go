@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -121,6 +122,7 @@ func (x *adminSuite) requests(t *testing.T) {
 		}()
 		for len(ended) == 0 {
 			write()
+			time.Sleep(100 * time.Millisecond) // simulated time passes only while the test waits
 		}
 		require.NoError(t, <-ended)
 		if top = site.Only(t, events); top.Total.Requests == 0 {

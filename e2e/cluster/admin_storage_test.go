@@ -173,7 +173,7 @@ func (x *adminSuite) convertAndBack(t *testing.T) {
 	for _, code := range []string{"4+2", "replicas"} {
 		site.Do(t, x.Site, ops.StorageSet, &ops.StorageSetRequest{Bucket: bucket, Code: code})
 		require.EqualValues(t, 1<<20, site.Do(t, x.Site, ops.ConvertPlan, &ops.ConvertPlanRequest{Bucket: bucket}).Bytes)
-		site.DoOnce(t, x.Site, ops.ConvertStart, &ops.ConvertStartRequest{Bucket: bucket, NoBackup: true, BytesPerSecond: 1})
+		site.Do(t, x.Site, ops.ConvertStart, &ops.ConvertStartRequest{Bucket: bucket, NoBackup: true, BytesPerSecond: 1})
 		require.Equal(t, ops.ConvertPaused, site.Do(t, x.Site, ops.ConvertPause, nil).State)
 		site.Do(t, x.Site, ops.ConvertResume, &ops.ConvertResumeRequest{BytesPerSecond: new(uint64)})
 		site.Await(t, x.Site, ops.ConvertStatus, nil, func(a *ops.ConvertStatusAnswer) bool { return a.State == ops.ConvertDone })

@@ -5,16 +5,18 @@ package cluster
 import (
 	"io"
 	"net"
-	"strings"
+	"net/http"
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/cmd/minikv/client"
 	"minikv/e2e/internal/inproc"
 	"minikv/e2e/internal/memnet"
 	"minikv/e2e/internal/site"
 	"minikv/internal/ops"
+	"minikv/internal/pace"
 )
 
 // TestTransferToAStalledNodeDoesNotStart stalls the Raft traffic to a follower of an idle cluster.
@@ -22,52 +24,44 @@ import (
 // writes, so it must be refused until the traffic flows again.
 func TestTransferToAStalledNodeDoesNotStart(t *testing.T) {
 	t.Parallel()
-	network := new(memnet.Network)
-	cluster := inproc.NewCluster(t, network, 3)
-	proxies := map[*inproc.Node]*raftProxy{}
-	for _, n := range cluster.Nodes {
-		proxies[n] = startRaftProxy(t, n)
-	}
-	require.NoError(t, cluster.Open())
-	leader, target := site.AwaitLeader(t, cluster)
-	s := site.At(leader, network.NewHost().Client())
-	site.Await(t, s, ops.RaftList, nil, func(a *ops.RaftMembers) bool {
-		return len(site.Filter(a.Members, func(m ops.RaftMember) bool { return m.Up && m.Behind == 0 })) == 3
-	})
-
-	q := &ops.RaftTransferRequest{Member: target.Name}
-	resume := proxies[target].stall(t)
-	var err error
-	site.Eventually(t, func() error {
-		_, err = ops.Call(t.Context(), s.Admin, ops.RaftTransfer, q, nil)
-		if site.Unavailable(err) && !strings.Contains(err.Error(), "caught up") && !strings.Contains(err.Error(), "transfer timeout") {
-			return err // a busy machine has caused an election
+	site.Simulate(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		cluster := inproc.NewCluster(t, network, 3)
+		proxies := map[*inproc.Node]*raftProxy{}
+		for _, n := range cluster.Nodes {
+			proxies[n] = startRaftProxy(t, n)
 		}
-		return nil
-	})
-	resume()
-	require.True(t, site.Unavailable(err), "%v", err)
-	require.ErrorContains(t, err, target.Name+" has not caught up")
-
-	var transfers sync.WaitGroup
-	answers, failures := make([]*ops.RaftTransferAnswer, 3), make([]error, 3)
-	for i := range answers {
-		transfers.Go(func() {
-			failures[i] = site.RetryUnavailable(t, func() (err error) {
-				answers[i], err = ops.Call(t.Context(), s.Admin, ops.RaftTransfer, q, nil)
-				return err
-			})
+		require.NoError(t, cluster.Open())
+		leader, target := site.AwaitLeader(t, cluster)
+		s := site.At(leader, network.NewHost().Client())
+		site.Await(t, s, ops.RaftList, nil, func(a *ops.RaftMembers) bool {
+			return len(site.Filter(a.Members, func(m ops.RaftMember) bool { return m.Up && m.Behind == 0 })) == 3
 		})
-	}
-	transfers.Wait()
-	for i, a := range answers {
-		require.NoError(t, failures[i])
-		require.Equal(t, target.Name, a.Leader)
-	}
+
+		q := &ops.RaftTransferRequest{Member: target.Name}
+		resume := proxies[target].stall(t)
+		_, err := ops.Call(t.Context(), s.Admin, ops.RaftTransfer, q, nil)
+		resume()
+		var refusal *client.Error
+		require.ErrorAs(t, err, &refusal)
+		require.Equal(t, http.StatusServiceUnavailable, refusal.Status)
+		require.ErrorContains(t, err, target.Name+" has not caught up")
+
+		var transfers sync.WaitGroup
+		answers, failures := make([]*ops.RaftTransferAnswer, 3), make([]error, 3)
+		for i := range answers {
+			transfers.Go(func() { answers[i], failures[i] = ops.Call(t.Context(), s.Admin, ops.RaftTransfer, q, nil) })
+		}
+		transfers.Wait()
+		for i, a := range answers {
+			require.NoError(t, failures[i])
+			require.Equal(t, target.Name, a.Leader)
+		}
+	})
 }
 
 // raftProxy forwards the connections to a node's Raft port.
-type raftProxy struct{ stalled sync.RWMutex }
+type raftProxy struct{ stalled pace.Mutex }
 
 // stall holds back the bytes that are sent to the node, until resume is called or the test ends.
 func (p *raftProxy) stall(t *testing.T) (resume func()) {
@@ -112,7 +106,7 @@ type stallingConn struct {
 }
 
 func (c stallingConn) Write(b []byte) (int, error) {
-	c.proxy.stalled.RLock()
-	defer c.proxy.stalled.RUnlock()
+	c.proxy.stalled.Lock()
+	defer c.proxy.stalled.Unlock()
 	return c.Conn.Write(b)
 }

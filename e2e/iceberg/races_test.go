@@ -13,8 +13,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"minikv/e2e/harness"
 	"minikv/e2e/internal/inproc"
 	"minikv/e2e/internal/memnet"
+	"minikv/e2e/internal/site"
 	"minikv/gateway"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
@@ -28,6 +30,10 @@ type proposal func() (*metapb.Result, error)
 type interceptor struct {
 	objects.Metadata
 	hooks chan func(proposal) (*metapb.Result, error) // each handles one batch or bulk delete
+}
+
+func newInterceptor() *interceptor {
+	return &interceptor{hooks: make(chan func(proposal) (*metapb.Result, error), 100)}
 }
 
 func (i *interceptor) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
@@ -72,38 +78,42 @@ type race struct {
 }
 
 func TestRacesAndLostResponses(t *testing.T) {
-	stores := map[string]func(*testing.T, *interceptor) (client *http.Client, url, other string){
-		"one process": func(t *testing.T, i *interceptor) (*http.Client, string, string) {
-			store := inproc.Start(t, func(o *gateway.Options) { o.Iceberg = true })
-			return http.DefaultClient, store.AnotherGateway(i.install), store.URL
-		},
-		"cluster": func(t *testing.T, i *interceptor) (*http.Client, string, string) {
-			network := new(memnet.Network)
-			cluster := inproc.NewCluster(t, network, 3, "--iceberg")
-			cluster.Nodes[0].Adjust = func(o *node.Options) { o.AdjustGateway = i.install }
-			require.NoError(t, cluster.Open())
-			return network.NewHost().Client(), cluster.Nodes[0].S3URL(), cluster.Nodes[1].S3URL()
-		},
-	}
-	for name, open := range stores {
+	t.Parallel()
+	for name, onStore := range map[string]func(*testing.T, func(race)){"one process": raceInOneProcess, "cluster": raceInCluster} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			i := &interceptor{hooks: make(chan func(proposal) (*metapb.Result, error), 100)}
-			client, url, other := open(t, i)
-			for name, run := range map[string]func(race){
+			for name, scenario := range map[string]func(race){
 				"unknown outcome": unknownOutcome, "overtaken commit": overtakenCommit, "creation and drop": creationAndDrop,
 				"purge and register": purgeAndRegister, "interrupted purge": interruptedPurge,
 			} {
-				t.Run(name, func(t *testing.T) {
-					l := lake{client: client, url: url, who: inproc.Root}.another(t)
-					r := race{l, i, l}
-					r.other.url = other
-					run(r)
-					require.Empty(t, i.hooks)
-				})
+				t.Run(name, func(t *testing.T) { onStore(t, scenario) })
 			}
 		})
 	}
+}
+
+func raceInOneProcess(t *testing.T, scenario func(race)) {
+	i, store := newInterceptor(), inproc.Start(t, func(o *gateway.Options) { o.Iceberg = true })
+	i.run(t, scenario, http.DefaultClient, store.AnotherGateway(i.install), store.URL)
+}
+
+func raceInCluster(t *testing.T, scenario func(race)) {
+	site.Simulate(t, func(t *testing.T) {
+		i, network := newInterceptor(), new(memnet.Network)
+		cluster := inproc.NewCluster(t, network, 3, "--iceberg", harness.StableLeader)
+		cluster.Nodes[0].Adjust = func(o *node.Options) { o.AdjustGateway = i.install }
+		require.NoError(t, cluster.Open())
+		i.run(t, scenario, network.NewHost().Client(), cluster.Nodes[0].S3URL(), cluster.Nodes[1].S3URL())
+	})
+}
+
+// run plays a scenario in a new bucket. The gateway at url must have the interceptor installed.
+func (i *interceptor) run(t *testing.T, scenario func(race), client *http.Client, url, otherURL string) {
+	l := lake{client: client, url: url, who: inproc.Root}.another(t)
+	r := race{l, i, l}
+	r.other.url = otherURL
+	scenario(r)
+	require.Empty(t, i.hooks)
 }
 
 // unknownOutcome checks C3 and I3.

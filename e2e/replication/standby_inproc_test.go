@@ -80,7 +80,7 @@ func (s *pairSite) forward(w http.ResponseWriter, r *http.Request) {
 	deliver := func() *http.Response {
 		q, _ := http.NewRequestWithContext(s.t.Context(), method, s.URL+uri, bytes.NewReader(body))
 		q.Host, q.Header = host, header.Clone()
-		a, err := http.DefaultTransport.RoundTrip(q)
+		a, err := inproc.Transport.RoundTrip(q)
 		if err != nil {
 			return nil
 		}
@@ -296,7 +296,7 @@ func TestWaitFailsIfTheOtherSiteHasLeftThePair(t *testing.T) {
 	require.Eventually(t, func() bool {
 		w, err := operateAt(t, a.Gateway, ops.ReplicateWait, &ops.ReplicateWaitRequest{ReplicationScope: pairScope, TimeoutMs: 1})
 		return err == nil && w.Replications[0].State == ops.ReplicationFailing
-	}, 30*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
 }
 
 // dyingMeta simulates a gateway that crashes during a change of roles. It applies the next

@@ -52,17 +52,21 @@ func TestVolumeWhoseWritesFailIsNotHealthy(t *testing.T) {
 		site.AwaitStatus(t, s.Node, "a healthy store", site.Healthy)
 	}
 	t.Run("one process", func(t *testing.T) {
-		network := new(memnet.Network)
-		n := inproc.NewNode(t, network, "n1")
-		failing := failVolumeWrites(n)
-		require.NoError(t, n.Open())
-		check(t, site.At(n, network.NewHost().Client()), failing, ops.Unavailable)
+		site.Simulate(t, func(t *testing.T) {
+			network := new(memnet.Network)
+			n := inproc.NewNode(t, network, "n1")
+			failing := failVolumeWrites(n)
+			require.NoError(t, n.Open())
+			check(t, site.At(n, network.NewHost().Client()), failing, ops.Unavailable)
+		})
 	})
 	t.Run("cluster", func(t *testing.T) {
-		network := new(memnet.Network)
-		cluster := inproc.NewCluster(t, network, 3)
-		failing := failVolumeWrites(cluster.Nodes[2])
-		require.NoError(t, cluster.Open())
-		check(t, site.At(cluster.Nodes[0], network.NewHost().Client()), failing, ops.Degraded)
+		site.Simulate(t, func(t *testing.T) {
+			network := new(memnet.Network)
+			cluster := inproc.NewCluster(t, network, 3)
+			failing := failVolumeWrites(cluster.Nodes[2])
+			require.NoError(t, cluster.Open())
+			check(t, site.At(cluster.Nodes[0], network.NewHost().Client()), failing, ops.Degraded)
+		})
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -17,10 +18,13 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/inproc"
+	"minikv/e2e/internal/memnet"
+	"minikv/e2e/internal/site"
 	"minikv/gateway"
 	"minikv/gateway/iam"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
+	"minikv/internal/node"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -131,33 +135,46 @@ func TestReaderRacesAMove(t *testing.T) {
 }
 
 // A batch that has only gets adds no entry to the Raft log. The result of a batch already contains
-// the inline data of all its objects.
+// the inline data of all its objects. Simulated time keeps the leader's periodic entries out of the
+// count.
 func TestBatchOfGetsIsARead(t *testing.T) {
 	t.Parallel()
-	p, _ := stagingStore(t)
-	c, ctx := p.Client(inproc.RootKey, inproc.RootSecret), t.Context()
-	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new("gets")})
-	require.NoError(t, err)
-	body := harness.Noise(1, object.InlineMax)
-	require.NoError(t, harness.PutKey(ctx, c, "gets", "key", body))
-	index := func() uint64 {
-		a, err := p.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
-		require.NoError(t, err)
-		return a.Index
-	}
-	ops := make([]objects.BatchOp, 600) // more inline data than two metadata responses can hold
-	for i := range ops {
-		ops[i] = objects.BatchOp{Key: "key", Get: true}
-	}
-	for entries, ops := range [][]objects.BatchOp{ops, append(ops, objects.BatchOp{Key: "key", Delete: true})} {
-		before := index()
-		res, err := p.Objects.Batch(ctx, objects.Ask{Who: p.Directory.ByKey(inproc.RootKey), Bucket: "gets"}, ops)
-		require.NoError(t, err)
-		require.EqualValues(t, entries, index()-before)
-		for i := range 600 {
-			require.True(t, bytes.Equal(body, res.Entry(i, "key").Inline.GetData()), i)
+	site.Simulate(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		n := inproc.NewNode(t, network, "n1")
+		accounts := gateway.NewAccounts(inproc.Users, nil)
+		n.Adjust = func(o *node.Options) {
+			o.AdjustGateway = func(o *gateway.Options) {
+				o.Accounts, o.Staging = accounts, objects.Staging{NewStores: true, Max: object.InlineMax}
+				o.Node = "" // no mover runs
+			}
 		}
-	}
+		require.NoError(t, n.Open())
+		c, ctx := n.S3(network.NewHost().Client()), t.Context()
+		_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new("gets")})
+		require.NoError(t, err)
+		body := harness.Noise(1, object.InlineMax)
+		require.NoError(t, harness.PutKey(ctx, c, "gets", "key", body))
+		index := func() uint64 {
+			synctest.Wait()
+			a, err := n.Gateway().Origins.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+			require.NoError(t, err)
+			return a.Index
+		}
+		ops := make([]objects.BatchOp, 600) // more inline data than two metadata responses can hold
+		for i := range ops {
+			ops[i] = objects.BatchOp{Key: "key", Get: true}
+		}
+		for entries, ops := range [][]objects.BatchOp{ops, append(ops, objects.BatchOp{Key: "key", Delete: true})} {
+			before := index()
+			res, err := n.Gateway().Objects.Batch(ctx, objects.Ask{Who: accounts.Directory().ByKey(inproc.RootKey), Bucket: "gets"}, ops)
+			require.NoError(t, err)
+			require.EqualValues(t, entries, index()-before)
+			for i := range 600 {
+				require.True(t, bytes.Equal(body, res.Entry(i, "key").Inline.GetData()), i)
+			}
+		}
+	})
 }
 
 // fullVolume refuses blobs while full is set.

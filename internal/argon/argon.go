@@ -31,12 +31,13 @@ func FreeMemory() {
 	}
 }
 
-// LowerCostForTests makes all later derivations cheap. Call it from TestMain. The keys differ from
-// the real ones, so the tests cannot share encrypted data with another program or with a release.
-// It panics outside a test binary.
-func LowerCostForTests() {
+// LowerCostForTests makes all derivations in the process cheap, until restore is called. The keys
+// differ from the real ones, so the tests cannot share encrypted data with another program or with
+// a release. It panics outside a test binary.
+func LowerCostForTests() (restore func()) {
 	if !testing.Testing() {
 		panic("argon: only tests may lower the cost")
 	}
-	lowCost.Store(true)
+	wasLow := lowCost.Swap(true)
+	return func() { lowCost.Store(wasLow) }
 }

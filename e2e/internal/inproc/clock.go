@@ -29,3 +29,9 @@ func Now(ahead time.Duration) time.Time {
 	f.wall = hasMonotonic | uint64(seconds)<<30 | uint64(wall.Nanosecond())
 	return now
 }
+
+// timeIsSimulated reports whether the caller runs under testing/synctest.
+func timeIsSimulated() bool {
+	now := time.Now()
+	return (*timeFields)(unsafe.Pointer(&now)).wall&hasMonotonic == 0
+}

@@ -19,3 +19,8 @@ func TestNow(t *testing.T) {
 	check(t)
 	synctest.Test(t, check)
 }
+
+func TestSimulatedTimeIsRecognized(t *testing.T) {
+	require.False(t, timeIsSimulated())
+	synctest.Test(t, func(t *testing.T) { require.True(t, timeIsSimulated()) })
+}

@@ -40,7 +40,7 @@ func (p *Store) Query(service string, who Caller, into any, action string, param
 	sum := sha256.Sum256([]byte(body))
 	_, err = sigv4.Signer{AccessKey: who.Key, SecretKey: who.Secret, Region: "us-east-1", Service: service}.Sign(req, hex.EncodeToString(sum[:]), time.Now())
 	require.NoError(p.T, err)
-	a, err := http.DefaultTransport.RoundTrip(req)
+	a, err := Transport.RoundTrip(req)
 	require.NoError(p.T, err)
 	defer a.Body.Close()
 	text, err := io.ReadAll(a.Body)

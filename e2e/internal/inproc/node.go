@@ -94,8 +94,11 @@ const (
 )
 
 // NewNode adds a machine to a network. Its node does not run until Open is called, and is stopped
-// when the test ends. If the test fails, the node's log is printed.
+// when the test ends. If the test fails, the node's log is printed. The test must run in simulated
+// time, because in real time a busy machine causes elections.
 func NewNode(t testing.TB, network *memnet.Network, name string, args ...string) *Node {
+	t.Helper()
+	require.True(t, timeIsSimulated(), "a node on the network in memory needs simulated time: use site.Simulate")
 	n := &Node{Name: name, Host: network.NewHost(), FS: vfs.NewMem(), t: t}
 	n.Args = append([]string{"--s3", n.Host.Address(S3Port), "--rest", n.Host.Address(RESTPort), "--shutdown-delay", "0s"}, args...)
 	t.Cleanup(func() {
@@ -171,24 +174,7 @@ func (n *Node) Kill() {
 	n.Node, n.Host = nil, n.Host.Replace()
 	n.FS = n.FS.CrashClone(vfs.Survival{})
 	// The old node shuts down in the background, on a host and a disk that nothing else uses.
-	closingNodes.Add(1)
-	go func() {
-		defer closingNodes.Add(-1)
-		_ = running.Close()
-	}()
-}
-
-// closingNodes tracks the killed nodes that are still being closed to free their memory. Closing
-// takes seconds, because the nodes wait for a leader. Tests in simulated time cannot share a
-// sync.WaitGroup.
-var closingNodes atomic.Int64
-
-// AwaitKilled waits until all killed nodes have closed. Call it after the tests and before checking
-// for leaked goroutines.
-func AwaitKilled() {
-	for tick := time.Tick(10 * time.Millisecond); closingNodes.Load() > 0; {
-		<-tick
-	}
+	go func() { _ = running.Close() }()
 }
 
 // Log returns everything that the node has logged, across all its starts.

@@ -35,6 +35,11 @@ const (
 	Unsigned    = "401 AccessDenied"
 )
 
+// Transport sends requests to a Store. Parallel tests cannot share http.DefaultTransport, because
+// each httptest.Server closes that one's idle connections, which can fail a request that has just
+// got a response without a body.
+var Transport = new(http.Transport)
+
 // Caller is an identity that signs requests. Without a key it is anonymous.
 type Caller struct{ Name, Key, Secret string }
 
@@ -222,7 +227,7 @@ func (x *Sender) Do(base string, who Caller, method, target, body string, header
 		_, err := signer.Sign(req, hex.EncodeToString(sum[:]), time.Now())
 		require.NoError(x.T, err)
 	}
-	a, err := http.DefaultTransport.RoundTrip(req)
+	a, err := Transport.RoundTrip(req)
 	require.NoError(x.T, err)
 	defer a.Body.Close()
 	b, err := io.ReadAll(a.Body)

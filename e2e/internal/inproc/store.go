@@ -2,8 +2,8 @@
 // them.
 //
 // A Store is one node on a loopback port, and a Sender sends signed requests to it. Begin with
-// Start. A Node or a Cluster runs on an in-memory network and can be killed. Begin with StartNode
-// or StartCluster.
+// Start. A Node or a Cluster runs on an in-memory network in simulated time, and can be killed.
+// Begin with StartNode or StartCluster.
 package inproc
 
 import (

@@ -2,11 +2,7 @@ package site
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +10,6 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/e2e/internal/inproc"
-	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
 
@@ -28,63 +23,30 @@ func Call[Q, A any](t *testing.T, n *inproc.Node, op ops.Op[Q, A], q *Q) *A {
 	return mustCall[any](t, n.Operations(), op, q, nil)
 }
 
-// Unavailable reports whether err is temporary, so that the operation may succeed if it is
-// repeated. On a busy machine, a leader can miss its heartbeats and step down at any time.
-func Unavailable(err error) bool {
-	if answer, ok := errors.AsType[*client.Error](err); ok {
-		return answer.Status == http.StatusServiceUnavailable
-	}
-	return slices.ContainsFunc([]errs.Kind{errs.Unavailable, errs.NotLeader, errs.NotProposed, errs.Timeout}, func(k errs.Kind) bool { return errs.Is(err, k) })
-}
-
-// RetryUnavailable repeats attempt while the store is unavailable, and returns the result of the
-// last attempt.
-func RetryUnavailable(t *testing.T, attempt func() error) (err error) {
-	t.Helper()
-	Eventually(t, func() error {
-		if err = attempt(); Unavailable(err) {
-			return err
-		}
-		return nil
-	})
-	return err
-}
-
 // mustCall runs an operation and requires that it succeeds. If events is not nil, it receives the
 // operation's progress events.
-func mustCall[E, Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, events *[]E) (a *A) {
+func mustCall[E, Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, events *[]E) *A {
 	t.Helper()
-	require.NoError(t, RetryUnavailable(t, func() (err error) {
-		var progress func(json.RawMessage) error
-		if events != nil {
-			*events, progress = nil, Collect(events)
-		}
-		a, err = ops.Call(t.Context(), at, op, q, progress)
-		return err
-	}), op.Name)
+	var progress func(json.RawMessage) error
+	if events != nil {
+		progress = Collect(events)
+	}
+	a, err := call(t, at, op, q, progress)
+	require.NoError(t, err, op.Name)
 	return a
+}
+
+// call runs an operation once. It lets simulated time pass first, because consecutive requests
+// would otherwise arrive at the same instant, which no real client can achieve.
+func call[Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, progress func(json.RawMessage) error) (*A, error) {
+	time.Sleep(time.Millisecond)
+	return ops.Call(t.Context(), at, op, q, progress)
 }
 
 // Do runs an admin operation over HTTP, and requires that it succeeds.
 func Do[Q, A any](t *testing.T, s *Site, op ops.Op[Q, A], q *Q) *A {
 	t.Helper()
 	return mustCall[any](t, s.Admin, op, q, nil)
-}
-
-// DoOnce is like Do, for an operation that the store refuses when it is repeated. An attempt that
-// got 503 may have taken effect, so a 409 on a retry is accepted, and the caller must check the
-// effect.
-func DoOnce[Q, A any](t *testing.T, s *Site, op ops.Op[Q, A], q *Q) {
-	t.Helper()
-	attempts := 0
-	err := RetryUnavailable(t, func() error {
-		attempts++
-		_, err := ops.Call(t.Context(), s.Admin, op, q, nil)
-		return err
-	})
-	if answer, ok := errors.AsType[*client.Error](err); !ok || attempts == 1 || answer.Status != http.StatusConflict {
-		require.NoError(t, err, op.Name)
-	}
 }
 
 // DoWithEvents is like Do, and also returns the operation's progress events, which are of type E.
@@ -108,13 +70,7 @@ func Collect[E any](events *[]E) func(json.RawMessage) error {
 // RequireRefused requires that the server refuses an operation with a message that contains why.
 func RequireRefused[Q, A any](t *testing.T, s *Site, op ops.Op[Q, A], q *Q, why string) {
 	t.Helper()
-	var err error
-	_ = RetryUnavailable(t, func() error { // the result is kept in err
-		if _, err = ops.Call(t.Context(), s.Admin, op, q, nil); err != nil && strings.Contains(err.Error(), why) {
-			return nil
-		}
-		return err
-	})
+	_, err := call(t, s.Admin, op, q, nil)
 	require.ErrorAs(t, err, new(*client.Error), op.Name)
 	require.ErrorContains(t, err, why, op.Name)
 }
@@ -122,18 +78,20 @@ func RequireRefused[Q, A any](t *testing.T, s *Site, op ops.Op[Q, A], q *Q, why 
 // Eventually waits until check returns no error.
 func Eventually(t *testing.T, check func() error) {
 	t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(WaitMax); ; <-tick.C {
+	for began := time.Now(); ; pause(began) {
 		err := check()
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+		if time.Since(began) > WaitMax {
 			t.Fatal(err)
 		}
 	}
 }
+
+// pause waits between two checks of a condition. The pauses grow, because polling would take most
+// of the CPU time of a long wait.
+func pause(began time.Time) { time.Sleep(20*time.Millisecond + time.Since(began)/10) }
 
 // Await repeats an operation until its response satisfies ok. Each call must succeed.
 func Await[Q, A any](t *testing.T, s *Site, op ops.Op[Q, A], q *Q, ok func(*A) bool) (a *A) {

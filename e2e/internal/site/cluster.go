@@ -47,15 +47,12 @@ func FilesWith(t *testing.T, fs *vfs.Mem, dir string, text []byte) (found []stri
 // AwaitStatus waits until a node's status satisfies ok.
 func AwaitStatus(t *testing.T, n *inproc.Node, what string, ok func(*ops.StatusAnswer) bool) *ops.StatusAnswer {
 	t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for began := time.Now(); ; <-tick.C {
+	for began := time.Now(); ; pause(began) {
 		st := Call(t, n, ops.Status, nil)
 		if ok(st) {
 			return st
 		}
 		require.Less(t, time.Since(began), WaitMax, "%s does not show %s: %+v", n.Name, what, st)
-		tick.Reset(20*time.Millisecond + time.Since(began)/20) // in a long wait, polling takes most of the CPU time
 	}
 }
 

@@ -1,8 +1,5 @@
 // Package site is a client for the nodes and clusters that package inproc runs on a network in
-// memory. Begin reading at [Site] and [Do].
-//
-// These clusters use real time, so `make race` runs the tests of each file that imports this
-// package only at full size, and one at a time.
+// memory. Their tests run in simulated time. Begin reading at [Simulate], [Site] and [Do].
 package site
 
 import (
