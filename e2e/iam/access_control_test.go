@@ -18,6 +18,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,7 +33,7 @@ import (
 	"minikv/sigv4"
 )
 
-// TestAccessControl sends every operation of every API to the real binary, as callers who have no
+// TestAccessControl sends every operation of every API to a whole node, as callers who have no
 // right to the data that the request names. Each request must be refused, must reveal and change
 // nothing, and must not cause the server to contact another server.
 func TestAccessControl(t *testing.T) {
@@ -149,11 +150,8 @@ func startVictim(t *testing.T) *victim {
 	v.outside = outside.URL
 	env := fakeldap.Start(t, "u", "secret-login").Env()
 	env["MINIO_NOTIFY_WEBHOOK_ENABLE_outside"], env["MINIO_NOTIFY_WEBHOOK_ENDPOINT_outside"] = "on", outside.URL
-	n := harness.Start(t, harness.Options{
-		Args: []string{"--reach.allow", "127.0.0.1", "--rest-bucket", "bkt", "--pprof", "--iceberg"},
-		Env:  env,
-	})
-	v.Sender = &inproc.Sender{Store: &inproc.Store{T: t, URL: n.S3}, T: t, REST: n.REST}
+	s3URL, restURL := serve(t, env, "--reach.allow", "127.0.0.1", "--rest-bucket", "bkt", "--pprof", "--iceberg")
+	v.Sender = &inproc.Sender{Store: &inproc.Store{T: t, URL: s3URL}, T: t, REST: restURL}
 
 	var caller struct{ Account string }
 	require.NoError(t, json.Unmarshal([]byte(v.admin("sts/GetCallerIdentity", "")), &caller))
@@ -191,7 +189,7 @@ func startVictim(t *testing.T) *victim {
 	require.NoError(t, json.Unmarshal([]byte(v.admin("undo/restore", `{"bucket":"secret-bucket","undelete":true}`)), &started))
 	v.job = started.Jobs[0].ID
 	v.admin("replicate/add", fmt.Sprintf(`{"bucket":"bkt","name":"copy","prefix":"secret-remote/","endpoint":%q,"remote_bucket":"secret-copy","access_key":%q,"secret_key":%q}`,
-		n.S3, v.root.Key, v.root.Secret))
+		s3URL, v.root.Key, v.root.Secret))
 	v.admin("replicate/wait", victimBucket)
 	v.awaitJobs()
 	return v
@@ -393,7 +391,7 @@ func (v *victim) send(p probe, who testCaller) response {
 // address's failures would otherwise refuse it before its credentials are checked.
 func (v *victim) transport(p probe) http.RoundTripper {
 	if p.via != viaConsole || p.method != http.MethodPost || p.target != "/session" {
-		return http.DefaultTransport
+		return inproc.Transport
 	}
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(v.signIns.Add(1)))}}
 	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}
@@ -438,4 +436,17 @@ func (v *victim) request(ctx context.Context, p probe, who testCaller) *http.Req
 		require.NoError(v.T, err)
 	}
 	return req
+}
+
+// minioKeys caches the encryption key for each secret key, because deriving one is slow.
+var minioKeys sync.Map
+
+func minioKey(t testing.TB, secret string) *minioadmin.Key {
+	k, ok := minioKeys.Load(secret)
+	if !ok {
+		made, err := minioadmin.NewKey(t.Context(), secret)
+		require.NoError(t, err)
+		k, _ = minioKeys.LoadOrStore(secret, made)
+	}
+	return k.(*minioadmin.Key)
 }

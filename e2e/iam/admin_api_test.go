@@ -1,3 +1,5 @@
+//go:build !e2e
+
 package iam
 
 import (
@@ -310,7 +312,7 @@ func TestZipAbortsWhenAccessIsRevoked(t *testing.T) {
 	request, err := http.NewRequestWithContext(t.Context(), "POST", x.REST+"/admin/v1/objects/zip", strings.NewReader(`{"bucket":"bkt","prefixes":["home/ann/"]}`))
 	require.NoError(t, err)
 	request.SetBasicAuth(x.ann.Key, x.ann.Secret)
-	response, err := http.DefaultTransport.RoundTrip(request)
+	response, err := inproc.Transport.RoundTrip(request)
 	require.NoError(t, err)
 	defer response.Body.Close()
 	require.Equal(t, http.StatusOK, response.StatusCode)

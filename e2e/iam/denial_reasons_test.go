@@ -1,3 +1,5 @@
+//go:build !e2e
+
 package iam
 
 import (
@@ -35,6 +37,7 @@ func TestAccessLogNamesDenyingStatement(t *testing.T) {
 	require.Equal(t, "AccessDenied", p.IAM(ann, nil, "CreateUser", "UserName", "eve"))
 	sum := md5.Sum([]byte(inproc.S3Bodies["DeleteObjects"]))
 	require.Equal(t, "200", x.Send(p.URL, ann, "POST", "/bucket?delete", inproc.S3Bodies["DeleteObjects"], "Content-MD5", base64.StdEncoding.EncodeToString(sum[:])))
+	require.Eventually(t, func() bool { return logs.FilterMessage("not deleted").Len() > 0 }, time.Minute, 10*time.Millisecond)
 	require.Equal(t, 1, logs.FilterMessage("not deleted").FilterField(zap.Strings("keys", []string{"k"})).FilterField(zap.String("code", "AccessDenied")).
 		FilterField(zap.String("denied_in", "identity ann/p")).FilterField(zap.String("denied_by", "NoDeletes")).Len(), "one of several keys")
 	for _, want := range []struct {

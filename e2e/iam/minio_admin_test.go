@@ -1,3 +1,5 @@
+//go:build !e2e
+
 package iam
 
 import (
@@ -7,7 +9,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,19 +18,6 @@ import (
 	"minikv/gateway/minioadmin"
 	"minikv/sigv4"
 )
-
-// minioKeys caches the encryption key for each secret key, because deriving one is slow.
-var minioKeys sync.Map
-
-func minioKey(t testing.TB, secret string) *minioadmin.Key {
-	k, ok := minioKeys.Load(secret)
-	if !ok {
-		made, err := minioadmin.NewKey(t.Context(), secret)
-		require.NoError(t, err)
-		k, _ = minioKeys.LoadOrStore(secret, made)
-	}
-	return k.(*minioadmin.Key)
-}
 
 // minioAdmin calls MinIO's admin API as mc does: it signs the request without a region, and
 // encrypts bodies that may contain secrets. It returns the error code, or "" on success. If into is
@@ -47,7 +35,7 @@ func minioAdmin(p *inproc.Store, at string, who inproc.Caller, method, path, bod
 	sum := sha256.Sum256(sent)
 	_, err = sigv4.Signer{AccessKey: who.Key, SecretKey: who.Secret, Service: "s3"}.Sign(req, hex.EncodeToString(sum[:]), time.Now())
 	require.NoError(p.T, err)
-	a, err := http.DefaultTransport.RoundTrip(req)
+	a, err := inproc.Transport.RoundTrip(req)
 	require.NoError(p.T, err)
 	defer a.Body.Close()
 	text, err := io.ReadAll(a.Body)

@@ -1,3 +1,5 @@
+//go:build !e2e
+
 package iam
 
 import (
@@ -64,9 +66,13 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 		key := newAccessKey(p, root, "UserName", "ann")
 		who, token, code := p.STS(key, "GetSessionToken")
 		require.Empty(t, code)
-		soon := func() string { return time.Now().Add(time.Second).Format(time.RFC3339Nano) }
-		for try := 0; minioAdmin(p, p.URL, root, "POST", "update-service-account?accessKey="+key.Key, `{"newExpiration":"`+soon()+`"}`, nil) != ""; try++ {
-			require.Less(t, try, 50, "it is over whenever it comes")
+		expireIn := func(life time.Duration) string {
+			body := `{"newExpiration":"` + time.Now().Add(life).Format(time.RFC3339Nano) + `"}`
+			return minioAdmin(p, p.URL, root, "POST", "update-service-account?accessKey="+key.Key, body, nil)
+		}
+		// The server refuses a time that has passed when the request arrives.
+		for life := 100 * time.Millisecond; expireIn(life) != ""; life *= 2 {
+			require.Less(t, life, 20*time.Second, "the expiration cannot be set")
 		}
 		get := func() string { return x.Send(p.URL, who, "GET", "/bucket/k", "", "X-Amz-Security-Token", token) }
 		require.Eventually(t, func() bool { return get() == "400 InvalidToken" }, time.Minute, 50*time.Millisecond)

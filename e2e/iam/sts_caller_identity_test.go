@@ -1,3 +1,5 @@
+//go:build !e2e
+
 package iam
 
 import (
@@ -29,7 +31,7 @@ func TestCallerIdentity(t *testing.T) {
 		sum := sha256.Sum256([]byte(body))
 		key := aws.Credentials{AccessKeyID: inproc.OtherKey, SecretAccessKey: secret}
 		require.NoError(t, v4.NewSigner().SignHTTP(t.Context(), key, req, hex.EncodeToString(sum[:]), service, "us-east-1", time.Now()))
-		a, err := http.DefaultTransport.RoundTrip(req)
+		a, err := inproc.Transport.RoundTrip(req)
 		require.NoError(t, err)
 		defer a.Body.Close()
 		answer, err := io.ReadAll(a.Body)
@@ -66,7 +68,7 @@ func TestIAMRefusesUnsignedPayload(t *testing.T) {
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	_, err = sigv4.Signer{AccessKey: inproc.OtherKey, SecretKey: inproc.OtherSecret, Region: "us-east-1", Service: "iam"}.Sign(req, sigv4.UnsignedPayload, time.Now())
 	require.NoError(t, err)
-	a, err := http.DefaultTransport.RoundTrip(req)
+	a, err := inproc.Transport.RoundTrip(req)
 	require.NoError(t, err)
 	require.NoError(t, a.Body.Close())
 	require.Equal(t, 400, a.StatusCode)

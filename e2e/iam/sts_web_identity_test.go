@@ -1,3 +1,5 @@
+//go:build !e2e
+
 package iam
 
 import (
@@ -89,7 +91,7 @@ func assumeWithToken(p *inproc.Store, at, token string, params ...string) (who i
 	req, err := http.NewRequestWithContext(p.T.Context(), http.MethodPost, at+"/", strings.NewReader(form.Encode()))
 	require.NoError(p.T, err)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	a, err := http.DefaultTransport.RoundTrip(req)
+	a, err := inproc.Transport.RoundTrip(req)
 	require.NoError(p.T, err)
 	defer a.Body.Close()
 	text, err := io.ReadAll(a.Body)

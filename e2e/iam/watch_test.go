@@ -1,3 +1,5 @@
+//go:build !e2e
+
 package iam
 
 import (
@@ -38,7 +40,7 @@ func openWatch(x *inproc.PolicyFixture, who inproc.Caller) *http.Response {
 	r, err := http.NewRequestWithContext(x.T.Context(), "GET", x.REST+"/watch", nil)
 	require.NoError(x.T, err)
 	r.SetBasicAuth(who.Key, who.Secret)
-	resp, err := http.DefaultTransport.RoundTrip(r)
+	resp, err := inproc.Transport.RoundTrip(r)
 	require.NoError(x.T, err)
 	x.T.Cleanup(func() { _ = resp.Body.Close() })
 	return resp

@@ -67,6 +67,27 @@ var Users = []iam.User{
 	{Account: iam.Account{AccessKey: ThirdKey, CanonicalID: "third-id", AccountID: "333333333333", DisplayName: "third", Email: "Third@example.org"}, SecretKey: ThirdSecret},
 }
 
+// loopbackArgs are the flags of a node on real sockets.
+var loopbackArgs = []string{"--s3=127.0.0.1:0", "--rest=127.0.0.1:0", "--shutdown-delay=0s", "--log-level=error"}
+
+// Serve starts a node with the flags and the environment of minikv serve, on loopback ports and an
+// in-memory disk. Unlike Start, it turns no feature off. The node runs until the test ends.
+func Serve(t testing.TB, args, env []string) *node.Node {
+	t.Helper()
+	cfg, err := LoadConfig(slices.Concat(loopbackArgs, args), env)
+	require.NoError(t, err)
+	cfg.ShutdownTimeout = 0
+	ctx, cancel := context.WithTimeout(t.Context(), openMax)
+	defer cancel()
+	n, err := node.Open(ctx, node.Options{
+		Config: cfg, FS: vfs.NewMem(), Log: t.Output(), Fatal: func(err error) { t.Errorf("fatal: %v", err) },
+		AdjustCoordinator: useLittleMemory, Intervals: node.Intervals{Workers: 50 * time.Millisecond},
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, n.Close()) })
+	return n
+}
+
 // Start starts a store that runs until the test ends.
 func Start(t testing.TB, change ...func(*gateway.Options)) *Store {
 	return StartWithVolume(t, nil, change...)
@@ -89,10 +110,9 @@ func StartWithDay(t testing.TB, override objects.Volume, day time.Duration, chan
 // the newest level.
 func StartAtLevel(t testing.TB, level uint32, override objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
 	t.Helper()
-	cfg, err := LoadConfig([]string{
-		"--s3=127.0.0.1:0", "--rest=127.0.0.1:0", "--console.address=off", "--shutdown-delay=0s", "--log-level=error",
-		"--staging.mode=off", "--inline.max=0", "--compression=off", "--soft-delete.period=off",
-	}, nil)
+	cfg, err := LoadConfig(slices.Concat(loopbackArgs, []string{
+		"--console.address=off", "--staging.mode=off", "--inline.max=0", "--compression=off", "--soft-delete.period=off",
+	}), nil)
 	require.NoError(t, err)
 	cfg.LifecycleDay, cfg.ShutdownTimeout = cmp.Or(day, cfg.LifecycleDay), 0
 	p, accounts := &Store{T: t, volumeOverride: override}, gateway.NewAccounts(Users, nil)
