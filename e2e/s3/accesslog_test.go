@@ -123,6 +123,7 @@ func TestAccessLogs(t *testing.T) {
 // TestBucketCanLogToItself checks that a bucket can be its own logging target, and that the
 // delivery of log objects is not logged.
 func TestBucketCanLogToItself(t *testing.T) {
+	avoidMidnight(t)
 	x, logs := startLogging(t)
 	owner := inproc.Callers[0]
 	require.Equal(t, "200", x.Send(x.URL, owner, "PUT", "/bkt?acl", "", "x-amz-acl", "log-delivery-write"))

@@ -43,7 +43,7 @@ func TestWebsiteRequestsAreLoggedAndRateLimited(t *testing.T) {
 		req, err := http.NewRequestWithContext(t.Context(), "GET", x.URL+path, nil)
 		require.NoError(t, err)
 		req.Host = "bkt.web.test"
-		a, err := http.DefaultTransport.RoundTrip(req)
+		a, err := inproc.Transport.RoundTrip(req)
 		require.NoError(t, err)
 		require.NoError(t, a.Body.Close())
 		return a

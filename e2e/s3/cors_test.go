@@ -205,7 +205,7 @@ func TestCORSResponseHeaders(t *testing.T) {
 			req.Host = host
 			req.Header.Set("Origin", app)
 			req.Header.Set("Access-Control-Request-Method", "GET")
-			a, err := http.DefaultTransport.RoundTrip(req)
+			a, err := inproc.Transport.RoundTrip(req)
 			require.NoError(t, err)
 			require.NoError(t, a.Body.Close())
 			require.Equal(t, map[string]int{"GET": 403, "OPTIONS": 200}[method], a.StatusCode)

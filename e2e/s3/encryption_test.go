@@ -119,10 +119,10 @@ func TestEncryptedObjectsRoundTrip(t *testing.T) {
 	const block, blob = object.SealedBlockBytes, 4 << 20 / 65536 * object.SealedBlockBytes
 	for _, size := range []int{0, 1, 5000, block - 1, block, block + 1, 3 * block, 1 << 20, blob - 1, blob, blob + 1, 2*blob + 12345} {
 		body := noise(uint64(size), size)
+		sum := md5.Sum(body)
 		for _, way := range x.modes[1:5] {
 			key := fmt.Sprintf("%s-%d", way.name, size)
 			put := x.put(key, body, way)
-			sum := md5.Sum(body)
 			require.Equal(t, way.name == "store", strings.Trim(*put.ETag, `"`) == fmt.Sprintf("%x", sum), way.name)
 			x.requireObject(key, body, way)
 			for range 6 {

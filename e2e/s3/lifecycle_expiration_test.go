@@ -60,6 +60,7 @@ func awaitVersions(t *testing.T, c *s3.Client, b *string, want ...string) {
 // TestExpiration checks that in an unversioned bucket, lifecycle rules remove exactly the objects
 // and uploads that they match.
 func TestExpiration(t *testing.T) {
+	t.Parallel()
 	p := inproc.StartWithDay(t, nil, shortDay)
 	c, b := p.Bucket()
 	putAll(t, c, b, "days/1", "off/1", "stays")
@@ -92,6 +93,7 @@ func TestExpiration(t *testing.T) {
 // noncurrent versions, and then remove the markers that have no versions left.
 // NewerNoncurrentVersions keeps that many noncurrent versions.
 func TestVersionsExpire(t *testing.T) {
+	t.Parallel()
 	p := inproc.StartWithDay(t, nil, shortDay)
 	c, b := p.Bucket()
 	putAll(t, c, b, "null")
@@ -124,6 +126,7 @@ func TestVersionsExpire(t *testing.T) {
 // TestTTL checks that an object that was written through the REST API with a TTL expires, unless it
 // is overwritten first.
 func TestTTL(t *testing.T) {
+	t.Parallel()
 	p := inproc.Start(t)
 	x := &inproc.Sender{Store: p, T: t}
 	x.Reset()

@@ -129,9 +129,19 @@ func TestLifecycleRules(t *testing.T) {
 	requireAPIError(t, err, "NoSuchLifecycleConfiguration", "")
 }
 
+// avoidMidnight waits until the date in UTC will stay the same for a minute.
+func avoidMidnight(t *testing.T) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		now := time.Now().UTC()
+		return now.Day() == now.Add(time.Minute).Day()
+	}, 2*time.Minute, 10*time.Millisecond)
+}
+
 // TestExpirationHeaders checks that the x-amz-expiration header of each response names the
 // currently matching rule that expires the object first.
 func TestExpirationHeaders(t *testing.T) {
+	avoidMidnight(t)
 	p := inproc.Start(t)
 	c, b := p.Bucket()
 	tag := expirationRule("", 1)
@@ -143,7 +153,7 @@ func TestExpirationHeaders(t *testing.T) {
 		if rule == "" {
 			return ""
 		}
-		day := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, days+1) // This is off by a day if the test runs across midnight UTC.
+		day := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, days+1)
 		return fmt.Sprintf("expiry-date=%q, rule-id=%q", day.Format(http.TimeFormat), rule)
 	}
 	put := func(key, tags string) string {

@@ -20,6 +20,7 @@ import (
 // TestLifecycleTransitions checks that each version gets the storage class of the latest transition
 // that is due, and keeps its version ID, ETag and metadata.
 func TestLifecycleTransitions(t *testing.T) {
+	t.Parallel()
 	p := inproc.StartWithDay(t, nil, shortDay)
 	c, b := p.Bucket()
 	_, err := c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: b,

@@ -37,7 +37,7 @@ func TestQuotaIsCheckedBeforeBodyIsRead(t *testing.T) {
 		req.ContentLength = 9 << 20
 		_, err = sigv4.Signer{AccessKey: inproc.RootKey, SecretKey: inproc.RootSecret, Region: "us-east-1", Service: "s3"}.Sign(req, "UNSIGNED-PAYLOAD", time.Now())
 		require.NoError(t, err)
-		a, err := http.DefaultTransport.RoundTrip(req)
+		a, err := inproc.Transport.RoundTrip(req)
 		require.NoError(t, err)
 		text, err := io.ReadAll(a.Body)
 		require.NoError(t, err)

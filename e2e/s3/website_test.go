@@ -26,7 +26,7 @@ func TestWebsite(t *testing.T) {
 		req, err := http.NewRequestWithContext(t.Context(), method, p.URL+path, nil)
 		require.NoError(t, err)
 		req.Host = "bkt.web.test:9000"
-		a, err := http.DefaultTransport.RoundTrip(req)
+		a, err := inproc.Transport.RoundTrip(req)
 		require.NoError(t, err)
 		defer a.Body.Close()
 		body, err := io.ReadAll(a.Body)
@@ -171,7 +171,7 @@ func TestNestedWebsiteAndAPIDomains(t *testing.T) {
 		req, err := http.NewRequestWithContext(t.Context(), "GET", p.URL+"/", nil)
 		require.NoError(t, err)
 		req.Host = host
-		a, err := http.DefaultTransport.RoundTrip(req)
+		a, err := inproc.Transport.RoundTrip(req)
 		require.NoError(t, err)
 		require.NoError(t, a.Body.Close())
 		require.Equal(t, kind, a.Header.Get("Content-Type"), host)

@@ -219,8 +219,10 @@ func TestRateLimitsApply(t *testing.T) {
 // The S3 handlers rely on the connection for that timeout, but the REST port's connections have
 // none of their own.
 func TestStalledUploadTimesOut(t *testing.T) {
-	s := start(t, func(o *gateway.Options) { o.IdleTimeout = time.Second })
-	b := s.signedIn(inproc.Root)
+	patient := start(t)
+	b := patient.signedIn(inproc.Root)
+	// The timeout also applies to the request's header, so it must outlast a pause of the machine.
+	s := open(t, patient.Store, func(o *gateway.Options) { o.IdleTimeout = 3 * time.Second })
 	conn, err := net.Dial("tcp", strings.TrimPrefix(s.rest, "http://"))
 	require.NoError(t, err)
 	defer conn.Close()

@@ -25,9 +25,13 @@ import (
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
 	"minikv/gateway/audit"
+	"minikv/internal/argon"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+func TestMain(m *testing.M) {
+	argon.LowerCostForTests() // no password hash passes between this process and the real binary
+	harness.Main(m)
+}
 
 const notSignedIn = "401 NotSignedIn"
 
