@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,16 +28,32 @@ func (n *Node) CLI(t testing.TB, args ...string) Ran {
 }
 
 // Ask is like CLI, but retries for up to a minute while the cluster is unavailable (exit code 5),
-// such as during a leader election.
+// such as during a leader election. It does not repeat a change that may have taken effect, because
+// the second attempt would be refused or applied again.
 func (n *Node) Ask(t testing.TB, args ...string) (r Ran) {
 	t.Helper()
 	Eventually(t, time.Minute, "minikv "+strings.Join(args, " "), func() error {
-		if r = n.CLI(t, args...); r.Code == codeTryAgain {
+		if r = n.CLI(t, args...); shouldRepeat(args, r) {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil
 	})
 	return r
+}
+
+// idempotentVerbs are the commands and subcommands that can run twice, because they only read or
+// lead to the same state.
+var idempotentVerbs = strings.Fields(`backup compact drain jobs list repair set set-replication set-weight
+	show stat status transfer usage verify wait watch`)
+
+// shouldRepeat reports whether a command found the cluster unavailable, and can safely run again.
+func shouldRepeat(args []string, r Ran) bool {
+	if r.Code != codeTryAgain {
+		return false
+	}
+	mayHaveRun := strings.Contains(r.Out+r.Err, "IndeterminateResult")
+	isIdempotent := func(word string) bool { return slices.Contains(idempotentVerbs, word) }
+	return !mayHaveRun || slices.ContainsFunc(args[:min(2, len(args))], isIdempotent)
 }
 
 // codeTryAgain is minikv's exit code when the server is unavailable.
@@ -71,6 +88,9 @@ func (c *Cluster) Join(name, roles string, args ...string) (n *Node, rpc string)
 	var join []string
 	for _, n := range c.Nodes {
 		join = append(join, n.flag("--rpc"))
+	}
+	if slices.Contains(c.args, StableLeader) {
+		args = append([]string{StableLeader}, args...)
 	}
 	return newNode(c.t, Options{
 		ReleaseCommit: c.commit,

@@ -74,7 +74,7 @@ func buildFaults() (string, error) {
 		return filepath.Join(dir, "none"), err
 	}
 	path := filepath.Join(dir, "minikv")
-	cmd := exec.Command("go", "build", "-tags", "faults", "-overlay", filepath.Join(dir, "overlay.json"), "-o", path, "minikv/cmd/minikv")
+	cmd := exec.Command("go", "build", stripFlag, "-tags", "faults", "-overlay", filepath.Join(dir, "overlay.json"), "-o", path, "minikv/cmd/minikv")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return path, fmt.Errorf("go build: %w\n%s", err, out)

@@ -3,6 +3,7 @@ package harness
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -178,19 +179,21 @@ func (f *Fleet) Isolate(node string) {
 }
 
 // Freeze suspends the process with SIGSTOP, until Thaw is called.
-func (n *Node) Freeze() { n.signalFreeze(syscall.SIGSTOP, true) }
+func (n *Node) Freeze() { n.setFrozen(true, Suspend) }
 
 // Thaw resumes a frozen process with SIGCONT.
-func (n *Node) Thaw() { n.signalFreeze(syscall.SIGCONT, false) }
+func (n *Node) Thaw() {
+	n.setFrozen(false, func(p *os.Process) error { return p.Signal(syscall.SIGCONT) })
+}
 
-func (n *Node) signalFreeze(sig syscall.Signal, frozen bool) {
+func (n *Node) setFrozen(frozen bool, signal func(*os.Process) error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.cmd == nil {
 		return
 	}
-	if err := n.cmd.Process.Signal(sig); err != nil {
-		n.t.Errorf("signal %v to %s: %v", sig, n.Name, err)
+	if err := signal(n.cmd.Process); err != nil {
+		n.t.Errorf("freeze or thaw %s: %v", n.Name, err)
 	}
 	n.frozen = frozen
 }

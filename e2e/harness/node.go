@@ -272,7 +272,8 @@ func (n *Node) Pid() int {
 	return n.cmd.Process.Pid
 }
 
-// Log returns everything that the node has written to standard output and standard error.
+// Log returns everything that the node has written to standard output and standard error. The last
+// lines of a running node may be missing, so use AwaitLog to check that a line is there.
 func (n *Node) Log() string {
 	if n.parts != nil {
 		return n.partLogs()
@@ -326,29 +327,8 @@ func notableLogLines(log string, n int) string {
 	return strings.Join(lines[max(0, len(lines)-n):], "")
 }
 
-// Eventually polls until ok returns nil, and fails the test if that takes longer than within. It
-// tries once more after the deadline, because the machine may have stalled.
-func Eventually(t testing.TB, within time.Duration, what string, ok func() error) {
-	t.Helper()
-	deadline := time.NewTimer(within)
-	defer deadline.Stop()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := ok()
-		if err == nil {
-			return
-		}
-		select {
-		case <-deadline.C:
-			if err = ok(); err == nil {
-				return
-			}
-			t.Fatalf("%s: not within %v: %v", what, within, err)
-		case <-tick.C:
-		}
-	}
-}
+// stripFlag makes go build leave out the debug data, which takes much of the time of linking.
+const stripFlag = "-ldflags=-s -w"
 
 var build struct {
 	once sync.Once
@@ -374,7 +354,7 @@ func Binary(t testing.TB) string {
 			return
 		}
 		build.path = filepath.Join(dir, "minikv")
-		cmd := exec.Command("go", "build", "-o", build.path, "minikv/cmd/minikv")
+		cmd := exec.Command("go", "build", stripFlag, "-o", build.path, "minikv/cmd/minikv")
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		out, err := cmd.CombinedOutput()
 		if err != nil {

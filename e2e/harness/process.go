@@ -2,11 +2,14 @@ package harness
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -33,6 +36,28 @@ func ServeFails(t *testing.T, env []string, args ...string) string {
 	require.Error(t, err, "%s", out)
 	require.NoError(t, ctx.Err(), "it went on running: %s", out)
 	return string(out)
+}
+
+// Suspend sends SIGSTOP to a process, and waits until it has stopped. On a busy machine, its
+// threads keep running for a while after the signal is sent.
+func Suspend(p *os.Process) error {
+	for {
+		if err := p.Signal(syscall.SIGSTOP); err != nil {
+			return err
+		}
+		if !isActive(p.Pid) {
+			return nil
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+var activeState = regexp.MustCompile(`(?m)^State:\s+[RSD]`)
+
+// isActive reports whether /proc shows that a process has neither stopped nor ended.
+func isActive(pid int) bool {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	return err == nil && activeState.Match(status)
 }
 
 // ServiceManager simulates systemd's notification socket. It returns the socket's path, and a

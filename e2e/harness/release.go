@@ -73,7 +73,7 @@ func buildRelease(commit string) (string, error) {
 	if out, err := exec.Command("tar", "-xf", source, "-C", dir, "--one-top-level=source").CombinedOutput(); err != nil {
 		return path, fmt.Errorf("tar: %w\n%s", err, out)
 	}
-	build := exec.Command("go", "build", "-trimpath", "-o", path, "./cmd/minikv")
+	build := exec.Command("go", "build", "-trimpath", stripFlag, "-o", path, "./cmd/minikv")
 	build.Dir = filepath.Join(dir, "source")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
