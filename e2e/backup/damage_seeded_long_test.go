@@ -25,7 +25,7 @@ import (
 	"minikv/internal/testenv"
 )
 
-var damageSeed = flag.Uint64("damage.seed", 0, "seed that chooses the damaged files and bytes; 0 takes a new one")
+var damageSeed = flag.Uint64("damage.seed", 0, "seed that chooses the damaged files and bytes; 0: that of MINIKV_TEST_SEED")
 
 // The ways in which a target delivers a damaged file.
 const (
@@ -55,7 +55,7 @@ func TestDamageCostsOnlyTheDamagedBytes(t *testing.T) {
 	t.Parallel()
 	seed := *damageSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testenv.Seed(t)
 	}
 	t.Logf("-damage.seed %d", seed)
 	seeds := rand.New(rand.NewPCG(seed, 0))

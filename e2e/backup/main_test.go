@@ -8,6 +8,7 @@ package backup
 
 import (
 	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -153,7 +154,12 @@ func inBackground(t *testing.T, n *harness.Node, args ...string) <-chan harness.
 
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	require.Eventually(t, ok, patience, 20*time.Millisecond, what)
+	harness.Eventually(t, patience, what, func() error {
+		if !ok() {
+			return errors.New("not yet")
+		}
+		return nil
+	})
 }
 
 func awaitProblem(t *testing.T, n *harness.Node, kind ops.ProblemKind) {

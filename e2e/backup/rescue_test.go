@@ -17,6 +17,7 @@ import (
 )
 
 func TestRepairTakesLostDataFromTheRepository(t *testing.T) {
+	t.Parallel()
 	for name, moreDisks := range map[string]int{"one disk": 0, "replicas": 1, "2+2": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -78,7 +79,7 @@ func TestConversionNeedsABackupThatHasItsData(t *testing.T) {
 
 func TestClusterTakesLostDataFromTheRepository(t *testing.T) {
 	t.Parallel()
-	c := harness.StartClusterWithDisks(t, 3, 1, inDirectory(t).serveFlags()...)
+	c := harness.StartClusterWithDisks(t, 3, 1, inDirectory(t).serveFlags(harness.StableLeader)...)
 	n := c.Nodes[0]
 	run(t, n, 0, "repo", "init")
 	putMany(t, n, "data", 1, 1<<20)
@@ -133,7 +134,7 @@ func TestRestoredMetadataDoesNotBringBackErasedData(t *testing.T) {
 
 	run(t, n, 5, "verify", "--deep", "--repair")
 	awaitRescue(t, n)
-	await(t, "the erased data is left out", func() bool { return strings.Contains(n.Log(), "may have been erased") })
+	harness.AwaitLog(t, n, "may have been erased")
 	require.Equal(t, want, objectsIn(t, n, "data"))
 	require.Contains(t, run(t, n, 5, "verify").Out, `"0" of bucket erased`)
 }

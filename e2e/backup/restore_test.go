@@ -93,7 +93,7 @@ func (e *everything) takeOver(t *testing.T, n *harness.Node) {
 
 // backUpEverything returns the content of a cluster of 3 nodes with 3 disks, which is only in r.
 func backUpEverything(t *testing.T, r repository) *everything {
-	c := harness.StartClusterWithDisks(t, 3, 3, r.serveFlags("--code", "4+2")...)
+	c := harness.StartClusterWithDisks(t, 3, 3, r.serveFlags(harness.StableLeader, "--code", "4+2")...)
 	_, followers := c.Roles()
 	e := fillWithEverything(t, followers[0])
 	// A staged object that moves to the volumes after the restore would be a new blob.
@@ -116,7 +116,7 @@ func TestClusterIsRestoredOntoOneDiskAndBack(t *testing.T) {
 	e.takeOver(t, alone)
 	alone.Kill()
 
-	c := harness.StartClusterWithDisks(t, 3, 3, r.serveFlags("--code", "4+2")...)
+	c := harness.StartClusterWithDisks(t, 3, 3, r.serveFlags(harness.StableLeader, "--code", "4+2")...)
 	file := filepath.Join(t.TempDir(), "loaded")
 	_, followers := c.Roles()
 	run(t, followers[0], 0, "repo", "load", file)

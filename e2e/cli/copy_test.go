@@ -120,7 +120,8 @@ func TestStreamsShowProgressAndCanBeInterrupted(t *testing.T) {
 
 // The writer of the pipe is slow, and ends just before the reader gets its signal.
 func TestInterruptedPipelineStoresNothing(t *testing.T) {
-	s := start(t)
+	// The signal must arrive within 250 ms of the end of the stream.
+	s := startSerial(t, harness.Options{})
 	for _, line := range []string{"cp - s3://minikv/a", "cp /dev/stdin s3://minikv/b", "put c"} {
 		cmd := s.command(line)
 		in, err := cmd.StdinPipe()

@@ -50,7 +50,7 @@ func TestDoctorCAS(t *testing.T) {
 	require.Equal(t, 2, r.Code)
 	require.Contains(t, r.Err, "credentials are missing")
 
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	run(c.Nodes[0].S3, c.Nodes[1].S3, c.Nodes[2].S3)
 }
 

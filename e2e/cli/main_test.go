@@ -37,6 +37,11 @@ func start(t *testing.T, keys ...string) shell {
 
 func startWith(t *testing.T, o harness.Options, keys ...string) shell {
 	t.Parallel()
+	return startSerial(t, o, keys...)
+}
+
+// startSerial is like startWith, for a test that must not run beside the others.
+func startSerial(t *testing.T, o harness.Options, keys ...string) shell {
 	n := harness.Start(t, o)
 	s := shell{n, t, map[string]string{
 		"MINIKV_ENDPOINT": n.REST, "MINIKV_S3_ENDPOINT": n.S3, "TZ": "Asia/Tokyo",

@@ -161,7 +161,7 @@ func TestRunPassesEachSignalOnOnce(t *testing.T) {
 			press("hello\n")
 			require.Equal(t, "hello", nextLine(t, out))
 			// While minikv is stopped, a second signal from it cannot merge with the first.
-			send(syscall.SIGSTOP)
+			require.NoError(t, harness.Suspend(cmd.Process))
 			switch way {
 			case "terminal":
 				press("\x03")

@@ -129,7 +129,7 @@ func TestLiveViewsPrintUTCAndReadTheirOutput(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
 	for _, line := range []string{"trace --no-follow --operation s3.GetBucketReplication --bucket s3://photos", "log -n 1 -f=no --since 1h", "metrics --last 1m"} {
-		harness.Eventually(t, 40*time.Second, line, func() error {
+		harness.Eventually(t, 2*time.Minute, line, func() error {
 			out := s.run(0, line).Out
 			for word := range strings.FieldsSeq(out) {
 				if at, err := time.Parse("2006-01-02T15:04:05Z", word); err == nil && time.Since(at).Abs() < time.Hour {

@@ -95,12 +95,7 @@ func TestOperateCluster(t *testing.T) {
 		return nil
 	})
 
-	harness.Eventually(t, 2*time.Minute, "a misspelt host is told", func() error {
-		if log := fourth.Log(); !strings.Contains(log, "cannot reach a coordinator") || !strings.Contains(log, "no-such-host.invalid:5001") {
-			return fmt.Errorf("it is not")
-		}
-		return nil
-	})
+	harness.AwaitLog(t, fourth, "cannot reach a coordinator", "no-such-host.invalid:5001")
 	awaitMetrics(t, c.Nodes[2],
 		"minikv_raft_term ", "minikv_raft_leader_known 1", `minikv_raft_members{kind="voter"} 4`, "minikv_raft_apply_lag ", "minikv_raft_proposals_total ",
 		"minikv_raft_read_rounds_total ", "minikv_meta_under_replicated 0", "minikv_meta_objects 1", "minikv_meta_sessions ",
@@ -110,12 +105,7 @@ func TestOperateCluster(t *testing.T) {
 	// The leader itself can be removed and added again. Removing an unknown name is refused.
 	transferLeadership(t, c.Nodes[0], "n4")
 	removeCoordinator(t, c.Nodes[0], "n4")
-	harness.Eventually(t, 2*time.Minute, "n4 says so", func() error {
-		if !strings.Contains(fourth.Log(), "removed from the Raft group") {
-			return fmt.Errorf("it does not")
-		}
-		return nil
-	})
+	harness.AwaitLog(t, fourth, "removed from the Raft group")
 	harness.Eventually(t, 2*time.Minute, "n4 votes again", func() error {
 		r = c.Nodes[0].Ask(t, "raft", "add", rpc)
 		if !members(t, c.Nodes[0])["n4"].Voter {

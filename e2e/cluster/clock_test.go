@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -17,9 +18,10 @@ func TestClockCommands(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	for _, verb := range []string{"show", "accept"} {
+		year := time.Now().UTC().Year()
 		r := n.Ask(t, "clock", verb)
 		require.Zero(t, r.Code, r.Err)
-		require.Contains(t, r.Out, "trusted time    "+time.Now().UTC().Format("2006-"))
+		require.Regexp(t, fmt.Sprintf("trusted time    (%d|%d)-", year, time.Now().UTC().Year()), r.Out)
 		require.NotContains(t, r.Out, "note")
 	}
 }

@@ -173,7 +173,7 @@ func TestClusterRestartsAllAtOnce(t *testing.T) {
 // Writes must continue while the node is down, and its replicas must be complete after it returns.
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	bucket := c.Nodes[0].Bucket(t)
 	for i, n := range c.Nodes {
 		require.NoError(t, n.Stop())

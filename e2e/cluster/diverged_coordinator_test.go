@@ -24,7 +24,7 @@ import (
 func TestStatusReportsDivergedCoordinator(t *testing.T) {
 	// The test spends most of its time waiting.
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--epoch.interval", "2s"}})
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{harness.StableLeader, "--epoch.interval", "2s"}})
 	n1, n3 := f.Nodes["n1"], f.Nodes["n3"]
 	require.NoError(t, harness.PutKey(t.Context(), n1.AWS(), n1.Bucket(t), "k", []byte("v")))
 	compared := func(as ...string) func(ops.StatusAnswer) bool {

@@ -24,7 +24,7 @@ func TestOneProcessBecomesACluster(t *testing.T) {
 	b := alone.Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), alone.AWS(), b, "before", harness.ForVolumes("before")))
 	require.NoError(t, alone.Stop())
-	c := harness.GrowCluster(t, alone, 3)
+	c := harness.GrowCluster(t, alone, 3, harness.StableLeader)
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	members := func() (ms ops.RaftMembers, err error) {
 		if err = n2.Operate("raft/list", ops.None{}, &ms); err == nil && len(ms.Members) != 3 {

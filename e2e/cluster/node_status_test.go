@@ -30,18 +30,6 @@ func nodeOf(t *testing.T, st ops.StatusAnswer, name string) ops.StatusNode {
 	return ops.StatusNode{}
 }
 
-func awaitLog(t *testing.T, n *harness.Node, texts ...string) {
-	t.Helper()
-	harness.Eventually(t, 2*time.Minute, "the log", func() error {
-		for _, text := range texts {
-			if !strings.Contains(n.Log(), text) {
-				return fmt.Errorf("no %q", text)
-			}
-		}
-		return nil
-	})
-}
-
 // TestStatusReportsAllNodes checks that the status lists all nodes, whichever role the queried node
 // has. Problems such as differing settings, a dead gateway and a duplicate node name must appear in
 // the status, the metrics or the logs of the nodes involved.
@@ -82,9 +70,9 @@ func TestStatusReportsAllNodes(t *testing.T) {
 	}, st.Differences)
 	require.Contains(t, g1.CLI(t, "status").Out, "nodes have different values of root-password: g1, g2 | g3")
 	awaitMetrics(t, f.Nodes["c1"], `minikv_cluster_setting_differs{setting="root-password"} 1`)
-	awaitLog(t, g3, "settings that must be the same differ", "root-password (g1, g2 | g3)")
-	awaitLog(t, g1, "root-password (g1, g2 | g3)")
-	awaitLog(t, f.Nodes["c1"], "a setting that must be the same differs")
+	harness.AwaitLog(t, g3, "settings that must be the same differ", "root-password (g1, g2 | g3)")
+	harness.AwaitLog(t, g1, "root-password (g1, g2 | g3)")
+	harness.AwaitLog(t, f.Nodes["c1"], "a setting that must be the same differs")
 	for _, n := range f.Nodes {
 		require.NotContains(t, n.Log(), harness.RootPassword)
 		require.NotContains(t, n.Log(), "another-secret-key")
@@ -141,19 +129,19 @@ func checkDuplicateNodeName(t *testing.T, f *harness.Fleet) {
 	second := f.Another("v3", "volume")
 	require.NoError(t, second.Launch())
 	require.Error(t, second.Wait(t.Context()))
-	require.Contains(t, second.Log(), "another node named v3, at ")
-	require.Contains(t, second.Log(), "names must be unique")
+	harness.AwaitLog(t, second, "another node named v3, at ")
+	harness.AwaitLog(t, second, "names must be unique")
 	st := harness.StatusShows(t, g1, "that there was another", func(st ops.StatusAnswer) bool {
 		return strings.Contains(strings.Join(nodeOf(t, st, "v3").Notes, "; "), "another node, at ")
 	})
 	require.Len(t, st.Volumes, 3)
-	awaitLog(t, f.Nodes["c1"], "a node was refused: its name is taken")
+	harness.AwaitLog(t, f.Nodes["c1"], "a node was refused: its name is taken")
 
 	first.Kill()
 	second.Run()
 	t.Cleanup(second.Kill)
-	awaitLog(t, second, "was used with a different data directory")
-	awaitLog(t, f.Nodes["c1"], "a node has restarted with a different data directory")
+	harness.AwaitLog(t, second, "was used with a different data directory")
+	harness.AwaitLog(t, f.Nodes["c1"], "a node has restarted with a different data directory")
 	st = harness.StatusShows(t, g1, "the volume is replaced", func(st ops.StatusAnswer) bool { return len(st.Volumes) == 4 && !st.Volumes[2].Up && st.Volumes[3].Up })
 	require.Contains(t, strings.Join(st.Reasons, "\n"), "volume 3 is gone: v3 restarted with a different data directory, which has volume 4")
 	r := g1.CLI(t, "node", "list")
@@ -240,7 +228,7 @@ func TestStartingNodeReportsWhatItWaitsFor(t *testing.T) {
 			return st.Health == ops.Unavailable && !slices.ContainsFunc(wanted, func(text string) bool { return !strings.Contains(reasons, text) })
 		})
 		require.Equal(t, 5, n.CLI(t, "status", "--json").Code)
-		awaitLog(t, n, append(wanted, "waiting for the cluster")...)
+		harness.AwaitLog(t, n, append(wanted, "waiting for the cluster")...)
 		require.Contains(t, metricsOf(t, n), "minikv_build_info")
 	}
 }

@@ -38,14 +38,14 @@ func TestCleanRunLogsNoErrors(t *testing.T) {
 	}
 	require.NoError(t, n.Stop())
 	require.Empty(t, errorLines(n.Log()))
-	require.Contains(t, n.Log(), "shutting down")
+	harness.AwaitLog(t, n, "shutting down")
 }
 
 // TestClusterShutdownLogsNoErrors stops the nodes of a cluster one by one. No node may log an
 // error, even when it is left without a quorum.
 func TestClusterShutdownLogsNoErrors(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	bucket := c.Nodes[0].Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[1].AWS(), bucket, "key", harness.Noise(1, 1<<20)))
 	leader, followers := c.Roles()

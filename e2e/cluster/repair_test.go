@@ -91,7 +91,7 @@ func repairUntilIntact(t *testing.T, n *harness.Node) {
 // must be repaired.
 func TestClusterBitRot(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	bucket := c.Nodes[0].Bucket(t)
 	const objects = 12
 	body := func(i int) []byte { return harness.Noise(uint64(i), 50_000+30_000*i) }
@@ -134,7 +134,7 @@ func TestClusterBitRot(t *testing.T) {
 // file must be repaired.
 func TestClusterVerify(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	bucket := c.Nodes[0].Bucket(t)
 	const objects = 10
 	body := func(i int) []byte { return harness.Noise(uint64(i), 20_000+60_000*i) }
@@ -194,7 +194,7 @@ func TestClusterVerify(t *testing.T) {
 // objects must then be readable while another node is down.
 func TestClusterLostSegments(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	bucket := c.Nodes[0].Bucket(t)
 	const objects = 30
 	body := func(i int) []byte { return harness.Noise(uint64(i), 3_000*(i+1)) }

@@ -30,7 +30,7 @@ func TestClusterTLS(t *testing.T) {
 	cert("node", "--dir", dir, "n1")
 	cert("node", "--dir", dir, "n2")
 	cert("node", "--dir", dir, "n3", "--valid", "240h")
-	c := harness.StartCluster(t, 3, nil, "--cluster-tls", dir)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader, "--cluster-tls", dir)
 	bucket := c.Nodes[0].Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[1].AWS(harness.Retries), bucket, "k", harness.ForVolumes("v")))
 	require.Equal(t, harness.ForVolumes("v"), harness.Get(t, c.Nodes[2].AWS(harness.Retries), bucket, "k"))
@@ -59,7 +59,7 @@ func TestClusterTLS(t *testing.T) {
 // but must not become a coordinator.
 func TestClusterWithoutCertificates(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, "--cluster-tls", "auto", "--roles", "auto", "--rebalance.delay", "1s", "--shards", "12")
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader, "--cluster-tls", "auto", "--roles", "auto", "--rebalance.delay", "1s", "--shards", "12")
 	n1 := c.Nodes[0]
 	bucket := n1.Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), n1.AWS(harness.Retries), bucket, "k", harness.ForVolumes("v")))

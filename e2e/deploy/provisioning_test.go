@@ -61,7 +61,7 @@ func TestSetup(t *testing.T) {
 		t.Parallel()
 		clustered := filepath.Join(dir, "clustered.yaml")
 		write(clustered, strings.Replace(text, "secret_key_env: APP_SECRET", "secret_key: secret-of-app", 1))
-		c := harness.StartCluster(t, 3, nil, "--setup", clustered)
+		c := harness.StartCluster(t, 3, nil, harness.StableLeader, "--setup", clustered)
 		for _, n := range c.Nodes {
 			requireSetup(t, n)
 			require.NotContains(t, n.Log(), "left unchanged")
@@ -92,10 +92,11 @@ func TestSetup(t *testing.T) {
 		write(file, text+"  - new:locked\n")
 		before = n.Log()
 		n.Run()
-		log := strings.TrimPrefix(n.Log(), before)
+		log := func() string { return strings.TrimPrefix(n.Log(), before) }
 		for _, line := range []string{"versioning is suspended; left unchanged", "it has a different quota; left unchanged",
 			"the access key bob has a different secret; left unchanged", "the access key app-key-1 is disabled or has expired; left unchanged"} {
-			require.Equal(t, 1, strings.Count(log, line), "%s\n%s", line, log)
+			harness.AwaitText(t, log, line)
+			require.Equal(t, 1, strings.Count(log(), line), "%s\n%s", line, log())
 		}
 		require.Equal(t, types.BucketVersioningStatusEnabled, versioningOf(t, n, "new"))
 		require.Equal(t, types.BucketVersioningStatusSuspended, versioningOf(t, n, "photos"))

@@ -79,12 +79,7 @@ func TestServeMakesCredentialsOnce(t *testing.T) {
 	t.Parallel()
 	env := map[string]string{"MINIKV_ROOT_USER": "", "MINIKV_ROOT_PASSWORD": ""}
 	n := harness.Start(t, harness.Options{Env: env})
-	harness.Eventually(t, time.Minute, "credentials are shown", func() error {
-		if !strings.Contains(n.Log(), "aws configure") {
-			return errors.New("not yet")
-		}
-		return nil
-	})
+	harness.AwaitLog(t, n, "aws configure")
 	require.NoError(t, n.Stop())
 	first := n.Log()
 	found := false

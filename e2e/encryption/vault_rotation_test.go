@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -47,12 +46,10 @@ func startTransit(t *testing.T, binary string) (url string, do func(path, body s
 		url = s.URL
 		return url, do
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, l.Close())
-	url = "http://" + l.Addr().String()
+	address := harness.FreePort(t)
+	url = "http://" + address
 	vault := exec.CommandContext(t.Context(), binary, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=token",
-		"-dev-listen-address="+l.Addr().String())
+		"-dev-listen-address="+address)
 	vault.Env = []string{"HOME=" + t.TempDir()}
 	require.NoError(t, vault.Start())
 	// The end of the test's context has already killed the process.

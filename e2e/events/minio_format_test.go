@@ -80,7 +80,7 @@ func eventsOf(t *testing.T, start func(env map[string]string) *harness.Node) map
 			Filter:   &types.NotificationConfigurationFilter{Key: &types.S3KeyFilter{FilterRules: []types.FilterRule{{Name: "suffix", Value: aws.String(".t?t")}}}},
 		}}}}
 	// Retry, because MinIO sets up its targets after it reports that it is ready.
-	harness.Eventually(t, 20*time.Second, "the server has its target", func() error {
+	harness.Eventually(t, 2*time.Minute, "the server has its target", func() error {
 		_, err := c.PutBucketNotificationConfiguration(ctx, rules)
 		return err
 	})

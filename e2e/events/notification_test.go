@@ -63,7 +63,7 @@ notify:
 			"MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_PRIMARY": eventtest.HookToken, "MINIO_NOTIFY_REDIS_PASSWORD": "t0ps3cret",
 		},
 	})
-	require.Contains(t, n.Log(), "ignoring MINIO_NOTIFY_REDIS_PASSWORD")
+	harness.AwaitLog(t, n, "ignoring MINIO_NOTIFY_REDIS_PASSWORD")
 	c, bucket, ctx := n.AWS(), n.Bucket(t), t.Context()
 	// printed collects the command output and the errors that operators and clients see, which must
 	// not contain a secret.

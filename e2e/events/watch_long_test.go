@@ -34,7 +34,7 @@ func TestWatchWithMinIOClient(t *testing.T) {
 	}
 	next := startLineReader(t, nil, mc, "--config-dir", config, "--json", "watch", "s/photos")
 	startLineReader(t, nil, mc, "--config-dir", config, "mirror", "--watch", "--remove", "s/photos", "s/copy")
-	awaitStreams(t, n, 2)
+	harness.AwaitMetric(t, n, "minikv_watch_streams", 2)
 	mirrored := func(want error) {
 		harness.Eventually(t, time.Minute, "mc mirror", func() error {
 			_, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: new("copy"), Key: new("dir/a b+c")})

@@ -51,15 +51,6 @@ func startWatch(t *testing.T, n *harness.Node, args ...string) (next func() chan
 	}
 }
 
-func awaitStreams(t *testing.T, n *harness.Node, want float64) {
-	harness.Eventually(t, time.Minute, "watch streams", func() error {
-		if got := harness.Metric(t, n, "minikv_watch_streams"); got != want {
-			return fmt.Errorf("%v are open", got)
-		}
-		return nil
-	})
-}
-
 // TestWatch checks that minikv watch and minio-go receive the changes of a bucket. minikv watch
 // must also continue after a crash and after a clean restart of the server.
 func TestWatch(t *testing.T) {
@@ -75,7 +66,7 @@ func TestWatch(t *testing.T) {
 	}
 	listening, leave := context.WithCancel(ctx)
 	events := n.Minio(t).ListenBucketNotification(listening, "photos", "2026/", ".jpg", []string{"s3:ObjectRemoved:*", "s3:ObjectCreated:*", "s3:ObjectAccessed:*"})
-	awaitStreams(t, n, 2)
+	harness.AwaitMetric(t, n, "minikv_watch_streams", 2)
 
 	const key = "2026/a b+\n%41.jpg"
 	s3test.PutAll(t, c, "photos", map[string]string{"2025/old.jpg": "x"})
@@ -102,7 +93,7 @@ func TestWatch(t *testing.T) {
 	require.NoError(t, n.Stop(), "a stream does not hold up a shutdown")
 	n.Set("--changes.keep=1s")
 	n.Run()
-	awaitStreams(t, n, 1)
+	harness.AwaitMetric(t, n, "minikv_watch_streams", 1)
 	s3test.PutAll(t, n.AWS(), "photos", map[string]string{"2026/after a shutdown": "x"})
 	last := expect("put", "2026/after a shutdown")
 
@@ -119,6 +110,7 @@ func TestWatch(t *testing.T) {
 // TestWatchInACluster checks that minikv watch neither misses nor repeats a change when the leader
 // is killed, and when the gateway that it is connected to is killed.
 func TestWatchInACluster(t *testing.T) {
+	t.Parallel()
 	cluster := harness.StartCluster(t, 3, nil)
 	leader, followers := cluster.Roles()
 	own, writer := followers[0], followers[1].AWS(harness.Retries)

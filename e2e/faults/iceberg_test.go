@@ -6,7 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -36,11 +35,12 @@ func TestIcebergCommitsSurviveKilledLeaders(t *testing.T) {
 	var writing sync.WaitGroup
 	stop := func() { cancel(); writing.Wait() }
 	defer stop()
+	random := harness.Random(t)
 	for w := range writers {
 		writing.Go(func() {
 			for ctx.Err() == nil {
 				if ledger.Commit(ctx, clients[w%len(clients)]) != nil {
-					harness.Pause(ctx, rand.N(200*time.Millisecond))
+					harness.Pause(ctx, durationBelow(random, 200*time.Millisecond))
 				}
 			}
 		})

@@ -62,6 +62,7 @@ func TestKill(t *testing.T) {
 	n := harness.Start(t, harness.Options{Args: []string{"--inline.max", "1KiB"}})
 	bucket := n.Bucket(t)
 	h := &history{acked: map[string]uint64{}, unknown: map[string]map[uint64]bool{}}
+	random := harness.Random(t)
 	var seed uint64
 	for round := range *killRounds {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -69,10 +70,10 @@ func TestKill(t *testing.T) {
 		var writes sync.Map
 		for w := range killWriters {
 			start := seed + uint64(w)*1_000_000 + 1
-			wg.Go(func() { writes.Store(w, killWriter(ctx, n, bucket, h, w, start)) })
+			wg.Go(func() { writes.Store(w, killWriter(ctx, n, bucket, h, random, w, start)) })
 		}
 		seed += killWriters * 1_000_000
-		timer := time.NewTimer(time.Duration(100+rand.IntN(500)) * time.Millisecond)
+		timer := time.NewTimer(time.Duration(100+random.IntN(500)) * time.Millisecond)
 		<-timer.C
 		n.Kill()
 		cancel()
@@ -87,14 +88,14 @@ func TestKill(t *testing.T) {
 
 // killWriter puts, uploads in parts and deletes its own keys until a request fails. It returns the
 // number of acknowledged operations.
-func killWriter(ctx context.Context, n *harness.Node, bucket string, h *history, w int, seed uint64) int {
+func killWriter(ctx context.Context, n *harness.Node, bucket string, h *history, random *rand.Rand, w int, seed uint64) int {
 	c := n.AWS()
 	acked := 0
 	for ctx.Err() == nil {
 		seed++
-		key := fmt.Sprintf("w%d/%d", w, rand.IntN(killKeysPerWriter))
+		key := fmt.Sprintf("w%d/%d", w, random.IntN(killKeysPerWriter))
 		var err error
-		switch p := rand.IntN(100); {
+		switch p := random.IntN(100); {
 		case p < 15:
 			h.begin(key, 0)
 			_, err = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})

@@ -16,6 +16,7 @@ import (
 
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
+	"minikv/internal/testenv"
 )
 
 var (
@@ -23,7 +24,7 @@ var (
 	faultClusters  = flag.Int("fault.clusters", 1, "how many clusters record histories at the same time")
 	faultDuration  = flag.Duration("fault.duration", 4*time.Second, "how long each history is")
 	faultMachines  = flag.Bool("fault.machines", false, "in histories wall clocks jump and disks are slow, too: with the binary of the fault suite")
-	faultSeed      = flag.Uint64("fault.seed", 0, "seed of the first history; 0: a random one")
+	faultSeed      = flag.Uint64("fault.seed", 0, "seed of the first history; 0: that of MINIKV_TEST_SEED")
 )
 
 // TestClusterLinearizable checks that the history of the clients of three gateways is linearizable
@@ -34,7 +35,7 @@ func TestClusterLinearizable(t *testing.T) {
 	t.Parallel() // the test mostly waits
 	seed := *faultSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testenv.Seed(t)
 	}
 	clusters := min(*faultClusters, *faultHistories)
 	for c := range clusters {
@@ -155,7 +156,7 @@ func (n *nemesis) run(ctx context.Context) (faults int) {
 }
 
 func (n *nemesis) between(least, most time.Duration) time.Duration {
-	return least + time.Duration(n.rng.Int64N(int64(most-least)))
+	return least + durationBelow(n.rng, most-least)
 }
 
 // victim chooses the leader half of the time, and otherwise a random coordinator.

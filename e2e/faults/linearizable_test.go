@@ -15,12 +15,13 @@ import (
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
 	"minikv/e2e/history/s3store"
+	"minikv/internal/testenv"
 )
 
 var (
 	linearizableHistories = flag.Int("linearizable.histories", 3, "how many histories are recorded and checked")
 	linearizableDuration  = flag.Duration("linearizable.duration", 3*time.Second, "how long each history is")
-	linearizableSeed      = flag.Uint64("linearizable.seed", 0, "seed of the first history; 0: a random one")
+	linearizableSeed      = flag.Uint64("linearizable.seed", 0, "seed of the first history; 0: that of MINIKV_TEST_SEED")
 )
 
 const (
@@ -44,7 +45,7 @@ func TestLinearizable(t *testing.T) {
 	n := harness.Start(t, harness.Options{})
 	seed := *linearizableSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testenv.Seed(t)
 	}
 	for i := range *linearizableHistories {
 		weights := hist.Weights{}
@@ -78,7 +79,7 @@ func oneHistory(t *testing.T, n *harness.Node, seed uint64, weights hist.Weights
 		defer close(done)
 		w.Run(ctx, r, stores)
 	}()
-	kills := killRepeatedly(ctx, n)
+	kills := killRepeatedly(ctx, n, rand.New(rand.NewPCG(seed, 1)))
 	<-done
 	w.Settle(t.Context(), r, stores[0])
 	h := r.History()
@@ -92,9 +93,9 @@ func oneHistory(t *testing.T, n *harness.Node, seed uint64, weights hist.Weights
 
 // killRepeatedly kills and restarts the server at random intervals until ctx is done. The server is
 // running when it returns.
-func killRepeatedly(ctx context.Context, n *harness.Node) (kills int) {
+func killRepeatedly(ctx context.Context, n *harness.Node, random *rand.Rand) (kills int) {
 	for {
-		timer := time.NewTimer(*linearizableDuration/8 + rand.N(*linearizableDuration/4))
+		timer := time.NewTimer(*linearizableDuration/8 + durationBelow(random, *linearizableDuration/4))
 		select {
 		case <-timer.C:
 			n.Restart()

@@ -48,6 +48,7 @@ type faultRun struct {
 	// they run.
 	gates  []*harness.Node
 	stalls *harness.Stalls
+	random *rand.Rand
 
 	mu  sync.Mutex // guards the fields below, because loads run concurrently with steps
 	seq uint64
@@ -77,6 +78,7 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 		strays:       map[string][]stray{},
 		loadKeys:     map[string]bool{},
 	}
+	r.random = harness.Random(t)
 	r.stalls = harness.WatchStalls(t)
 	p.Args = slices.Concat(faultArgs, p.Args)
 	if p.ReleaseCommit != harness.FirstRelease && p.ReleaseCommit != harness.SecondRelease { // they have no soft delete
@@ -165,16 +167,20 @@ func (r *faultRun) newContent() content {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.seq++
-	size := rand.IntN(100_000)
-	switch rand.IntN(12) {
+	size := r.random.IntN(100_000)
+	switch r.random.IntN(12) {
 	case 0:
-		size = 4<<20 + rand.IntN(3<<20) // more than one blob
+		size = 4<<20 + r.random.IntN(3<<20) // more than one blob
 	case 1:
 		size = 0
 	case 2, 3, 4:
-		size = rand.IntN(4 << 10) // inline or staged
+		size = r.random.IntN(4 << 10) // inline or staged
 	}
 	return content{r.seq, size}
+}
+
+func durationBelow(random *rand.Rand, limit time.Duration) time.Duration {
+	return time.Duration(random.Int64N(int64(limit)))
 }
 
 func (r *faultRun) newKey() string {

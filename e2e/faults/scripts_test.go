@@ -305,11 +305,6 @@ func (r *faultRun) logged(args []string) error {
 		return nil
 	}
 	return r.each(args[:1], func(n *harness.Node) {
-		harness.Eventually(r.t, 2*time.Minute, n.Name+" logs "+text, func() error {
-			if !strings.Contains(n.Log(), text) {
-				return errors.New("not yet")
-			}
-			return nil
-		})
+		harness.AwaitLog(r.t, n, text)
 	})
 }

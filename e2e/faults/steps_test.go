@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -34,11 +33,11 @@ func init() {
 		"put": times(func(r *faultRun) error { return r.store(r.t.Context(), r.newKey(), r.newContent()) }),
 		"overwrite": times(func(r *faultRun) error {
 			keys := r.unclaimedKeys()
-			return r.store(r.t.Context(), keys[rand.IntN(len(keys))], r.newContent())
+			return r.store(r.t.Context(), keys[r.random.IntN(len(keys))], r.newContent())
 		}),
 		"delete": times(func(r *faultRun) error {
 			keys := r.unclaimedKeys()
-			return r.remove(r.t.Context(), keys[rand.IntN(len(keys))])
+			return r.remove(r.t.Context(), keys[r.random.IntN(len(keys))])
 		}),
 		"big":        times((*faultRun).putBig),
 		"drop":       times((*faultRun).dropBig),
@@ -140,7 +139,7 @@ func (r *faultRun) try(args []string) error {
 	for i := range n {
 		key, v := r.newKey(), r.newContent()
 		if keys := r.unclaimedKeys(); i%2 == 1 && len(keys) > 0 {
-			key = keys[rand.IntN(len(keys))]
+			key = keys[r.random.IntN(len(keys))]
 		}
 		c := r.clients[at]
 		if at == nil {
@@ -416,7 +415,7 @@ func (r *faultRun) complete(args []string) error {
 	}()
 	var at error
 	if len(args) > 2 && args[1] == "while" {
-		harness.Pause(r.t.Context(), rand.N(completeDelayMax))
+		harness.Pause(r.t.Context(), durationBelow(r.random, completeDelayMax))
 		at = faultVerbs[args[2]](r, args[3:])
 	}
 	if err := errors.Join(<-done, at); err != nil {
@@ -465,9 +464,9 @@ func (l *faultLoad) runOperation(r *faultRun, own *[]string) {
 	var err error
 	key := ""
 	if len(*own) > 0 {
-		key = (*own)[rand.IntN(len(*own))]
+		key = (*own)[r.random.IntN(len(*own))]
 	}
-	switch k := rand.IntN(10); {
+	switch k := r.random.IntN(10); {
 	case key == "" || k < 3:
 		key = r.claim(r.newKey())
 		err = r.store(ctx, key, r.newContent())

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
@@ -179,7 +178,7 @@ func (r *faultRun) quickReads(args []string) error {
 	start := time.Now()
 	for range n {
 		began := time.Now()
-		if err := r.read(r.t.Context(), nil, keys[rand.IntN(len(keys))]); err != nil {
+		if err := r.read(r.t.Context(), nil, keys[r.random.IntN(len(keys))]); err != nil {
 			return err
 		}
 		took = append(took, time.Since(began))

@@ -51,7 +51,7 @@ func overload(t *testing.T, limit int64, nodes ...*harness.Node) {
 		t.Cleanup(n.Kill) // a cgroup can be removed only when it is empty
 		n.SetWrap(inCgroup(group))
 		n.Restart()
-		require.Contains(t, n.Log(), "memory limit")
+		harness.AwaitLog(t, n, "memory limit")
 		require.NotContains(t, n.Log(), "the memory limit is low")
 	}
 	n := nodes[0]

@@ -130,7 +130,7 @@ func TestMemoryOf64Uploads(t *testing.T) {
 func TestClientsBeyondTheConnectionLimitAreServed(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--memory.limit", "64MiB", "--idle-timeout", "1h"}})
-	require.Contains(t, n.Log(), "the memory limit is low")
+	harness.AwaitLog(t, n, "the memory limit is low")
 	const clients, limit = 500, 64 << 20 / (192 << 10)
 	kept := 0
 	for range clients {

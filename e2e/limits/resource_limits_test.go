@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -131,18 +130,10 @@ func killDuringUpload(t *testing.T, n *harness.Node, bucket string) {
 func TestRestartFreesAnInterruptedUploadUnlessTheStoreWasRestored(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Env: map[string]string{"MINIKV_LOG_LEVEL": "debug"}})
-	awaitLog := func(text string) {
-		harness.Eventually(t, time.Minute, text, func() error {
-			if !strings.Contains(n.Log(), text) {
-				return errors.New("not in the log")
-			}
-			return nil
-		})
-	}
 	bucket := n.Bucket(t)
 	killDuringUpload(t, n, bucket)
 	n.Run()
-	awaitLog("deleted the data of interrupted uploads")
+	harness.AwaitLog(t, n, "deleted the data of interrupted uploads")
 	require.Zero(t, liveBytes(t, n))
 
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -152,7 +143,7 @@ func TestRestartFreesAnInterruptedUploadUnlessTheStoreWasRestored(t *testing.T) 
 	restore := harness.Command(t, nil, "restore", backup, "--data", n.Data)
 	require.Zero(t, restore.Code, restore.Err)
 	n.Run()
-	awaitLog("the data of interrupted uploads stays")
+	harness.AwaitLog(t, n, "the data of interrupted uploads stays")
 	require.NotZero(t, liveBytes(t, n), "a newer backup may know these blobs")
 }
 

@@ -3,11 +3,9 @@
 package migration
 
 import (
-	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -41,12 +39,7 @@ func TestMinikvCommandsInMinIOContainer(t *testing.T) {
 	r.do(env, `set -e; mc ready local; minikv status; [ -z "$(mc ls local)" ]`)
 	r.do(env, `minikv get key; [ $? = 3 ]`)
 	r.do(env, `set -e; echo text | minikv put key; [ "$(mc cat local/minikv/key)" = text ]`)
-	harness.Eventually(t, time.Minute, "the log of requests", func() error {
-		if !strings.Contains(log.String(), "GetObject") {
-			return errors.New(log.String())
-		}
-		return nil
-	})
+	harness.AwaitText(t, log.String, "GetObject")
 	require.NotContains(t, log.String(), "Health")
 
 	// The commands accept a policy file in UTF-16, as PowerShell saves it, and a duration with days.

@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -98,9 +97,9 @@ func TestStatusSaysHowToProtectAnExistingStore(t *testing.T) {
 func protectAsAdvised(t *testing.T, n *harness.Node, drive, bucket string) {
 	const advice = "move ring.key off every disk"
 	awaitNote(t, n, advice)
-	require.Eventually(t, func() bool {
-		return strings.Contains(strings.Join(strings.Fields(n.CLI(t, "keyring", "status", "--json").Out), ""), `"MINIO_KMS_SECRET_KEY","Opens":1`)
-	}, time.Minute, 50*time.Millisecond)
+	harness.AwaitText(t, func() string {
+		return strings.Join(strings.Fields(n.CLI(t, "keyring", "status", "--json").Out), "")
+	}, `"MINIO_KMS_SECRET_KEY","Opens":1`)
 	require.NoError(t, n.Stop())
 	require.NoError(t, os.Remove(drive+"/ring.key"))
 	n.Run()

@@ -168,8 +168,7 @@ func TestGeneratedRootIsExplainedWithoutContradiction(t *testing.T) {
 		text, _ := os.ReadFile(r.dir + "/log") // The shell may not have created it yet.
 		return string(text)
 	}
-	require.Eventually(t, func() bool { return strings.Contains(log(), "API: http") }, time.Minute, 50*time.Millisecond)
-	require.Contains(t, log(), "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
+	harness.AwaitText(t, log, "API: http", "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
 	require.NotContains(t, log(), "MINIO_ROOT_USER is a MinIO variable and is ignored")
 }
 

@@ -190,7 +190,7 @@ func (s *deployment) run(t *testing.T) {
 	if s.setup != "" {
 		r.do(s.setupEnv, s.setup)
 	}
-	require.Contains(t, log.String(), s.wantLog)
+	harness.AwaitText(t, log.String, s.wantLog)
 	r.actAsApplication(s)
 }
 

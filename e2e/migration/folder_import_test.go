@@ -59,7 +59,7 @@ func folderImporter(t *testing.T, f *foldertest.Folder, to *harness.Node) func(c
 
 func TestFolderImportCopiesOnceIntoACluster(t *testing.T) {
 	t.Parallel()
-	_, followers := harness.StartCluster(t, 3, nil).Roles()
+	_, followers := harness.StartCluster(t, 3, nil, harness.StableLeader).Roles()
 	run := folderImporter(t, sampleFolder(), followers[0])
 	for _, flag := range []string{"--follow", "--delete", "--overwrite", "--read-through", "--versions=false", "--from-profile=p"} {
 		require.Contains(t, run(2, flag), "MinIO's data folder")

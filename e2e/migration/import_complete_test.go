@@ -57,7 +57,7 @@ func TestImportWithoutFalseLosses(t *testing.T) {
 
 		f := s.follow(t, "--bucket", "suspended", "--versions")
 		f.await(t, "in step")
-		require.NoError(t, f.Process.Signal(syscall.SIGSTOP))
+		require.NoError(t, harness.Suspend(f.Process))
 		write("3", "4")
 		require.NoError(t, f.Process.Signal(syscall.SIGINT))
 		require.NoError(t, f.Process.Signal(syscall.SIGCONT))
@@ -74,7 +74,7 @@ func TestImportWithoutFalseLosses(t *testing.T) {
 		there.put("frozen", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 		f := s.follow(t, "--bucket", "frozen", "--versions")
 		f.await(t, "in step")
-		require.NoError(t, f.Process.Signal(syscall.SIGSTOP))
+		require.NoError(t, harness.Suspend(f.Process))
 		there.put("frozen/a", "a")
 		there.put("frozen?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"+
 			"<Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>")

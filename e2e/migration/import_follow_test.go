@@ -80,7 +80,7 @@ func TestImportFinalPass(t *testing.T) {
 	// metadata. The final pass must not delete that object.
 	here.put("all/edited", "2", encryptHeader, "aws:kms", "X-Amz-Meta-Minikv-Import", here.header("all/edited", "X-Amz-Meta-Minikv-Import"))
 	// Suspend the importer, so that the following changes are left for its final pass.
-	require.NoError(t, f.Process.Signal(syscall.SIGSTOP))
+	require.NoError(t, harness.Suspend(f.Process))
 	there.do("DELETE", "second/random", "")
 	there.do("DELETE", "second/edited", "")
 	there.put("second/of-second?tagging", tagDocument("late"))

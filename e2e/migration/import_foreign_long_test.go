@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/s3server"
 )
 
 // TestImportFromAnotherServer imports a bucket from VersityGW, whose responses differ in detail
@@ -20,7 +21,7 @@ import (
 // VersityGW.
 func TestImportFromAnotherServer(t *testing.T) {
 	t.Parallel()
-	s := storePair{startVersityGW(t), harness.Start(t, harness.Options{})}
+	s := storePair{s3server.VersityGW(t).Node, harness.Start(t, harness.Options{})}
 	there, here := s.from.AWS(harness.Retries), s.to.AWS(harness.Retries)
 	bucket := s.from.Bucket(t)
 	fillPlain(t, there, bucket, 60, types.ChecksumAlgorithmCrc32, types.StorageClassStandardIa)
@@ -56,7 +57,7 @@ func TestImportFromAnotherServer(t *testing.T) {
 // original order.
 func TestImportOfForeignVersions(t *testing.T) {
 	t.Parallel()
-	s := storePair{startVersityGW(t), harness.Start(t, harness.Options{})}
+	s := storePair{s3server.VersityGW(t).Node, harness.Start(t, harness.Options{})}
 	there := s.from.AWS(harness.Retries)
 	bucket := s.from.Bucket(t)
 	_, err := there.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
@@ -73,5 +74,5 @@ func TestImportOfForeignVersions(t *testing.T) {
 
 func TestExportOfEveryChecksumToVersityGW(t *testing.T) {
 	t.Parallel()
-	testExportTo(t, fullProduct(startVersityGW(t).S3))
+	testExportTo(t, fullProduct(s3server.VersityGW(t).S3))
 }

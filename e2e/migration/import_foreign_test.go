@@ -5,43 +5,13 @@ package migration
 import (
 	"encoding/json"
 	"fmt"
-	"net"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
-
-	"minikv/e2e/harness"
-	"minikv/internal/testenv"
 )
-
-// startVersityGW starts VersityGW, a third-party S3 server that the module in e2e/tools/versitygw
-// builds.
-func startVersityGW(t *testing.T) *harness.Node {
-	t.Helper()
-	bin := testenv.Need(t, "versitygw")
-	addr := harness.FreePort(t)
-	cmd := exec.Command(bin, t.TempDir(), addr)
-	cmd.Env = []string{"ROOT_ACCESS_KEY=" + harness.RootUser, "ROOT_SECRET_KEY=" + harness.RootPassword}
-	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	harness.Eventually(t, time.Minute, "the other server", func() error {
-		c, err := net.Dial("tcp", addr)
-		if err == nil {
-			err = c.Close()
-		}
-		return err
-	})
-	return &harness.Node{S3: "http://" + addr}
-}
 
 // portableProperties is like visibleProperties, but keeps only the properties that every S3 server
 // reports in the same way.

@@ -148,7 +148,7 @@ func (c slashClient) requireMinIORule() {
 
 func TestLeadingSlashesAreDroppedAtEveryGateway(t *testing.T) {
 	t.Parallel()
-	nodes := harness.StartCluster(t, 3, []int{0, 1, 2}, "--domain", "s3.test").Nodes
+	nodes := harness.StartCluster(t, 3, []int{0, 1, 2}, harness.StableLeader, "--domain", "s3.test").Nodes
 	one, other := newSlashClient(t, nodes[0]), newSlashClient(t, nodes[1])
 	other.expect(200, "PUT /app", "")
 	other.expect(200, "PUT /app/a", "fills the bucket cache")

@@ -39,7 +39,7 @@ func TestStatusNamesBucketThatRefusesAccessLogs(t *testing.T) {
 		})
 	}
 	awaitRefusal(true)
-	require.Contains(t, n.Log(), "logging.s3.amazonaws.com")
+	harness.AwaitLog(t, n, "logging.s3.amazonaws.com")
 	_, err = c.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: new("logs"), Policy: new(`{"Statement":{"Effect":"Allow",
 		"Principal":{"Service":"logging.s3.amazonaws.com"},"Action":"s3:PutObject","Resource":"arn:aws:s3:::logs/*"}}`)})
 	require.NoError(t, err)

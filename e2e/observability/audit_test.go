@@ -241,7 +241,7 @@ func TestAuditBucket(t *testing.T) {
 	_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: bucket, Key: aws.String("told"), Body: strings.NewReader("x")})
 	require.NoError(t, err)
 	var found string
-	require.Eventually(t, func() bool {
+	harness.AwaitText(t, func() string {
 		l, err := c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: bucket, Prefix: prefix})
 		require.NoError(t, err)
 		for _, o := range l.Contents {
@@ -251,7 +251,7 @@ func TestAuditBucket(t *testing.T) {
 			require.NoError(t, err)
 			found += string(text)
 		}
-		return strings.Contains(found, `"key":"told"`)
-	}, time.Minute, 100*time.Millisecond)
+		return found
+	}, `"key":"told"`)
 	require.NotContains(t, found, `"operation":"PutObject","action":"s3:PutObject","bucket":"minikv","key":"audit/`)
 }

@@ -39,6 +39,6 @@ func TestStatusCountsExpiredObjectsAndUploads(t *testing.T) {
 		}
 		return nil
 	})
-	require.EqualValues(t, 1, harness.Metric(t, n, "minikv_lifecycle_expired_objects_total"))
+	harness.AwaitMetric(t, n, "minikv_lifecycle_expired_objects_total", 1)
 	require.Zero(t, harness.Metric(t, n, "minikv_lifecycle_expired_uploads_total"))
 }

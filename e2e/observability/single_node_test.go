@@ -3,6 +3,7 @@
 package observability
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/operator"
 	"minikv/internal/ops"
 )
 
@@ -49,7 +51,14 @@ func TestTrace(t *testing.T) {
 	require.Equal(t, 200, getStatus(t, n.REST+"/health/ready"))
 	harness.RESTAsRoot(t, n, "PUT", "/kv/by-rest", "x")
 	require.Error(t, harness.PutKey(ctx, asAnn, bucket, "secret/\x1b[2Jlast", nil))
-	all.await(&all.out, "last")
+	// The last request can be recorded before earlier ones.
+	harness.Eventually(t, waitTimeout, "all requests", func() error {
+		out := all.out.String()
+		if strings.Count(out, `"public"`) < 3 {
+			return errors.New(out)
+		}
+		return operator.ContainsAll(out, "secret/early", "by-rest", "last")
+	})
 	filtered.await(&filtered.out, "last")
 	require.Zero(t, all.interrupt())
 	require.Zero(t, filtered.interrupt())

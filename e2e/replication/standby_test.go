@@ -122,6 +122,7 @@ func drVersions(t *testing.T, n *harness.Node, bucket string) map[string]string 
 // TestStandbySitesFailOver checks I19 with two sites of three nodes each. They switch roles twice
 // under load. Then the primary fails, the standby is promoted, and the old primary rejoins.
 func TestStandbySitesFailOver(t *testing.T) {
+	t.Parallel()
 	a, b := harness.StartCluster(t, 3, nil, "--reach.allow", "127.0.0.0/8"), harness.StartCluster(t, 3, nil, "--reach.allow", "127.0.0.0/8")
 	replicate := func(site *harness.Cluster, args ...string) string {
 		t.Helper()

@@ -45,7 +45,7 @@ func TestAliasIsPartOfItsBucket(t *testing.T) {
 	n := harness.Start(t, harness.Options{Args: []string{
 		"--default-buckets=photos:download,logs,slow", "--access-logs.interval=50ms", "--rates=bucket:slow=1/0",
 	}})
-	awaitLog(t, n, "deleted and overwritten objects are kept for 24h")
+	harness.AwaitLog(t, n, "deleted and overwritten objects are kept for 24h")
 	ctx, c, alias := t.Context(), n.AWS(), object.Alias("photos", "first")
 	_, err := c.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: new("logs"), Policy: new(`{"Statement":{"Effect":"Allow",
 		"Principal":{"Service":"logging.s3.amazonaws.com"},"Action":"s3:PutObject","Resource":"arn:aws:s3:::logs/*",

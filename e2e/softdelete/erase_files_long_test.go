@@ -65,7 +65,7 @@ func TestEraseInACluster(t *testing.T) {
 
 func TestEraseNamesARemovedCoordinator(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	leader, followers := c.Roles()
 	writeMarkedObjects(t, leader)
 	removed, _ := harness.StatusOf(t, followers[0])

@@ -170,12 +170,12 @@ func TestUndoInAnUpgradedStore(t *testing.T) {
 	operator.Run(t, n, 0, "undo", "purge", "--all", "--yes")
 	restart(true)
 	restart(false, "--soft-delete.period=1h")
-	awaitLog(t, n, "minikv undo set --default 1h")
+	harness.AwaitLog(t, n, "minikv undo set --default 1h")
 
 	operator.Run(t, n, 0, "undo", "set", "--default", "1h")
 	s3test.DeleteAll(t, c, "photos", "b")
 	restart(false)
-	awaitLog(t, n, "are kept for 1h")
+	harness.AwaitLog(t, n, "are kept for 1h")
 	operator.Run(t, n, 0, "undelete", "photos", "--key", harness.RootUser, "--yes")
 	require.Equal(t, map[string]string{"b": string(harness.ForVolumes("b"))}, bodiesOf(t, c, "photos"))
 	operator.RequireIntact(t, n)
@@ -185,8 +185,8 @@ func TestUndoInAnUpgradedStore(t *testing.T) {
 // period at startup.
 func TestUndoIsAnnouncedInACluster(t *testing.T) {
 	t.Parallel()
-	leader, followers := harness.StartCluster(t, 3, nil).Roles()
+	leader, followers := harness.StartCluster(t, 3, nil, harness.StableLeader).Roles()
 	for _, n := range append(followers, leader) {
-		awaitLog(t, n, "are kept for 24h")
+		harness.AwaitLog(t, n, "are kept for 24h")
 	}
 }

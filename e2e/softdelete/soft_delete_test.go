@@ -30,15 +30,6 @@ func nextSecond(t *testing.T) string {
 	return next.UTC().Format(object.MomentLayout)
 }
 
-func awaitLog(t *testing.T, n *harness.Node, text string) {
-	harness.Eventually(t, time.Minute, text, func() error {
-		if !strings.Contains(n.Log(), text) {
-			return errors.New("the server has not printed it")
-		}
-		return nil
-	})
-}
-
 // addUser creates a user with a managed policy, and returns the user's access key and secret key.
 func addUser(t *testing.T, n *harness.Node, name, policy string) (key, secret string) {
 	words := strings.Fields(operator.Run(t, n, 0, "user", "add", name, "--policy", policy))
@@ -199,6 +190,7 @@ func requireMassRestored(t *testing.T, n *harness.Node, objects int, job ops.Res
 // TestMassRestoreSurvivesLeaderCrash kills the leader, which runs the restore job, while a quota
 // blocks the job partway through. The next leader must finish the job.
 func TestMassRestoreSurvivesLeaderCrash(t *testing.T) {
+	t.Parallel()
 	const objects = 30_000
 	leader, followers := harness.StartCluster(t, 3, nil, "--rest-bucket=mass").Roles()
 	n := followers[0]

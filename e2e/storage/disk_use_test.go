@@ -94,7 +94,7 @@ func TestDiskUseAddsUp(t *testing.T) {
 		requireDiskUse(t, 2, nil, n)
 	})
 	t.Run("cluster", func(t *testing.T) {
-		nodes := harness.StartCluster(t, 3, nil).Nodes
+		nodes := harness.StartCluster(t, 3, nil, harness.StableLeader).Nodes
 		writeEachKind(t, nodes[0], 0)
 		requireDiskUse(t, 3, nil, nodes...)
 		nodes[2].Kill()

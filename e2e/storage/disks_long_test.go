@@ -100,7 +100,7 @@ func TestStartSkipsDamagedMetadataCopy(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(name, make([]byte, info.Size()), 0o600))
 	n.Run()
-	require.Contains(t, n.Log(), "the copy of the metadata on "+n.Data+" is damaged")
+	harness.AwaitLog(t, n, "the copy of the metadata on "+n.Data+" is damaged")
 	load.CheckAll()
 	operator.AwaitHealthy(t, n)
 }
@@ -109,7 +109,7 @@ func TestStartSkipsDamagedMetadataCopy(t *testing.T) {
 // default of a new cluster, even if each node has only one disk.
 func TestCodeSettingCreatesDefaultPoolInCluster(t *testing.T) {
 	t.Parallel()
-	n := harness.StartClusterWithDisks(t, 3, 1, "--shards", "24", "--code", "2+1").Nodes[0]
+	n := harness.StartClusterWithDisks(t, 3, 1, harness.StableLeader, "--shards", "24", "--code", "2+1").Nodes[0]
 	load := disktest.NewLoad(t, n)
 	load.Write(5)
 	var list ops.PoolListAnswer

@@ -27,7 +27,7 @@ func requireStartRefused(t *testing.T, n *harness.Node, why string) {
 	t.Helper()
 	require.NoError(t, n.Launch())
 	require.Error(t, n.Wait(t.Context()))
-	require.Contains(t, n.Log(), why)
+	harness.AwaitLog(t, n, why)
 }
 
 // TestStoreSurvivesLossOfFirstDisk checks that the objects, the metadata and the encryption key
@@ -50,7 +50,7 @@ func TestStoreSurvivesLossOfFirstDisk(t *testing.T) {
 	operator.AwaitAdvice(t, n, "minikv disk add "+n.Disks[0]+" --replace 1")
 	requireRefused(t, n, "mount that disk again", "disk", "add", n.Disks[0])
 	requireRefused(t, n, "use --replace 1", "disk", "add", n.Disks[0], "--replace", "2")
-	require.Equal(t, 3.0, harness.Metric(t, n, "minikv_disk_metadata_copies"))
+	harness.AwaitMetric(t, n, "minikv_disk_metadata_copies", 3)
 	require.NoError(t, n.Stop())
 	require.NoError(t, os.Remove(n.Disks[0]), "it is empty")
 }
@@ -60,7 +60,7 @@ func TestStoreSurvivesLossOfFirstDisk(t *testing.T) {
 // sent to another node.
 func TestClusterNodeSurvivesLossOfFirstDisk(t *testing.T) {
 	t.Parallel()
-	c := harness.StartClusterWithDisks(t, 3, 2, "--shards", "24")
+	c := harness.StartClusterWithDisks(t, 3, 2, harness.StableLeader, "--shards", "24")
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	load := disktest.NewLoad(t, n1)
 	load.Write(10)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -50,7 +49,7 @@ func TestStatusOfALostMajority(t *testing.T) {
 	operator.RequireNoWaiting(t, st)
 	blocked, _ := operator.AwaitProblem(t, n, ops.ProblemRebuildBlocked)
 	require.Contains(t, operator.MustRun(t, n, "rebalance", "status"), blocked.Message)
-	require.Eventually(t, func() bool { return strings.Contains(n.Log(), "shard moves are blocked") }, time.Minute, 100*time.Millisecond)
+	harness.AwaitLog(t, n, "shard moves are blocked")
 
 	operator.MustRun(t, n, "disk", "remove", "5", "--force")
 	operator.MustRun(t, n, "disk", "remove", "6", "--force")
@@ -83,7 +82,7 @@ func TestStatusOfAWideCode(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 6, Args: []string{"--code", "3+3", "--shards", "16"}})
 	require.Equal(t, 2, operator.DefaultPool(t, n).Whole.Disks)
-	require.Equal(t, 2.0, harness.Metric(t, n, `minikv_pool_tolerated_failures{code="3+3"}`))
+	harness.AwaitMetric(t, n, `minikv_pool_tolerated_failures{code="3+3"}`, 2)
 	require.Contains(t, operator.MustRun(t, n, "pool", "list"), "minikv pool set-replication 4")
 	operator.MustRun(t, n, "pool", "set-replication", "4")
 	operator.ApplyRemedies(t, n, nil)

@@ -112,7 +112,7 @@ func TestBackup(t *testing.T) {
 	bucket := n.Bucket(t)
 	large := harness.Noise(9, 5<<20)
 	require.NoError(t, harness.PutKey(t.Context(), n.AWS(), bucket, "large", large))
-	require.Contains(t, n.Log(), "lost if the keys are lost")
+	harness.AwaitLog(t, n, "lost if the keys are lost")
 	rule, err := n.AWS().GetBucketEncryption(t.Context(), &s3.GetBucketEncryptionInput{Bucket: &bucket})
 	require.NoError(t, err)
 	require.EqualValues(t, "AES256", rule.ServerSideEncryptionConfiguration.Rules[0].ApplyServerSideEncryptionByDefault.SSEAlgorithm)
@@ -211,7 +211,7 @@ func TestBackupOfACluster(t *testing.T) {
 // A restore from the surviving coordinator must recover every object.
 func TestRestoreFromTheLastCoordinator(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	bucket := c.Nodes[0].Bucket(t)
 	client := c.Nodes[0].AWS(harness.Retries)
 	for i := range int64(30) {
@@ -261,6 +261,7 @@ func TestRestoreFromTheLastCoordinator(t *testing.T) {
 		}
 	}
 	require.Len(t, lost, 2)
+	operator.AwaitEqualLogs(t, survivor)
 	for _, n := range c.Nodes {
 		n.Kill()
 		if n != survivor {

@@ -34,7 +34,7 @@ func TestOwnPortWithTLSOnAFullDisk(t *testing.T) {
 
 	n.Set("--volume.reserve", "1000TiB")
 	n.Restart()
-	require.Contains(t, n.Log(), "Console "+b.page+"\n")
+	harness.AwaitLog(t, n, "Console "+b.page+"\n")
 	b.send("PUT", objectPath("minikv", "more"), "text").expect("507 InsufficientStorage") // the session survived the restart
 	b.signIn(root).expect("200")
 	backup := b.navigate("GET", decode[ticket](b.send("POST", "ticket", `{"backup":{"name":"meta.backup"}}`)).URL, "").expect("200")
@@ -45,7 +45,7 @@ func TestOwnPortWithTLSOnAFullDisk(t *testing.T) {
 
 func TestClusterBehindABalancer(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	var turn atomic.Uint32
 	balancer := httptest.NewServer(http.StripPrefix("/a/b", &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		target, _ := url.Parse(c.Nodes[turn.Add(1)%3].REST + "/console")
@@ -78,6 +78,7 @@ func TestClusterBehindABalancer(t *testing.T) {
 		n.Kill()
 	}
 	alone := c.Nodes[0]
+	alone.Set("--election-timeout=1s") // shortens the wait for a leader before each 503
 	require.NoError(t, alone.Launch())
 	harness.Eventually(t, time.Minute, "the node listens", func() error {
 		r, err := http.Get(alone.REST + "/health/live")

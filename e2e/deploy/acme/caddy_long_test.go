@@ -70,7 +70,7 @@ func TestCaddyExample(t *testing.T) {
 	p := newPebble(t, usualLifetime)
 	p.start()
 	p.cert("node", "--host", "*."+name, "wildcard")
-	cluster := harness.StartCluster(t, 3, nil, "--config", harness.WriteConfig(t, guideBlocks(t, "yaml")))
+	cluster := harness.StartCluster(t, 3, nil, harness.StableLeader, "--config", harness.WriteConfig(t, guideBlocks(t, "yaml")))
 	front := harness.FreePort(t)
 	config := fmt.Sprintf(caddyOptions, portOf(p.challenges), portOf(front), p.directory) + guideBlocks(t, "caddyfile")
 	for i, n := range cluster.Nodes {

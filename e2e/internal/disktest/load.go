@@ -27,6 +27,7 @@ type Load struct {
 	Client *s3.Client
 	Bucket string
 	Stop   func()
+	random *rand.Rand
 
 	Full     atomic.Bool // if true, a write may fail with 507
 	Requests atomic.Int64
@@ -44,7 +45,7 @@ func Body(i int) []byte {
 
 // NewLoad returns a load on a new bucket that writes only when Write is called.
 func NewLoad(t *testing.T, n *harness.Node) *Load {
-	return &Load{T: t, Client: n.AWS(harness.Retries), Bucket: n.Bucket(t)}
+	return &Load{T: t, Client: n.AWS(harness.Retries), Bucket: n.Bucket(t), random: harness.Random(t)}
 }
 
 // StartLoad returns a load on a new bucket that writes in the background until Stop is called.
@@ -76,7 +77,7 @@ func (l *Load) writeAndReadOne(ctx context.Context) error {
 	} else if status != http.StatusInsufficientStorage || !l.Full.Load() {
 		return fmt.Errorf("writing object %d: %w", i, err)
 	}
-	return l.Check(ctx, l.Acked[rand.IntN(len(l.Acked))])
+	return l.Check(ctx, l.Acked[l.random.IntN(len(l.Acked))])
 }
 
 // Check reads object i and compares its bytes.

@@ -38,6 +38,11 @@ func MinIOWith(t *testing.T, env ...string) Server {
 		"MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_BROWSER=off", "MINIO_KMS_SECRET_KEY=test:"+strings.Repeat("A", 43)+"=",
 	), testenv.Need(t, "minio"), "server", t.TempDir(), "--quiet", "--address", addr, "--console-address", harness.FreePort(t))
 	harness.AwaitMinIO(t, s.S3)
+	run := s.Run
+	s.Run = func() {
+		run()
+		harness.AwaitMinIO(t, s.S3)
+	}
 	return s
 }
 

@@ -36,11 +36,12 @@ var realDelay = flag.Bool("alerts.real-delay", false, "wait the 2 minutes of Min
 // return data, no alert may fire while the cluster is healthy, and killing a node must raise
 // alerts.
 func TestPrometheus(t *testing.T) {
+	t.Parallel()
 	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(collector.Close)
 	repository, passphrase := t.TempDir(), filepath.Join(t.TempDir(), "passphrase")
 	require.NoError(t, os.WriteFile(passphrase, []byte("a passphrase for this test"), 0o600))
-	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Change: func(name string, o *harness.Options) {
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{harness.StableLeader}, Change: func(name string, o *harness.Options) {
 		o.Env["MINIKV_BACKUP_TO"], o.Env["MINIKV_BACKUP_PASSWORD_FILE"] = repository, passphrase
 		if name == "n1" { // with tracing on, n1 serves OpenMetrics; the others serve text
 			o.Env["OTEL_EXPORTER_OTLP_ENDPOINT"] = collector.URL
@@ -172,7 +173,12 @@ scrape_configs:
 			t.Logf("log of Prometheus:\n%s", &log)
 		}
 	})
-	return prometheus("http://" + address)
+	p := prometheus("http://" + address)
+	harness.Eventually(t, 2*time.Minute, "Prometheus", func() error {
+		_, err := p.query("up")
+		return err
+	})
+	return p
 }
 
 func (p prometheus) get(api, expr string, data any) error {

@@ -23,7 +23,7 @@ import (
 // lifecycle rules each start their own traces.
 func TestBackgroundWorkHasItsOwnTraces(t *testing.T) {
 	r := startReceiver(t)
-	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--lifecycle.day", "1s"}, Change: func(_ string, o *harness.Options) {
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{harness.StableLeader, "--lifecycle.day", "1s"}, Change: func(_ string, o *harness.Options) {
 		maps.Copy(o.Env, r.environment("grpc"))
 		o.Env["OTEL_TRACES_SAMPLER"] = "always_on"
 	}})

@@ -58,6 +58,9 @@ func startFleet(t *testing.T, b backend, release ...string) *harness.Fleet {
 		if name == "n2" || name == "n3" {
 			o.Env["OTEL_EXPORTER_OTLP_COMPRESSION"] = "gzip"
 		}
+		if len(release) == 0 {
+			o.Args = append(o.Args, harness.StableLeader)
+		}
 		o.Release, o.ReleaseCommit = slices.Contains(release, name), harness.SecondRelease
 	}})
 }

@@ -16,9 +16,9 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -46,17 +46,6 @@ func fetch(t *testing.T, url string, headers ...string) string {
 	return string(body)
 }
 
-// awaitText waits until the string that read returns contains text.
-func awaitText(t *testing.T, read func() string, text string) {
-	t.Helper()
-	harness.Eventually(t, 30*time.Second, text, func() error {
-		if got := read(); !strings.Contains(got, text) {
-			return fmt.Errorf("not in %s", got)
-		}
-		return nil
-	})
-}
-
 const openMetrics = "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5"
 
 // TestOneProcess checks that a single process records the same tree of spans as a cluster, that
@@ -81,7 +70,7 @@ func TestOneProcess(t *testing.T) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		require.Equal(t, "hunter2", r.tenants[0])
-		require.Contains(t, n.Log(), "does not support these variables: OTEL_METRICS_EXPORTER")
+		harness.AwaitLog(t, n, "does not support these variables: OTEL_METRICS_EXPORTER")
 		require.NotContains(t, n.Log(), "hunter2")
 	})
 	t.Run("logs and exemplars", func(t *testing.T) {
@@ -90,11 +79,11 @@ func TestOneProcess(t *testing.T) {
 		awaitSharedSpan(t, r, all.at(proposePath)[0], "raft.entry")
 		awaitSharedSpan(t, r, all.at(preparePath)[0], "volume.group_commit")
 		awaitTrace(t, r, get(t, c, bucket, "medium", medium), getPaths())
-		awaitText(t, n.Log, `"trace_id":"`+id+`"`)
-		require.Contains(t, n.Log(), `"request_id":"`+all.at("PutObject")[0].attributes["aws.request_id"]+`"`)
-		awaitText(t, func() string { b, _ := os.ReadFile(audit); return string(b) }, `"trace_id":"`+id+`"`)
-		require.Regexp(t, `minikv_s3_request_seconds_bucket\{operation="PutObject",le="[^"]+"\} \d+ # \{trace_id="`+id+`"\}`,
-			fetch(t, n.REST+"/metrics", "Accept", openMetrics))
+		harness.AwaitLog(t, n, `"trace_id":"`+id+`"`)
+		harness.AwaitLog(t, n, `"request_id":"`+all.at("PutObject")[0].attributes["aws.request_id"]+`"`)
+		harness.AwaitText(t, func() string { b, _ := os.ReadFile(audit); return string(b) }, `"trace_id":"`+id+`"`)
+		exemplar := regexp.MustCompile(`minikv_s3_request_seconds_bucket\{operation="PutObject",le="[^"]+"\} \d+ # \{trace_id="` + id + `"\}`)
+		harness.AwaitText(t, func() string { return exemplar.FindString(fetch(t, n.REST+"/metrics", "Accept", openMetrics)) }, id)
 	})
 	t.Run("blobs past the first 64 are summed", func(t *testing.T) {
 		all := awaitTrace(t, r, put(t, c, bucket, "long", 70*medium), putPaths(1))
@@ -110,7 +99,7 @@ func TestOneProcess(t *testing.T) {
 		root := awaitTrace(t, r, id, map[string]int{"GetObject": 1}).at("GetObject")[0]
 		require.False(t, root.failed)
 		require.Subset(t, root.attributes, map[string]string{"http.response.status_code": "404", "minikv.error.code": "NoSuchKey"})
-		awaitText(t, func() string { return n.CLI(t, "trace", "--errors", "--no-follow", "--json").Out }, `"trace_id":"`+id+`"`)
+		harness.AwaitText(t, func() string { return n.CLI(t, "trace", "--errors", "--no-follow", "--json").Out }, `"trace_id":"`+id+`"`)
 	})
 	t.Run("no secrets and no probes", func(t *testing.T) {
 		const secret = "hunter2-hunter2-hunter2-hunter2!"
@@ -206,7 +195,7 @@ func TestADeadCollectorDelaysNothing(t *testing.T) {
 			require.Greater(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="dropped"}`), 100.0)
 			require.Zero(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="exported"}`))
 			require.NoError(t, n.Stop())
-			require.Contains(t, n.Log(), "the collector did not take the last spans")
+			harness.AwaitLog(t, n, "the collector did not take the last spans")
 		})
 	}
 }
@@ -217,7 +206,7 @@ func TestARefusingCollectorIsCountedAndLogged(t *testing.T) {
 	t.Cleanup(server.Close)
 	n := harness.Start(t, harness.Options{Env: endpoints{http: server.URL}.environment("http/protobuf")})
 	put(t, n.AWS(), n.Bucket(t), "key", small)
-	awaitText(t, n.Log, "cannot export spans")
+	harness.AwaitLog(t, n, "cannot export spans")
 	require.Positive(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="failed"}`))
 }
 

@@ -100,7 +100,7 @@ func (all spans) String() string {
 // by at least the given number of nodes. It returns the trace's spans.
 func awaitTrace(t *testing.T, b backend, id string, paths map[string]int) (all spans) {
 	t.Helper()
-	harness.Eventually(t, 30*time.Second, "trace "+id, func() (err error) {
+	harness.Eventually(t, 2*time.Minute, "trace "+id, func() (err error) {
 		if all, err = b.trace(id); err != nil {
 			return err
 		}

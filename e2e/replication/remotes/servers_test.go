@@ -79,6 +79,7 @@ func testEncryption(t *testing.T, from, to *harness.Node, encrypts bool) {
 // TestReplicationInACluster checks that the replication worker moves to another gateway when its
 // node, which may also be the leader, is killed.
 func TestReplicationInACluster(t *testing.T) {
+	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, replicated.AllowLoopback...)
 	r := replicated.New(t, c.Nodes[0], harness.Start(t, harness.Options{}))
 	r.Put(r.Here, "existing", "existing")

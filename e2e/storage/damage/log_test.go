@@ -55,8 +55,8 @@ func TestABadSectorAndAnOldDisk(t *testing.T) {
 	logSector("middle").apply(t, readImage(t, n.Disks[0]))
 	old.restore(t)
 	s.run(t)
-	require.Contains(t, n.Log(), "the copy of the metadata on "+n.Disks[0]+" is damaged")
-	require.Contains(t, n.Log(), "the copy of the metadata on "+n.Disks[1]+" is behind")
+	harness.AwaitLog(t, n, "the copy of the metadata on "+n.Disks[0]+" is damaged")
+	harness.AwaitLog(t, n, "the copy of the metadata on "+n.Disks[1]+" is behind")
 	s.requireNothingLost(t)
 }
 
@@ -81,12 +81,8 @@ func TestADamagedCoordinatorDoesNotVote(t *testing.T) {
 			}
 			from := len(behind.Log())
 			require.NoError(t, errors.Join(damaged.Launch(), behind.Launch()))
-			harness.Eventually(t, time.Minute, "both wait", func() error {
-				if !strings.Contains(damaged.Log(), "This coordinator does not vote") || !strings.Contains(behind.Log()[from:], "waiting for the cluster") {
-					return errors.New("not yet")
-				}
-				return nil
-			})
+			harness.AwaitLog(t, damaged, "This coordinator does not vote")
+			harness.AwaitText(t, func() string { return behind.Log()[from:] }, "waiting for the cluster")
 			status, _ := harness.StatusOf(t, behind)
 			require.Empty(t, status.Leader)
 			require.NoDirExists(t, filepath.Join(damaged.Data, "coordinator.old-1"), "it has moved nothing yet")

@@ -117,7 +117,7 @@ func TestPoolListCountsTheCoordinators(t *testing.T) {
 // process keeps running.
 func TestALeaderReplacesItsDamagedDatabase(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, fastArgs...)
+	c := harness.StartCluster(t, 3, nil, append([]string{harness.StableLeader}, fastArgs...)...)
 	s := newStore(t, c.Nodes...)
 	s.write(t, c.Nodes[0], 40)
 	s.takeSnapshots(t)

@@ -16,25 +16,28 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/operator"
 	"minikv/internal/ops"
+	"minikv/internal/testenv"
 )
 
 var (
-	seedFlag = flag.Uint64("damage.seed", 0, "seed of the bad sectors; 0: a random one")
+	seedFlag = flag.Uint64("damage.seed", 0, "seed of the bad sectors; 0: that of MINIKV_TEST_SEED")
 	sample   = flag.Int("damage.sample", 1, "try only so many bad sectors of each store and stop; 0: all")
 )
 
 // TestOneBadSector damages one sector of each kind of file that a node writes, at the start, in the
 // middle or at the end of its written bytes (I9, I10, I26, I29 to I32). It does so after a clean
-// stop, after SIGKILL, and while the node runs. By default it tries only a random sample; see
+// stop, after SIGKILL, and while the node runs. By default it tries only a seeded sample; see
 // -damage.sample.
 //
 // With redundancy, nothing may be lost and the damaged copy must be repaired. Without redundancy,
 // the result must be the right bytes or an error that names the file.
 func TestOneBadSector(t *testing.T) {
+	t.Parallel()
 	seed := *seedFlag
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testenv.Seed(t)
 	}
 	t.Logf("-damage.seed %d", seed)
 	stream := uint64(0)
@@ -65,6 +68,7 @@ func tryBadSectors(t *testing.T, s *store, stop string, rng *rand.Rand) {
 	s.stop(t)
 	s.run(t)
 	s.write(t, s.nodes[0], 30)
+	operator.AwaitEqualLogs(t, s.nodes[0])
 	if stop == "killed" {
 		s.kill()
 	} else {
@@ -188,12 +192,7 @@ func (s *store) checkOnlyCopy(t *testing.T, path string) {
 	refusal := refusalOf(t, n, from)
 	if filepath.Base(path) == "ring.key" {
 		// The server checks its key ring in the background, possibly after it is ready.
-		harness.Eventually(t, time.Minute, "a report of the damage", func() error {
-			if !strings.Contains(n.Log()[from:], path+" is damaged") {
-				return fmt.Errorf("the log does not name %s", path)
-			}
-			return nil
-		})
+		harness.AwaitText(t, func() string { return n.Log()[from:] }, path+" is damaged")
 		return
 	}
 	if refusal == "" {

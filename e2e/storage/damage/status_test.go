@@ -36,6 +36,7 @@ func hasProblem(kind ops.ProblemKind) func(ops.StatusAnswer) bool {
 // in the status, also after restarts, until its object is deleted. The status must not also report
 // the data as repairable.
 func TestStatusShowsLostData(t *testing.T) {
+	t.Parallel()
 	for _, disks := range []int{1, 4} {
 		for _, finder := range []string{"read", "verify"} {
 			t.Run(fmt.Sprint(disks, " disks ", finder), func(t *testing.T) {
@@ -72,6 +73,7 @@ func TestStatusShowsLostData(t *testing.T) {
 // TestRemediesRepairDamagedSegment checks that the commands that the status suggests make a store
 // with a damaged segment healthy, and that it stays healthy after a restart.
 func TestRemediesRepairDamagedSegment(t *testing.T) {
+	t.Parallel()
 	for name, offset := range map[string]int64{"header": 0, "first record": 4096} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -131,6 +133,7 @@ func TestRemedyWorksOnceLostObjectsAreDeleted(t *testing.T) {
 // open. The volume looks for such files only every few seconds, so a deep verification and a clean
 // stop must each copy the segment's blobs immediately.
 func TestVerifyAndStopRescueDeletedSegment(t *testing.T) {
+	t.Parallel()
 	for _, saver := range []string{"verify", "stop"} {
 		t.Run(saver, func(t *testing.T) {
 			t.Parallel()

@@ -20,6 +20,7 @@ import (
 
 	"minikv/coordinator/consensus"
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/operator"
 	"minikv/internal/integrity"
 	"minikv/internal/ops"
 	"minikv/internal/vfs"
@@ -182,6 +183,7 @@ func (s *store) requireIntactCopies(t *testing.T) {
 // of the Raft log, because the repair replaces a damaged log with a snapshot.
 func (s *store) takeSnapshots(t *testing.T) {
 	t.Helper()
+	operator.AwaitEqualLogs(t, s.nodes[0])
 	for _, dir := range s.dirs() {
 		logs, err := filepath.Glob(filepath.Join(dir, "coordinator", "log", "*.wal"))
 		require.NoError(t, err)

@@ -320,12 +320,7 @@ func TestOlderReleaseBesideAPool(t *testing.T) {
 		n.Kill()
 		n.SetRelease(true)
 		require.NoError(t, n.Launch())
-		harness.Eventually(t, time.Minute, text, func() error {
-			if !strings.Contains(n.Log(), text) {
-				return fmt.Errorf("%s", n.Log())
-			}
-			return nil
-		})
+		harness.AwaitLog(t, n, text)
 		n.Kill()
 		n.SetRelease(false)
 		n.Run()

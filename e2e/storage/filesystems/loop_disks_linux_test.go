@@ -156,7 +156,7 @@ func TestEachLoopDiskFails(t *testing.T) {
 			stopped := make(chan error)
 			load.WhilePaused(func() {
 				go func() { stopped <- n.Stop() }()
-				harness.Eventually(t, time.Minute, "the shutdown", func() error { return operator.ContainsAll(n.Log(), "\tstopped") })
+				harness.AwaitLog(t, n, "\tstopped")
 				// The process cannot exit until the frozen file system is released.
 				release()
 				require.NoError(t, <-stopped)

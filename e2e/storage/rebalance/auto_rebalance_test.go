@@ -56,20 +56,14 @@ func awaitOutput(t *testing.T, n *harness.Node, command string, texts ...string)
 
 func awaitWrites(t *testing.T, x *traffic, n int64) {
 	t.Helper()
-	n += x.ops.Load()
-	harness.Eventually(t, 2*time.Minute, "writes", func() error {
-		if done := x.ops.Load(); done < n {
-			return fmt.Errorf("%d of %d", done, n)
-		}
-		return nil
-	})
+	x.awaitTotal(x.ops.Load() + n)
 }
 
 // TestClusterBalancesItself checks automatic rebalancing under load. A new volume must receive its
 // share of the shards, and must give some up when its disk has less space. No request may fail.
 func TestClusterBalancesItself(t *testing.T) {
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--rebalance.delay", "2s"}})
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{harness.StableLeader, "--shards", "24", "--rebalance.delay", "2s"}})
 	n1, n2 := f.Nodes["n1"], f.Nodes["n2"]
 	x := startTraffic(t, n1.Bucket(t), true, n1, n2, f.Nodes["n3"])
 	awaitWrites(t, x, 100)
@@ -130,7 +124,7 @@ func testSlowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
 	require.InDeltaSlice(t, []int{72, 72, 72, 72}, slices.Collect(maps.Values(even)), 1)
 	slowDown(f)
 	awaitOutput(t, g1, "status", "volume 4 on v4 is slow", "up,slow", "with rebalance.load, it would give up shards")
-	require.EqualValues(t, 1, harness.Metric(t, c1, `minikv_rebalance_volume_slow{volume="4"}`))
+	harness.AwaitMetric(t, c1, `minikv_rebalance_volume_slow{volume="4"}`, 1)
 	x.end()
 	harness.Eventually(t, time.Minute, "reads avoid it", func() error {
 		const reads = `minikv_volume_reads_total{volume="4"}`

@@ -14,7 +14,7 @@ import (
 // request may fail.
 func TestClusterMovesShardsWithOneReplica(t *testing.T) {
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--replication", "1"}})
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{harness.StableLeader, "--shards", "24", "--replication", "1"}})
 	n1, n2, n3 := f.Nodes["n1"], f.Nodes["n2"], f.Nodes["n3"]
 	x := startTraffic(t, n1.Bucket(t), true, n1, n2, n3)
 	for _, name := range []string{"n1", "n2"} {

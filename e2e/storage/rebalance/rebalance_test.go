@@ -77,6 +77,17 @@ func (x *traffic) end() {
 	x.wg.Wait()
 }
 
+// awaitTotal waits until the given number of writes has been acknowledged.
+func (x *traffic) awaitTotal(writes int64) {
+	x.t.Helper()
+	harness.Eventually(x.t, 2*time.Minute, "enough writes", func() error {
+		if done := x.ops.Load(); done < writes {
+			return fmt.Errorf("%d of %d", done, writes)
+		}
+		return nil
+	})
+}
+
 func bytesOf(seed uint64) []byte { return harness.Noise(seed, int(seed%60_000)+1) }
 
 // try calls do, which sends one request. For strict traffic, it retries if the request failed
@@ -203,7 +214,7 @@ func (x *traffic) get(client *s3.Client, key string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = out.Body.Close() }()
-	var b bytes.Buffer
+	b := bytes.NewBuffer(make([]byte, 0, aws.ToInt64(out.ContentLength)+bytes.MinRead))
 	_, err = b.ReadFrom(out.Body)
 	return b.Bytes(), err
 }
@@ -219,10 +230,11 @@ func (x *traffic) verify(n *harness.Node) {
 	x.t.Helper()
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	client := n.AWS(harness.Retries)
 	for key, seed := range x.known {
 		var got []byte
 		harness.Eventually(x.t, 2*time.Minute, key, func() (err error) {
-			got, err = x.get(n.AWS(harness.Retries), key)
+			got, err = x.get(client, key)
 			return err
 		})
 		if !bytes.Equal(got, x.want(key, seed)) {
@@ -270,7 +282,7 @@ func awaitRepaired(t *testing.T, n *harness.Node) {
 // volume alone must be able to serve every object.
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--rebalance.auto=false"}})
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{harness.StableLeader, "--shards", "24", "--rebalance.auto=false"}})
 	n1, n2, n3 := f.Nodes["n1"], f.Nodes["n2"], f.Nodes["n3"]
 	x := startTraffic(t, n1.Bucket(t), true, n1, n2, n3)
 	v4, v5 := f.Join("v4", "volume"), f.Join("v5", "volume")
@@ -300,9 +312,9 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	for _, name := range []string{"n1", "n2"} {
 		changeNode(t, n3, "node/remove", name)
 	}
+	x.awaitTotal(101)
 	x.end()
 	x.logStats()
-	require.Greater(t, x.ops.Load(), int64(100))
 	awaitRepaired(t, n1)
 	verifyEachVolumeAlone(t, x, n1, n3, v4, v5)
 }
@@ -350,7 +362,7 @@ func TestClusterMovesUnderKills(t *testing.T) {
 				victim = leaderOf(t, f)
 			}
 			victim.Kill()
-			pauseFor(t, time.Duration(r.IntN(1500))*time.Millisecond)
+			harness.Pause(t.Context(), time.Duration(r.IntN(1500))*time.Millisecond)
 			victim.Run()
 		}
 	}
@@ -385,16 +397,4 @@ func leaderOf(t *testing.T, f *harness.Fleet) (leader *harness.Node) {
 		return fmt.Errorf("none answers")
 	})
 	return leader
-}
-
-// pauseFor sleeps for d, or until the test ends. Tests use it to let an injected fault last for a
-// while.
-func pauseFor(t *testing.T, d time.Duration) {
-	t.Helper()
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-t.Context().Done():
-	}
 }

@@ -28,12 +28,7 @@ func TestClusterReplicationChanges(t *testing.T) {
 	}})
 	g, v1, v2, v3 := f.Nodes["g1"], f.Nodes["v1"], f.Nodes["v2"], f.Nodes["v3"]
 	x := startTraffic(t, g.Bucket(t), true, g)
-	harness.Eventually(t, 2*time.Minute, "some writes", func() error {
-		if x.ops.Load() < 60 {
-			return fmt.Errorf("%d", x.ops.Load())
-		}
-		return nil
-	})
+	x.awaitTotal(60)
 	r := g.Ask(t, "pool", "set-replication", "4")
 	require.Equal(t, 1, r.Code)
 	require.Contains(t, r.Err, "3 volumes are up and accept shards, but 4 replicas need as many")

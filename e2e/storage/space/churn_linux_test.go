@@ -38,6 +38,7 @@ type churn struct {
 	node    *harness.Node
 	client  *s3.Client
 	bucket  string
+	random  *rand.Rand
 	objects [][]byte // the current content of each
 	rate    int64    // limits the bytes per second of overwrites, unless it is 0
 }
@@ -51,7 +52,7 @@ func singleAttempt(o *s3.Options) {
 
 // fill stores live bytes in objects of the given sizes.
 func fill(t *testing.T, n *harness.Node, live int64, sizes []int) *churn {
-	c := &churn{t: t, node: n, client: n.AWS(singleAttempt), bucket: n.Bucket(t)}
+	c := &churn{t: t, node: n, client: n.AWS(singleAttempt), bucket: n.Bucket(t), random: harness.Random(t)}
 	for left := live; left > 0; {
 		size := min(int64(sizes[len(c.objects)%len(sizes)]), left)
 		c.objects = append(c.objects, noise[:size])
@@ -71,7 +72,7 @@ func (c *churn) eachObject(do func(i int) error) error {
 }
 
 func (c *churn) put(i int) error {
-	c.objects[i] = noise[rand.IntN(mib):][:len(c.objects[i])]
+	c.objects[i] = noise[c.random.IntN(mib):][:len(c.objects[i])]
 	return harness.PutKey(c.t.Context(), c.client, c.bucket, fmt.Sprint(i), c.objects[i])
 }
 
@@ -83,7 +84,7 @@ func (c *churn) overwrite(ctx context.Context, total int64) error {
 	for client := range clients {
 		group.Go(func() error {
 			for written.Load() < total && ctx.Err() == nil {
-				i := rand.IntN(len(c.objects)/clients)*clients + client
+				i := c.random.IntN(len(c.objects)/clients)*clients + client
 				size := int64(len(c.objects[i]))
 				if err := c.put(i); err != nil {
 					return err

@@ -40,7 +40,7 @@ func startFourDisks(t *testing.T) *harness.Node {
 }
 
 func startCluster(t *testing.T) *harness.Node {
-	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Change: func(_ string, o *harness.Options) { o.Data = smallDisk(t, diskSize) }})
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{harness.StableLeader}, Change: func(_ string, o *harness.Options) { o.Data = smallDisk(t, diskSize) }})
 	return f.Nodes["n1"]
 }
 

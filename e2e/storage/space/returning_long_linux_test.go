@@ -3,7 +3,6 @@
 package space
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -38,12 +37,7 @@ func TestNodeWithoutRoomCatchesUpWithoutItsOldMetadata(t *testing.T) {
 func TestNodeThatRelease050FilledWithSnapshotsStarts(t *testing.T) {
 	o := beforeOutage(t, harness.StartClusterOfRelease(t, "09fae68", 3, smallReserve...))
 	o.returnWith(40 * mib)
-	harness.Eventually(t, 2*time.Minute, "a failed restore", func() error {
-		if !strings.Contains(o.away.Log(), "failed to restore snapshot") {
-			return errors.New("not in the log")
-		}
-		return nil
-	})
+	harness.AwaitLog(t, o.away, "failed to restore snapshot")
 	o.away.Kill()
 	require.NoError(t, o.away.Launch())
 	require.Eventually(t, func() bool { return operator.Exited(t, o.away) }, 2*time.Minute, time.Millisecond)

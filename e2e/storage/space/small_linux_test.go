@@ -44,6 +44,7 @@ func TestSmallStoreTakesLittleSpace(t *testing.T) {
 
 // TestTinyVolume fills a volume of 100 MiB, and checks I11 there.
 func TestTinyVolume(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{4096, 30_000, mib, 10 * mib} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			t.Parallel()
