@@ -88,7 +88,7 @@ func readWritten(f vfs.File) (data []byte, err error) {
 		}
 	}
 	end := info.Size()
-	for buf, zeros := make([]byte, step), make([]byte, step); end > 0; end = max(0, end-step) {
+	for buf, zeros := make([]byte, min(step, end)), make([]byte, min(step, end)); end > 0; end = max(0, end-step) {
 		b := buf[:min(step, end)]
 		read(b, end-int64(len(b)))
 		if !bytes.Equal(b, zeros[:len(b)]) {
