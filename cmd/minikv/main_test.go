@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"minikv/cmd/minikv/command"
+	"minikv/internal/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -33,11 +32,7 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		Setup: func(e *testscript.Env) error {
 			for _, name := range []string{"S3", "REST"} {
-				addr, err := freeAddress()
-				if err != nil {
-					return err
-				}
-				e.Setenv(name, addr)
+				e.Setenv(name, testenv.ReservedAddress(t))
 			}
 			e.Setenv("DATA", filepath.Join(e.WorkDir, "data"))
 			e.Setenv("MINIKV_ENDPOINT", "http://"+e.Getenv("REST"))
@@ -55,20 +50,6 @@ func TestScripts(t *testing.T) {
 			return false, fmt.Errorf("unknown condition %q", name)
 		},
 	})
-}
-
-// freeAddress returns a free loopback address. Its port is below the kernel's ephemeral range, so
-// an outgoing connection cannot take the port before the server does.
-func freeAddress() (string, error) {
-	var last error
-	for range 100 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 6000+rand.IntN(4000)))
-		if err == nil {
-			return l.Addr().String(), l.Close()
-		}
-		last = err
-	}
-	return "", last
 }
 
 // cmdReady implements the script command "ready", which waits until the script's server is ready.

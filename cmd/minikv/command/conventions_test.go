@@ -72,6 +72,7 @@ func TestCommandsShareFlagsAndExitCodes(t *testing.T) {
 		}
 	}
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Chdir(t.TempDir()) // some commands take the argument "x" for a file to write
 	answer := func(status int, code string) string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(io.Discard, r.Body)
@@ -131,10 +132,14 @@ func TestCommandsShareFlagsAndExitCodes(t *testing.T) {
 // TestHelpFitsTerminalWidth checks that no line of any command's help is wider than a default
 // terminal.
 func TestHelpFitsTerminalWidth(t *testing.T) {
-	for path := range leafCommands(newRoot(&env{})) {
-		code, text := runCommand(append(strings.Fields(path), "--help")...)
-		require.Equal(t, ExitOK, code)
-		for line := range strings.Lines(text) {
+	root := newRoot(&env{})
+	for path := range leafCommands(root) {
+		var text strings.Builder
+		root.SetOut(&text)
+		root.SetArgs(append(strings.Fields(path), "--help"))
+		require.NoError(t, root.Execute())
+		require.Contains(t, text.String(), "minikv "+path)
+		for line := range strings.Lines(text.String()) {
 			if utf8.RuneCountInString(line) > helpWidth+1 {
 				t.Errorf("%s --help: more than %d columns: %s", path, helpWidth, line)
 			}

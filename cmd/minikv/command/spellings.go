@@ -35,8 +35,10 @@ func acceptSpellings(c *cobra.Command) {
 
 // placeholders returns the words that follow the name in the usage line of c, without brackets.
 func placeholders(c *cobra.Command) []string {
-	return strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(c.Use))[1:]
+	return strings.Fields(withoutBrackets.Replace(c.Use))[1:]
 }
+
+var withoutBrackets = strings.NewReplacer("[", "", "]", "")
 
 // acceptBucketURIs reduces the flag --bucket of c, and a first argument named BUCKET, to the name
 // of a bucket before c sees them. A command whose argument is BUCKET/PREFIX calls cutBucket itself.
