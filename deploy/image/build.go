@@ -49,7 +49,8 @@ func build(s spec, a buildInfo, arch, binary string) (v1.Image, error) {
 		if err != nil {
 			return nil, err
 		}
-		l, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(text)), nil })
+		open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(text)), nil }
+		l, err := tarball.LayerFromOpener(open, tarball.WithCompressedCaching)
 		if err != nil {
 			return nil, err
 		}

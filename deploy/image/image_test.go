@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"log"
-	"net"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -25,6 +24,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"minikv/e2e/harness"
+	"minikv/internal/testenv"
 )
 
 func must[T any](t *testing.T) func(T, error) T {
@@ -89,13 +89,7 @@ func TestPushUploadsMultiArchImage(t *testing.T) {
 
 // freePorts returns two unused loopback addresses, for the S3 and the REST API.
 func freePorts(t *testing.T) (s3, rest string) {
-	var all []string
-	for range 2 {
-		l := must[net.Listener](t)(net.Listen("tcp", "127.0.0.1:0"))
-		defer l.Close()
-		all = append(all, l.Addr().String())
-	}
-	return all[0], all[1]
+	return testenv.ReservedAddress(t), testenv.ReservedAddress(t)
 }
 
 func eventually(t *testing.T, what string, ok func() (string, bool)) {
