@@ -5,6 +5,7 @@ import (
 	"crypto/md5"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"minikv/coordinator"
@@ -31,6 +32,16 @@ func testConfig(t testing.TB, fs vfs.FS, dir string) coordinator.Config {
 	}
 	c.Raft.SegmentBytes, c.Raft.AppendHangMax = 256<<10, time.Minute // a slow disk must not fail these tests
 	return c
+}
+
+// simulate runs a test in simulated time, so that heartbeats age only while the test waits.
+func simulate(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		// Simulated time begins in 2000, which a store takes for a clock that was never set.
+		time.Sleep(time.Until(time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)))
+		test(t)
+	})
 }
 
 func open(t testing.TB, cfg coordinator.Config) *coordinator.Coordinator {

@@ -12,6 +12,7 @@ import (
 
 	"minikv/coordinator/consensus"
 	"minikv/internal/disks"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 )
 
@@ -37,8 +38,7 @@ func openMirror(fs vfs.FS) (*disks.Set, *disks.Mirror, error) {
 // being written. After each cut, a start with all disks must have every acknowledged key. A start
 // without one disk must have them too, or be refused.
 func TestPowerCutsOnAMirror(t *testing.T) {
-	mem, seed := vfs.NewMem(), rand.Uint64()
-	t.Logf("seed %d", seed)
+	mem, seed := vfs.NewMem(), testenv.Seed(t)
 	c := &powerCutter{mem: mem, every: 25, rng: rand.New(rand.NewPCG(seed, 0))}
 	var failed atomic.Bool
 	set, mirror, err := openMirror(vfs.NewInject(mem, vfs.Hooks{After: c.after, Before: func(op vfs.Op) (f vfs.Fault) {

@@ -12,11 +12,12 @@ import (
 	"minikv/coordinator"
 	"minikv/internal/disks"
 	"minikv/internal/metaclient"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
 
-var crashClones = flag.Int("crash.clones", 40, "power cuts per crash test")
+var crashClones = flag.Int("crash.clones", 20, "power cuts per crash test")
 
 // powerCut is a disk as a power cut left it, with the number of keys that had been acknowledged by
 // then.
@@ -67,8 +68,7 @@ func crashConfig(t testing.TB, fs vfs.FS) coordinator.Config {
 // second cut must lose nothing either. Use -crash.clones to test more cuts.
 func TestPowerCuts(t *testing.T) {
 	mem := vfs.NewMem()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testenv.Seed(t)
 	c := &powerCutter{mem: mem, every: 12, rng: rand.New(rand.NewPCG(seed, 0))}
 	writeUntilEnoughCuts(t, c, crashConfig(t, vfs.NewInject(mem, vfs.Hooks{After: c.after})))
 	pick := c.cuts

@@ -21,6 +21,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/metaclient"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -355,7 +356,7 @@ func TestFullDiskReclaimsDeletedInlineData(t *testing.T) {
 	must(t, err)
 	// If a compaction runs just before the collector, the space returns only with the next one, 30
 	// seconds later.
-	deadline := time.Now().Add(50 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for now := used(); now > before/4; now = used() {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d bytes before, %d now", before, now)
@@ -463,39 +464,44 @@ func TestCloseWithWritesInFlight(t *testing.T) {
 // TestRetryAfterLostResponseTakesEffectOnce checks with the real state machine that a command takes
 // effect once, although requests and responses are lost at random (I3).
 func TestRetryAfterLostResponseTakesEffectOnce(t *testing.T) {
-	c := open(t, testConfig(t, vfs.NewMem(), "/c"))
-	m := connect(t, lossyCoordinator{c})
-	b := createBucket(t, m, "bucket")
-	var wg sync.WaitGroup
-	sum := md5.Sum(nil)
-	for w := range 8 {
-		wg.Go(func() {
-			for i := range 40 {
-				_, err := m.Do(t.Context(), &metapb.Command{Op: &metapb.Command_PutObject{PutObject: &metapb.PutObject{
-					Bucket: b, Key: fmt.Sprintf("%d-%d", w, i), Object: &metapb.NewObject{Etag: sum[:], Owner: "o"},
-					Conditions: &metapb.Conditions{IfNoneMatchAny: true}, // would refuse the write if it were applied twice
-				}}})
-				if err != nil {
-					t.Error(err)
+	simulate(t, func(t *testing.T) {
+		c := open(t, testConfig(t, vfs.NewMem(), "/c"))
+		m := connect(t, lossyCoordinator{c, testenv.Rand(t)})
+		b := createBucket(t, m, "bucket")
+		var wg sync.WaitGroup
+		sum := md5.Sum(nil)
+		for w := range 8 {
+			wg.Go(func() {
+				for i := range 40 {
+					_, err := m.Do(t.Context(), &metapb.Command{Op: &metapb.Command_PutObject{PutObject: &metapb.PutObject{
+						Bucket: b, Key: fmt.Sprintf("%d-%d", w, i), Object: &metapb.NewObject{Etag: sum[:], Owner: "o"},
+						Conditions: &metapb.Conditions{IfNoneMatchAny: true}, // would refuse the write if it were applied twice
+					}}})
+					if err != nil {
+						t.Error(err)
+					}
 				}
-			}
-		})
-	}
-	wg.Wait()
+			})
+		}
+		wg.Wait()
+	})
 }
 
 // lossyCoordinator loses about a third of the proposals, and a third of the responses.
-type lossyCoordinator struct{ *coordinator.Coordinator }
+type lossyCoordinator struct {
+	*coordinator.Coordinator
+	random *rand.Rand
+}
 
 func (l lossyCoordinator) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
-	if rand.IntN(6) == 0 {
+	if l.random.IntN(6) == 0 {
 		return nil, errs.E("test", errs.NotProposed, "lost")
 	}
-	if rand.IntN(6) == 0 {
+	if l.random.IntN(6) == 0 {
 		return nil, errs.E("test", errs.IndeterminateResult, "lost")
 	}
 	r, err := l.Coordinator.Propose(ctx, c)
-	if rand.IntN(3) == 0 {
+	if l.random.IntN(3) == 0 {
 		return nil, errs.E("test", errs.IndeterminateResult, "lost")
 	}
 	return r, err

@@ -3,7 +3,6 @@ package coordinator_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"minikv/coordinator"
 	"minikv/coordinator/expiry"
 	"minikv/internal/lifecycle"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -72,9 +72,9 @@ func TestExpirySkipsObjectsChangedSinceScan(t *testing.T) {
 		}
 		return true
 	}
-	spared := map[int]bool{}
+	spared, random := map[int]bool{}, testenv.Rand(t)
 	for i := range keys {
-		if rand.IntN(3) == 0 {
+		if random.IntN(3) == 0 {
 			spared[i] = true
 		}
 	}

@@ -169,18 +169,20 @@ func TestALogThatBeginsTooLateIsRefused(t *testing.T) {
 
 // TestAGroupIsFormedOnce checks that a coordinator that belongs to a group cannot form another one.
 func TestAGroupIsFormedOnce(t *testing.T) {
-	o := testOptions(t, vfs.NewMem(), testDir)
-	o.Bootstrap = false
-	n := openNode(t, o)
-	self := []Member{{ID: string(n.ID()), Address: string(n.ID()), Voter: true}}
-	if n.Formed() {
-		t.Fatal("an empty coordinator says that it belongs to a group")
-	}
-	must(t, n.Form(self))
-	awaitReady(t, n)
-	if err := n.Form(self); !errs.Is(err, errs.Conflict) {
-		t.Fatalf("%v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		o := testOptions(t, vfs.NewMem(), testDir)
+		o.Bootstrap = false
+		n := openNode(t, o)
+		self := []Member{{ID: string(n.ID()), Address: string(n.ID()), Voter: true}}
+		if n.Formed() {
+			t.Fatal("an empty coordinator says that it belongs to a group")
+		}
+		must(t, n.Form(self))
+		awaitReady(t, n)
+		if err := n.Form(self); !errs.Is(err, errs.Conflict) {
+			t.Fatalf("%v", err)
+		}
+	})
 }
 
 // TestAWipedCoordinatorHasNoVote admits a new incarnation at a voter's address. The old member is

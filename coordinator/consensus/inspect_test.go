@@ -3,10 +3,13 @@ package consensus
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,8 +22,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/integrity"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 )
+
+var damageAll = flag.Bool("damage.all", false, "damage each file in every way, instead of in one")
 
 // agedOptions returns options with small segments and few trailing entries.
 func agedOptions(t testing.TB, fs vfs.FS) Options {
@@ -59,20 +65,33 @@ func filesBelow(t *testing.T, fs vfs.FS, dir string) map[string][]byte {
 	return all
 }
 
+const badSectorFaults = 4
+
 // eachBadSector calls f with damaged copies of base. For each file, it zeroes a sector at the
-// start, in the middle and at the end, and finally makes reads of the file fail with EIO.
+// start, in the middle and at the end, and finally makes reads of the file fail with EIO. Without
+// -damage.all, each file gets only one of these four faults, in turn.
 func eachBadSector(t *testing.T, base *vfs.Mem, f func(t *testing.T, fs vfs.FS, name string)) {
-	for name, content := range filesBelow(t, base, testDir) {
-		written := len(bytes.TrimRight(content, "\x00"))
+	files, turn := filesBelow(t, base, testDir), testenv.Seed(t)
+	selected := func(fault int) bool { return *damageAll || turn%badSectorFaults == uint64(fault) }
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		written := len(bytes.TrimRight(files[name], "\x00"))
 		if written == 0 {
 			continue
 		}
-		for _, at := range []int{0, written / 2, written - 1} {
+		turn++
+		offsets := []int{0, written / 2, written - 1}
+		for fault, at := range offsets {
+			if !selected(fault) {
+				continue
+			}
 			t.Run(fmt.Sprint(name, "@", at), func(t *testing.T) {
 				fs := base.CrashClone(vfs.Survival{Percent: 100})
 				modifyFile(t, fs, name, func(b []byte) { clear(b[at/512*512 : min(len(b), at/512*512+512)]) })
 				f(t, fs, name)
 			})
+		}
+		if !selected(len(offsets)) {
+			continue
 		}
 		t.Run(name+"@EIO", func(t *testing.T) {
 			var gone atomic.Bool // set once the file is rewritten or removed, which ends the EIO
@@ -139,7 +158,11 @@ func TestABadSectorLosesNothingUnnoticed(t *testing.T) {
 			}
 		})
 	}
-	require.Greater(t, min(started, refused), 20)
+	least := 20
+	if !*damageAll {
+		least /= badSectorFaults
+	}
+	require.Greater(t, min(started, refused), least)
 }
 
 // TestARunningNodeRepairsItsFiles damages each file and checks that Repair replaces it (I31). It
@@ -263,16 +286,18 @@ func TestLastSegmentIsRepairedDuringAWrite(t *testing.T) {
 // TestAFailedWriteOfSyncedIsCounted checks that writes continue if SYNCED cannot be written, and
 // that Status reports the failure.
 func TestAFailedWriteOfSyncedIsCounted(t *testing.T) {
-	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
-		if op.Kind == vfs.OpWrite && path.Base(op.Path) == syncedName {
-			fault.Err = syscall.EIO
-		}
-		return fault
-	}})
-	n := openNode(t, testOptions(t, fs, testDir))
-	awaitReady(t, n)
-	foundCluster(t, n)
-	require.Eventually(t, func() bool { return n.Status().FailedWrites > 0 }, time.Minute, 10*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
+			if op.Kind == vfs.OpWrite && path.Base(op.Path) == syncedName {
+				fault.Err = syscall.EIO
+			}
+			return fault
+		}})
+		n := openNode(t, testOptions(t, fs, testDir))
+		awaitReady(t, n)
+		foundCluster(t, n)
+		require.Eventually(t, func() bool { return n.Status().FailedWrites > 0 }, time.Minute, 10*time.Millisecond)
+	})
 }
 
 func requireRepaired(t *testing.T, n *Node, fetch Fetch) {

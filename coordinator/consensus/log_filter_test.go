@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -105,26 +106,27 @@ func TestAPeerThatResetsIsUnreachable(t *testing.T) {
 // TestCauseOfUnreachablePeerIsLoggedOnce checks that the cause appears in the one message that
 // reports the peer as down, and that Raft's resulting messages are demoted until the peer is back.
 func TestCauseOfUnreachablePeerIsLoggedOnce(t *testing.T) {
-	t.Parallel() // the test mostly waits
-	core, logs := observer.New(zap.InfoLevel)
-	_, nodes := threeVoters(t)
-	id := nodes[1].ID()
-	n := &Node{opts: Options{Log: zap.New(core)}, logFilter: newLogFilter(), raft: nodes[0].raft}
-	l := newRaftLogger(n.opts.Log, false)
-	l.filter = n.logFilter
-	down := map[raft.ServerID]time.Time{}
-	address := raft.ServerAddress(n.addressOf(id))
-	for range 5 {
-		l.Error("failed to heartbeat to", "peer", address, "error", errs.E("raftnet.Dial", errs.Unavailable, "connection refused"))
-		n.handleObservation(raft.FailedHeartbeatObservation{PeerID: id}, down)
+	synctest.Test(t, func(t *testing.T) {
+		core, logs := observer.New(zap.InfoLevel)
+		_, nodes := threeVoters(t)
+		id := nodes[1].ID()
+		n := &Node{opts: Options{Log: zap.New(core)}, logFilter: newLogFilter(), raft: nodes[0].raft}
+		l := newRaftLogger(n.opts.Log, false)
+		l.filter = n.logFilter
+		down := map[raft.ServerID]time.Time{}
+		address := raft.ServerAddress(n.addressOf(id))
+		for range 5 {
+			l.Error("failed to heartbeat to", "peer", address, "error", errs.E("raftnet.Dial", errs.Unavailable, "connection refused"))
+			n.handleObservation(raft.FailedHeartbeatObservation{PeerID: id}, down)
+			l.Warn("failed to contact", "server-id", id)
+		}
+		if logs.Len() != 1 || !strings.Contains(logs.All()[0].ContextMap()["cause"].(string), "connection refused") {
+			t.Fatalf("%v", logs.All())
+		}
+		n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
 		l.Warn("failed to contact", "server-id", id)
-	}
-	if logs.Len() != 1 || !strings.Contains(logs.All()[0].ContextMap()["cause"].(string), "connection refused") {
-		t.Fatalf("%v", logs.All())
-	}
-	n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
-	l.Warn("failed to contact", "server-id", id)
-	if logs.FilterMessage("failed to contact").Len() != 1 {
-		t.Fatalf("%v", logs.All())
-	}
+		if logs.FilterMessage("failed to contact").Len() != 1 {
+			t.Fatalf("%v", logs.All())
+		}
+	})
 }

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -44,23 +45,24 @@ func TestRepeatedMessagesAreSuppressed(t *testing.T) {
 // TestUnreachablePeerIsLoggedOnce checks that each outage of a peer is logged once, and so is each
 // recovery.
 func TestUnreachablePeerIsLoggedOnce(t *testing.T) {
-	t.Parallel() // the test mostly waits
-	core, logs := observer.New(zap.InfoLevel)
-	_, nodes := threeVoters(t)
-	id := nodes[1].ID()
-	n := &Node{opts: Options{Log: zap.New(core)}, logFilter: newLogFilter(), raft: nodes[0].raft}
-	down := map[raft.ServerID]time.Time{}
-	for range 2 {
-		for range 10 {
-			n.handleObservation(raft.FailedHeartbeatObservation{PeerID: id, LastContact: time.Now()}, down)
+	synctest.Test(t, func(t *testing.T) {
+		core, logs := observer.New(zap.InfoLevel)
+		_, nodes := threeVoters(t)
+		id := nodes[1].ID()
+		n := &Node{opts: Options{Log: zap.New(core)}, logFilter: newLogFilter(), raft: nodes[0].raft}
+		down := map[raft.ServerID]time.Time{}
+		for range 2 {
+			for range 10 {
+				n.handleObservation(raft.FailedHeartbeatObservation{PeerID: id, LastContact: time.Now()}, down)
+			}
+			n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
+			n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
 		}
-		n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
-		n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
-	}
-	if got := logs.FilterMessage("a coordinator is unreachable").Len(); got != 2 {
-		t.Fatalf("told %d times", got)
-	}
-	if got := logs.FilterMessage("a coordinator is reachable again").Len(); got != 2 {
-		t.Fatalf("told %d times that it is back", got)
-	}
+		if got := logs.FilterMessage("a coordinator is unreachable").Len(); got != 2 {
+			t.Fatalf("told %d times", got)
+		}
+		if got := logs.FilterMessage("a coordinator is reachable again").Len(); got != 2 {
+			t.Fatalf("told %d times that it is back", got)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -356,32 +357,34 @@ func TestAFailedAppendIsFatal(t *testing.T) {
 
 // TestHungAppendIsFatal checks that fatal is called while the append is still blocked.
 func TestHungAppendIsFatal(t *testing.T) {
-	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
-	fatal := make(chan error, 1)
-	o := logOpts(fs, func(err error) { fatal <- err })
-	o.hangMax = 20 * time.Millisecond
-	s, err := openLog(o)
-	must(t, err)
-	defer s.wal.Close()
-	release := make(chan struct{})
-	fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
-		if op.Kind == vfs.OpSync {
-			<-release
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
+		fatal := make(chan error, 1)
+		o := logOpts(fs, func(err error) { fatal <- err })
+		o.hangMax = 20 * time.Millisecond
+		s, err := openLog(o)
+		must(t, err)
+		defer func() { must(t, s.Close()) }()
+		release := make(chan struct{})
+		fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
+			if op.Kind == vfs.OpSync {
+				<-release
+			}
+			return vfs.Fault{}
+		}})
+		done := make(chan error, 1)
+		go func() { done <- s.StoreLog(entry(1)) }()
+		if err := <-fatal; !errs.Is(err, errs.Timeout) {
+			t.Fatalf("%v", err)
 		}
-		return vfs.Fault{}
-	}})
-	done := make(chan error, 1)
-	go func() { done <- s.StoreLog(entry(1)) }()
-	if err := <-fatal; !errs.Is(err, errs.Timeout) {
-		t.Fatalf("%v", err)
-	}
-	select {
-	case <-done:
-		t.Fatal("the append did not hang")
-	default:
-	}
-	close(release)
-	must(t, <-done)
+		select {
+		case <-done:
+			t.Fatal("the append did not hang")
+		default:
+		}
+		close(release)
+		must(t, <-done)
+	})
 }
 
 // TestDeleteRangeTruncatesBothEnds removes entries from the head and the tail of the log, also

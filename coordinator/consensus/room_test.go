@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
@@ -168,19 +169,21 @@ func TestRebuildWithoutRoomChangesNothing(t *testing.T) {
 
 // The disk fills up after the check for room, at each step in turn.
 func TestRestoreNeitherHangsNorPanicsIfTheDiskFillsUp(t *testing.T) {
-	_, _, stream, _ := leaderWithSnapshot(t)
-	err := errors.New("not tried")
-	for from := int64(1); err != nil; from++ {
-		var steps atomic.Int64
-		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
-			if (op.Kind == vfs.OpWrite || op.Kind == vfs.OpCreate) && steps.Add(1) >= from {
-				return vfs.Fault{Err: syscall.ENOSPC}
+	synctest.Test(t, func(t *testing.T) {
+		_, _, stream, _ := leaderWithSnapshot(t)
+		err := errors.New("not tried")
+		for from := int64(1); err != nil; from++ {
+			var steps atomic.Int64
+			fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
+				if (op.Kind == vfs.OpWrite || op.Kind == vfs.OpCreate) && steps.Add(1) >= from {
+					return vfs.Fault{Err: syscall.ENOSPC}
+				}
+				return vfs.Fault{}
+			}})
+			if _, err = Restore(fs, testDir, bytes.NewReader(stream), smallKV, nil); err != nil {
+				require.ErrorContains(t, err, "no space", "from operation %d", from)
+				require.Empty(t, pathsIn(fs, "/"))
 			}
-			return vfs.Fault{}
-		}})
-		if _, err = Restore(fs, testDir, bytes.NewReader(stream), smallKV, nil); err != nil {
-			require.ErrorContains(t, err, "no space", "from operation %d", from)
-			require.Empty(t, pathsIn(fs, "/"))
 		}
-	}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -278,31 +279,33 @@ func TestLogSizeTriggersSnapshot(t *testing.T) {
 // TestSnapshotTriggerCountsBytesAcrossRestarts checks that a node eventually takes a snapshot even
 // if no single run writes enough. It also checks that the applied state survives a clean stop.
 func TestSnapshotTriggerCountsBytesAcrossRestarts(t *testing.T) {
-	o := testOptions(t, vfs.NewMem(), testDir)
-	o.SnapshotEveryBytes = 64 << 10
-	for life := range 10 {
-		n := openNode(t, o)
-		applied := n.Applied()
-		awaitReady(t, n)
-		if life == 0 {
-			foundCluster(t, n)
-		} else if last := n.log.bytesAtOpen; last > 0 && applied == 0 {
-			t.Fatalf("%d bytes of log are applied again", last)
-		}
-		for n.log.appended.Load() < 20<<10 {
-			createBucket(t, n, fmt.Sprintf("bucket-%d-%06d", life, n.log.appended.Load()))
-		}
-		if n.log.bytesAtOpen+n.log.appended.Load() >= o.SnapshotEveryBytes {
-			for begin := time.Now(); n.newestSnapshot() == 0; time.Sleep(time.Millisecond) {
-				if time.Since(begin) > time.Minute {
-					t.Fatal("no snapshot")
-				}
+	synctest.Test(t, func(t *testing.T) {
+		o := testOptions(t, vfs.NewMem(), testDir)
+		o.SnapshotEveryBytes = 64 << 10
+		for life := range 10 {
+			n := openNode(t, o)
+			applied := n.Applied()
+			awaitReady(t, n)
+			if life == 0 {
+				foundCluster(t, n)
+			} else if last := n.log.bytesAtOpen; last > 0 && applied == 0 {
+				t.Fatalf("%d bytes of log are applied again", last)
 			}
-			return
+			for n.log.appended.Load() < 20<<10 {
+				createBucket(t, n, fmt.Sprintf("bucket-%d-%06d", life, n.log.appended.Load()))
+			}
+			if n.log.bytesAtOpen+n.log.appended.Load() >= o.SnapshotEveryBytes {
+				for begin := time.Now(); n.newestSnapshot() == 0; time.Sleep(time.Millisecond) {
+					if time.Since(begin) > time.Minute {
+						t.Fatal("no snapshot")
+					}
+				}
+				return
+			}
+			must(t, n.Close())
 		}
-		must(t, n.Close())
-	}
-	t.Fatal("the bytes of earlier lives do not count")
+		t.Fatal("the bytes of earlier lives do not count")
+	})
 }
 
 // TestAnUnknownLevelStopsEverything checks that nothing is applied, proposed or read after an entry

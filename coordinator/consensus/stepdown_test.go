@@ -29,23 +29,16 @@ func (h blockedTransferTransport) TimeoutNow(raft.ServerID, raft.ServerAddress, 
 // transfer's timeout and the lease expire together. If a voter is up, StepDown must return the
 // error.
 func TestStepDownIgnoresVotersKnownToBeDown(t *testing.T) {
-	t.Parallel() // the test mostly waits
 	for _, gone := range []int{1, 2} {
-		const attempts = 20 // retries, because a leader that stalls too long loses leadership
-		for i := 0; ; i++ {
+		synctest.Test(t, func(t *testing.T) {
 			_, leader, others := groupWithBlockedTransfer(t, func(err error) { t.Errorf("fatal: %v", err) })
 			for _, n := range others[:gone] {
 				leader.logFilter.setDown(n.ID(), true)
 			}
-			err := leader.StepDown()
-			if i < attempts && !leader.Leads() {
-				continue
-			}
-			if (err == nil) != (gone == 2) {
+			if err := leader.StepDown(); (err == nil) != (gone == 2) {
 				t.Fatalf("%d of 2 voters are gone: %v", gone, err)
 			}
-			break
-		}
+		})
 	}
 }
 

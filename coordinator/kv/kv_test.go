@@ -50,7 +50,9 @@ func requireConsistent(t testing.TB, d *DB) uint64 {
 	n := uint64(0)
 	for ok := it.First(); ok; ok = it.Next() {
 		n++
-		require.Equal(t, fmt.Sprintf("key%06d", n), string(it.Key()), "K2")
+		if want := fmt.Sprintf("key%06d", n); string(it.Key()) != want {
+			t.Fatalf("K2: got the key %q, want %q", it.Key(), want)
+		}
 	}
 	require.NoError(t, it.Close())
 	require.Equal(t, index, n, "K2")

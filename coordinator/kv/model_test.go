@@ -94,9 +94,9 @@ func (m *model) checkKey(b *Batch, key []byte) {
 	require.False(m.t, b.Absent(key) && present, "%q", key)
 	for _, get := range []func(dst, key []byte) ([]byte, bool, error){b.Get, b.Seek} {
 		value, found, err := get([]byte("dst"), key)
-		require.NoError(m.t, err)
-		require.Equal(m.t, present, found, "%q", key)
-		require.Equal(m.t, "dst"+want, string(value), "%q", key)
+		if err != nil || found != present || string(value) != "dst"+want {
+			m.t.Fatalf("%q: got %q, %t, %v; want %q, %t", key, value, found, err, "dst"+want, present)
+		}
 	}
 }
 
@@ -108,7 +108,9 @@ func (m *model) checkRange(r Reader, lower, upper []byte) {
 	got := map[string]string{}
 	for ok := it.First(); ok; ok = it.Next() {
 		value, err := it.Value()
-		require.NoError(m.t, err)
+		if err != nil {
+			m.t.Fatal(err)
+		}
 		got[string(it.Key())] = string(value)
 	}
 	require.NoError(m.t, it.Close())

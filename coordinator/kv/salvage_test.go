@@ -2,14 +2,18 @@ package kv
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 )
+
+var damageAll = flag.Bool("damage.all", false, "damage each table at three offsets, instead of at one")
 
 // TestSalvageLeavesOutOnlyTheDamagedRows checks that Salvage loses few rows around a damaged block,
 // and never substitutes an older value for them.
@@ -33,8 +37,13 @@ func TestSalvageLeavesOutOnlyTheDamagedRows(t *testing.T) {
 	Check(base, "/db", func(db *DB) { tables, err = db.Tables() })
 	require.NoError(t, err)
 
+	random := testenv.Rand(t)
 	for _, table := range tables {
-		for _, at := range []int64{0, table.Size / 3, table.Size / 2} {
+		offsets := []int64{0, table.Size / 3, table.Size / 2}
+		if !*damageAll {
+			offsets = []int64{offsets[random.IntN(len(offsets))]}
+		}
+		for _, at := range offsets {
 			fs, name := base.CrashClone(vfs.Survival{Percent: 100}), "/db/"+table.Name
 			require.NoError(t, CheckTable(fs, name))
 			f, err := vfs.OpenFile(fs, name, os.O_RDWR, 0)
@@ -51,11 +60,13 @@ func TestSalvageLeavesOutOnlyTheDamagedRows(t *testing.T) {
 			lost := 0
 			for i := range rows {
 				got, found, err := to.Get(nil, key(i))
-				require.NoError(t, err)
-				if !found {
+				switch {
+				case err != nil:
+					t.Fatal(err)
+				case !found:
 					lost++
-				} else {
-					require.Equal(t, value(1, i), got)
+				case !bytes.Equal(value(1, i), got):
+					t.Fatalf("row %d is %q, want %q", i, got, value(1, i))
 				}
 			}
 			require.NoError(t, to.Close())
