@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -44,14 +46,14 @@ func TestPutDetectsStaleCachedBucket(t *testing.T) {
 
 // A PUT does not read the bucket's row again if the row was read recently.
 func TestPutUsesCachedBucket(t *testing.T) {
-	f := newTestGateway(t)
-	f.expect(200, "", "PUT", "/bkt", nil)
-	for range 100 { // retry, since the cache can expire on a busy machine
+	synctest.Test(t, func(t *testing.T) {
+		f := newPipeGateway(t)
+		f.expect(200, "", "PUT", "/bkt", nil)
+		time.Sleep(time.Millisecond) // the cache ignores a row from the instant of a change
+		f.expect(200, "", "PUT", "/bkt/k", []byte("x"))
+		synctest.Wait()
 		before := f.store.reads.Load()
 		f.expect(200, "", "PUT", "/bkt/k", []byte("x"))
-		if f.store.reads.Load() == before {
-			return
-		}
-	}
-	t.Fatal("every PUT read the bucket's row")
+		require.Equal(t, before, f.store.reads.Load())
+	})
 }

@@ -42,12 +42,12 @@ const day = 24 * time.Hour
 func (u upload) body() []byte {
 	fields, signature := u.fields, ""
 	if !u.unsigned {
+		now := time.Now().UTC()
 		if !u.v2 {
-			now := time.Now().UTC()
 			fields = append(fields[:len(fields):len(fields)], "x-amz-algorithm", "AWS4-HMAC-SHA256",
 				"x-amz-date", now.Format("20060102T150405Z"), "x-amz-credential", aliceKey+now.Format("/20060102")+"/us-east-1/s3/aws4_request")
 		}
-		fields, signature = u.sign(fields)
+		fields, signature = u.sign(fields, now)
 	}
 	var b bytes.Buffer
 	for i := 0; i < len(fields); i += 2 {
@@ -65,7 +65,7 @@ func (u upload) body() []byte {
 	return b.Bytes()
 }
 
-func (u upload) sign(fields []string) (signed []string, signature string) {
+func (u upload) sign(fields []string, now time.Time) (signed []string, signature string) {
 	conditions := u.conditions
 	if conditions == nil {
 		conditions = []any{map[string]string{"bucket": "bkt"}}
@@ -81,7 +81,7 @@ func (u upload) sign(fields []string) (signed []string, signature string) {
 		u.expires = time.Minute
 	}
 	secret := aliceSecret + u.secret
-	text, _ := json.Marshal(map[string]any{"expiration": time.Now().Add(u.expires).UTC().Format("2006-01-02T15:04:05.000Z"),
+	text, _ := json.Marshal(map[string]any{"expiration": now.Add(u.expires).Format("2006-01-02T15:04:05.000Z"),
 		"conditions": append(conditions, u.extraConditions...)})
 	policy := base64.StdEncoding.EncodeToString(text)
 	fields = append(fields, "policy", policy)
@@ -90,7 +90,7 @@ func (u upload) sign(fields []string) (signed []string, signature string) {
 		m.Write([]byte(policy))
 		return append(fields, "AWSAccessKeyId", aliceKey), base64.StdEncoding.EncodeToString(m.Sum(nil))
 	}
-	key := sigv4.DeriveKey(secret, sigv4.Scope{Date: time.Now().UTC().Format("20060102"), Region: "us-east-1", Service: "s3"})
+	key := sigv4.DeriveKey(secret, sigv4.Scope{Date: now.Format("20060102"), Region: "us-east-1", Service: "s3"})
 	m := hmac.New(sha256.New, key[:])
 	m.Write([]byte(policy))
 	return fields, hex.EncodeToString(m.Sum(nil))

@@ -455,6 +455,7 @@ func TestMetricsAndLog(t *testing.T) {
 	f := newTestGateway(t, func(c *Options) { c.Metrics = reg })
 	f.expect(200, "", "PUT", "/bkt", nil)
 	a := f.expect(404, "NoSuchKey", "GET", "/bkt/none", nil)
+	f.logLine("GetObject") // a request is counted and logged after its response is sent
 	all, err := reg.Gather()
 	require.NoError(t, err)
 	seen := map[string]string{}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -91,18 +92,20 @@ func TestCompressionChecksTheLengthOfTheBody(t *testing.T) {
 }
 
 func TestARangeReadsOnlyItsFrames(t *testing.T) {
-	c, b := newCluster(1, 1, 4, 4<<20), text(16*frameLen)
-	s := codedStore(t, c, Options{})
-	_, run := put(t, s, b, WriteOptions{Compress: true})
-	var calls, read atomic.Int64
-	c.fakes[1].read = func(_ context.Context, _ object.BlobID, dst []byte) (bool, int, error) {
-		calls.Add(1)
-		read.Add(int64(len(dst)))
-		return false, 0, nil
-	}
-	requireRange(t, s, run, b, 9*frameLen+5, 1000)
-	require.LessOrEqual(t, calls.Load(), int64(3))
-	require.Less(t, read.Load(), int64(frameLen))
+	synctest.Test(t, func(t *testing.T) {
+		c, b := newCluster(1, 1, 4, 4<<20), text(16*frameLen)
+		s := codedStore(t, c, Options{})
+		_, run := put(t, s, b, WriteOptions{Compress: true})
+		var calls, read atomic.Int64
+		c.fakes[1].read = func(_ context.Context, _ object.BlobID, dst []byte) (bool, int, error) {
+			calls.Add(1)
+			read.Add(int64(len(dst)))
+			return false, 0, nil
+		}
+		requireRange(t, s, run, b, 9*frameLen+5, 1000)
+		require.LessOrEqual(t, calls.Load(), int64(3))
+		require.Less(t, read.Load(), int64(frameLen))
+	})
 }
 
 // numberedFrames returns zeros, except that the first byte of each frame is the frame's number.

@@ -115,31 +115,33 @@ func TestStalledReadersAreInterruptedToFreeMemory(t *testing.T) {
 // A reader switches to one small buffer when memory is short, and back to large buffers when memory
 // is free again.
 func TestReadersShrinkWhenMemoryIsShort(t *testing.T) {
-	c := newCluster(1, 1, 8, 4<<20)
-	s := newStore(t, c, Options{BudgetBytes: 32 << 20})
-	want := body(32 << 20)
-	_, w := mustWrite(t, s, want)
-	r, err := s.NewReader(t.Context(), OneSlice(w.Run, 0, 32<<20), 32<<20, ReadOptions{Account: "a"})
-	require.NoError(t, err)
-	defer r.Close()
-	var got []byte
-	take := func(n int) {
-		t.Helper()
-		p := make([]byte, n)
-		_, err := io.ReadFull(r, p)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(1, 1, 8, 4<<20)
+		s := newStore(t, c, Options{BudgetBytes: 32 << 20})
+		want := body(32 << 20)
+		_, w := mustWrite(t, s, want)
+		r, err := s.NewReader(t.Context(), OneSlice(w.Run, 0, 32<<20), 32<<20, ReadOptions{Account: "a"})
 		require.NoError(t, err)
-		got = append(got, p...)
-	}
-	take(8 << 20)
-	require.EqualValues(t, 2*chunkLarge, s.reads.Used())
-	crowd := mustAcquire(t, s.reads, &holder{account: "b"}, 12<<20)
-	take(8 << 20)
-	require.EqualValues(t, 12<<20+chunkSmall, s.reads.Used(), "one small buffer")
-	crowd[0].release()
-	take(8 << 20)
-	require.EqualValues(t, 2*chunkLarge, s.reads.Used())
-	take(8 << 20)
-	require.True(t, bytes.Equal(want, got))
-	require.NoError(t, r.Close())
-	require.Zero(t, s.reads.Used())
+		defer r.Close()
+		var got []byte
+		take := func(n int) {
+			t.Helper()
+			p := make([]byte, n)
+			_, err := io.ReadFull(r, p)
+			require.NoError(t, err)
+			got = append(got, p...)
+		}
+		take(8 << 20)
+		require.EqualValues(t, 2*chunkLarge, s.reads.Used())
+		crowd := mustAcquire(t, s.reads, &holder{account: "b"}, 12<<20)
+		take(8 << 20)
+		require.EqualValues(t, 12<<20+chunkSmall, s.reads.Used(), "one small buffer")
+		crowd[0].release()
+		take(8 << 20)
+		require.EqualValues(t, 2*chunkLarge, s.reads.Used())
+		take(8 << 20)
+		require.True(t, bytes.Equal(want, got))
+		require.NoError(t, r.Close())
+		require.Zero(t, s.reads.Used())
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -121,21 +121,23 @@ func TestReadFailsOverFromBadReplica(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(3, 3, 8, 64<<10) // many small blobs, so that every replica is tried first for some
-			var told atomic.Int32
-			s := newStore(t, c, Options{OnBadReplica: func(v uint32, _ object.BlobID, err error) {
-				if v != 3 && err != nil {
-					told.Add(1)
-				}
-			}})
-			want := body(5 << 20)
-			_, w := mustWrite(t, s, want)
-			c.fakes[1].read, c.fakes[2].read = bad, bad
-			got, err := readAll(s, w.Run, 0, uint64(len(want)))
-			require.NoError(t, err)
-			require.True(t, bytes.Equal(want, got))
-			require.Positive(t, told.Load())
-			require.Zero(t, c.refreshes.Load())
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(3, 3, 8, 64<<10) // many small blobs, so that every replica is tried first for some
+				var told atomic.Int32
+				s := newStore(t, c, Options{OnBadReplica: func(v uint32, _ object.BlobID, err error) {
+					if v != 3 && err != nil {
+						told.Add(1)
+					}
+				}})
+				want := body(5 << 20)
+				_, w := mustWrite(t, s, want)
+				c.fakes[1].read, c.fakes[2].read = bad, bad
+				got, err := readAll(s, w.Run, 0, uint64(len(want)))
+				require.NoError(t, err)
+				require.True(t, bytes.Equal(want, got))
+				require.Positive(t, told.Load())
+				require.Zero(t, c.refreshes.Load())
+			})
 		})
 	}
 }
@@ -190,15 +192,17 @@ func TestErrorKindWhenAllReplicasFail(t *testing.T) {
 		{"corrupt, and one down", hooks{corrupt, gone, down}, errs.Unavailable},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cl := newCluster(3, 3, 8, 1<<20)
-			s := newStore(t, cl, Options{})
-			_, w := mustWrite(t, s, body(100))
-			for i, h := range c.hooks {
-				cl.fakes[uint32(i+1)].read = h
-			}
-			_, err := readAll(s, w.Run, 0, 100)
-			require.Equal(t, c.want, errs.KindOf(err), "%v", err)
-			require.Equal(t, int32(1), cl.refreshes.Load())
+			synctest.Test(t, func(t *testing.T) {
+				cl := newCluster(3, 3, 8, 1<<20)
+				s := newStore(t, cl, Options{})
+				_, w := mustWrite(t, s, body(100))
+				for i, h := range c.hooks {
+					cl.fakes[uint32(i+1)].read = h
+				}
+				_, err := readAll(s, w.Run, 0, 100)
+				require.Equal(t, c.want, errs.KindOf(err), "%v", err)
+				require.Equal(t, int32(1), cl.refreshes.Load())
+			})
 		})
 	}
 }
@@ -227,36 +231,40 @@ func TestMovedBlobIsFound(t *testing.T) {
 // A read succeeds although the shard moves from volume to volume during it, and each old volume is
 // removed immediately.
 func TestReadFollowsRepeatedMoves(t *testing.T) {
-	c := newCluster(20, 1, 1, 1<<20)
-	s := newStore(t, c, Options{})
-	_, w := mustWrite(t, s, body(100)) // the blob is stored on volume 1
-	for n := uint32(1); n < 20; n++ {
-		c.fakes[n].read = func(_ context.Context, id object.BlobID, _ []byte) (bool, int, error) {
-			c.fakes[n+1].blobs[id] = body(100)
-			l := proto.CloneOf(c.Layout())
-			l.Shards[0].Members, l.Shards[0].Epoch = []uint32{n + 1}, uint64(n+1)
-			c.layout.Store(l)
-			return true, 0, errs.E("", errs.Unavailable, "the node is gone")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(20, 1, 1, 1<<20)
+		s := newStore(t, c, Options{})
+		_, w := mustWrite(t, s, body(100)) // the blob is stored on volume 1
+		for n := uint32(1); n < 20; n++ {
+			c.fakes[n].read = func(_ context.Context, id object.BlobID, _ []byte) (bool, int, error) {
+				c.fakes[n+1].blobs[id] = body(100)
+				l := proto.CloneOf(c.Layout())
+				l.Shards[0].Members, l.Shards[0].Epoch = []uint32{n + 1}, uint64(n+1)
+				c.layout.Store(l)
+				return true, 0, errs.E("", errs.Unavailable, "the node is gone")
+			}
 		}
-	}
-	got, err := readAll(s, w.Run, 0, 100)
-	require.NoError(t, err)
-	require.Equal(t, body(100), got)
+		got, err := readAll(s, w.Run, 0, 100)
+		require.NoError(t, err)
+		require.Equal(t, body(100), got)
+	})
 }
 
 // A read that fails in the middle of a body returns an error, and the bytes delivered before it are
 // a correct prefix (P4).
 func TestFailureInMidBodyReturnsPrefixAndError(t *testing.T) {
-	c := newCluster(1, 1, 8, 1<<20)
-	s := newStore(t, c, Options{})
-	want := body(6 << 20)
-	_, w := mustWrite(t, s, want)
-	c.fakes[1].read = func(_ context.Context, id object.BlobID, _ []byte) (bool, int, error) {
-		return id.Counter() == 3, 0, errs.E("", errs.BlobMissing, "")
-	}
-	got, err := readAll(s, w.Run, 0, uint64(len(want)))
-	require.Equal(t, errs.Unavailable, errs.KindOf(err))
-	require.True(t, bytes.Equal(want[:3<<20], got))
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(1, 1, 8, 1<<20)
+		s := newStore(t, c, Options{})
+		want := body(6 << 20)
+		_, w := mustWrite(t, s, want)
+		c.fakes[1].read = func(_ context.Context, id object.BlobID, _ []byte) (bool, int, error) {
+			return id.Counter() == 3, 0, errs.E("", errs.BlobMissing, "")
+		}
+		got, err := readAll(s, w.Run, 0, uint64(len(want)))
+		require.Equal(t, errs.Unavailable, errs.KindOf(err))
+		require.True(t, bytes.Equal(want[:3<<20], got))
+	})
 }
 
 func TestWriteToReportsWriterErrors(t *testing.T) {
@@ -356,8 +364,9 @@ func TestLargestObject(t *testing.T) {
 	const size = uint64(parts) * partBytes
 	require.Equal(t, uint64(object.ObjectBytesMax), size)
 	offsets := []uint64{0, 1<<32 - 5, 1 << 32, partBytes - 1, partBytes, 1<<45 - 3, 1<<45 + 1, size - 9, 1000*blob - 4, 7*partBytes + 1000*blob - 4}
+	random := testenv.Rand(t)
 	for range 20 {
-		offsets = append(offsets, rand.Uint64N(size-4096))
+		offsets = append(offsets, random.Uint64N(size-4096))
 	}
 	for _, off := range offsets {
 		n := min(uint64(4096), size-off)

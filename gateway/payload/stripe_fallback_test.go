@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -37,30 +38,36 @@ func untilSuspected(ctx context.Context, s *Store, volume uint32) {
 }
 
 func TestAStripeWaitsForASlowVolumeWithoutASpare(t *testing.T) {
-	s := lateCluster(t, 4, Options{}, untilSuspected)
-	for range 2 {
-		put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
-	}
-	require.Equal(t, Counts{Stripes: 2}, s.Counts())
+	synctest.Test(t, func(t *testing.T) {
+		s := lateCluster(t, 4, Options{}, untilSuspected)
+		for range 2 {
+			put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
+		}
+		require.Equal(t, Counts{Stripes: 2}, s.Counts())
+	})
 }
 
 func TestAStripeAvoidsASlowVolumeWithSpares(t *testing.T) {
-	s := lateCluster(t, 12, Options{}, func(ctx context.Context, _ *Store, _ uint32) { <-ctx.Done() })
-	s.opt.VolumeTimeout = time.Hour
-	put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
-	require.Equal(t, Counts{Stripes: 1}, s.Counts())
+	synctest.Test(t, func(t *testing.T) {
+		s := lateCluster(t, 12, Options{}, func(ctx context.Context, _ *Store, _ uint32) { <-ctx.Done() })
+		s.opt.VolumeTimeout = time.Hour
+		put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
+		require.Equal(t, Counts{Stripes: 1}, s.Counts())
+	})
 }
 
 func TestAStripeStopsWaitingForAVolumeThatIsDown(t *testing.T) {
-	var down atomic.Uint32
-	opt := Options{VolumeTimeout: time.Hour, Away: func(v uint32) bool { return v == down.Load() }}
-	s := lateCluster(t, 4, opt, func(ctx context.Context, s *Store, late uint32) {
-		untilSuspected(ctx, s, late)
-		down.Store(late)
-		<-ctx.Done()
+	synctest.Test(t, func(t *testing.T) {
+		var down atomic.Uint32
+		opt := Options{VolumeTimeout: time.Hour, Away: func(v uint32) bool { return v == down.Load() }}
+		s := lateCluster(t, 4, opt, func(ctx context.Context, s *Store, late uint32) {
+			untilSuspected(ctx, s, late)
+			down.Store(late)
+			<-ctx.Done()
+		})
+		put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
+		require.Equal(t, Counts{Fallbacks: 1}, s.Counts())
 	})
-	put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
-	require.Equal(t, Counts{Fallbacks: 1}, s.Counts())
 }
 
 // A blob of the full blob size is erasure-coded even if it is smaller than stripe.BlobMin.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -213,29 +214,31 @@ func testLostPieceSubsets(t *testing.T, all bool) {
 		for name, opt := range forms {
 			t.Run(fmt.Sprint(code, " ", name), func(t *testing.T) {
 				t.Parallel()
-				c, b := codedCluster(code, code.Pieces(), 4<<20), text(stripe.BlobMin(code)+10_001)
-				opt.Code = code
-				if opt.Compress {
-					b = text(2 * len(b))
-				}
-				_, run := put(t, codedStore(t, c, Options{}), b, opt)
-				require.Equal(t, []object.Code{code}, pools(run))
-				require.Equal(t, opt.Compress, run.Frames != nil)
-				at, turn := boundaries(run, code), 0
-				for slots := range 1 << code.Pieces() {
-					if bits.OnesCount(uint(slots)) > code.Parity()+1 {
-						continue
+				synctest.Test(t, func(t *testing.T) {
+					c, b := codedCluster(code, code.Pieces(), 4<<20), text(stripe.BlobMin(code)+10_001)
+					opt.Code = code
+					if opt.Compress {
+						b = text(2 * len(b))
 					}
-					turn++
-					for i, kind := range []string{"missing", "damaged", "hung"} {
-						l := &loss{kind: kind, slots: slots, release: make(chan struct{})}
-						if all {
-							readWithLoss(t, c, run, b, l, at)
-						} else if code.Pieces() < 8 || turn%3 == i {
-							readWithLoss(t, c, run, b, l, at[(turn+i)%len(at):][:1])
+					_, run := put(t, codedStore(t, c, Options{}), b, opt)
+					require.Equal(t, []object.Code{code}, pools(run))
+					require.Equal(t, opt.Compress, run.Frames != nil)
+					at, turn := boundaries(run, code), 0
+					for slots := range 1 << code.Pieces() {
+						if bits.OnesCount(uint(slots)) > code.Parity()+1 {
+							continue
+						}
+						turn++
+						for i, kind := range []string{"missing", "damaged", "hung"} {
+							l := &loss{kind: kind, slots: slots, release: make(chan struct{})}
+							if all {
+								readWithLoss(t, c, run, b, l, at)
+							} else if code.Pieces() < 8 || turn%3 == i {
+								readWithLoss(t, c, run, b, l, at[(turn+i)%len(at):][:1])
+							}
 						}
 					}
-				}
+				})
 			})
 		}
 	}
@@ -302,21 +305,23 @@ func TestWrongParityNeverYieldsWrongBytes(t *testing.T) {
 }
 
 func TestARangeTouchesOnlyItsPieces(t *testing.T) {
-	c, b := codedCluster(0x42, 6, 1<<20), randomBytes(1<<20)
-	s := codedStore(t, c, Options{})
-	_, run := put(t, s, b, WriteOptions{Code: 0x42})
-	var slots, read atomic.Int64
-	c.forEachVolume(func(_ uint32, v *fakeVolume) {
-		v.read = func(_ context.Context, id object.BlobID, dst []byte) (bool, int, error) {
-			slots.Or(1 << id.Slot())
-			read.Add(int64(len(dst)))
-			return false, 0, nil
+	synctest.Test(t, func(t *testing.T) {
+		c, b := codedCluster(0x42, 6, 1<<20), randomBytes(1<<20)
+		s := codedStore(t, c, Options{})
+		_, run := put(t, s, b, WriteOptions{Code: 0x42})
+		var slots, read atomic.Int64
+		c.forEachVolume(func(_ uint32, v *fakeVolume) {
+			v.read = func(_ context.Context, id object.BlobID, dst []byte) (bool, int, error) {
+				slots.Or(1 << id.Slot())
+				read.Add(int64(len(dst)))
+				return false, 0, nil
+			}
+		})
+		for _, r := range [][3]int{{300_000, 1000, 0b10}, {512<<10 - 1, 2, 0b110}, {0, len(b), 0b1111}} {
+			requireRange(t, s, run, b, r[0], r[1])
+			require.Equal(t, [2]int64{int64(r[2]), int64(r[1])}, [2]int64{slots.Swap(0), read.Swap(0)})
 		}
 	})
-	for _, r := range [][3]int{{300_000, 1000, 0b10}, {512<<10 - 1, 2, 0b110}, {0, len(b), 0b1111}} {
-		requireRange(t, s, run, b, r[0], r[1])
-		require.Equal(t, [2]int64{int64(r[2]), int64(r[1])}, [2]int64{slots.Swap(0), read.Swap(0)})
-	}
 }
 
 func TestSmallBlobsAndTailsAreReplicated(t *testing.T) {
@@ -361,26 +366,28 @@ func TestWritesDuringAnOutage(t *testing.T) {
 		"a volume is full, with spares": {volumes: 6, fault: errs.StorageFull, want: code},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, b := codedCluster(code, x.volumes, 128<<10), randomBytes(8*128<<10)
-			if x.fault != 0 {
-				c.fakes[1].prepare = failing(x.fault)
-			}
-			s := codedStore(t, c, x.opt)
-			if x.refused != 0 {
-				_, err := s.Write(context.Background(), bytes.NewReader(b), WriteOptions{Size: int64(len(b)), Code: code})
-				require.True(t, errs.Is(err, x.refused), "%v", err)
-				return
-			}
-			w, run := put(t, s, b, WriteOptions{Code: code})
-			require.Equal(t, bytes.Repeat([]byte{byte(x.want)}, 8), codeBytes(pools(run)))
-			require.Equal(t, map[bool]Counts{true: {Fallbacks: 8}, false: {Stripes: 8}}[x.want == 0], s.Counts())
-			requireRange(t, s, run, b, 0, len(b))
-			w.Abort()
-			require.Eventually(t, func() bool {
-				left := 0
-				c.forEachVolume(func(_ uint32, v *fakeVolume) { left += len(v.blobs) })
-				return left == 0
-			}, time.Minute, time.Millisecond, "pieces of abandoned and aborted stripes are dropped")
+			synctest.Test(t, func(t *testing.T) {
+				c, b := codedCluster(code, x.volumes, 128<<10), randomBytes(8*128<<10)
+				if x.fault != 0 {
+					c.fakes[1].prepare = failing(x.fault)
+				}
+				s := codedStore(t, c, x.opt)
+				if x.refused != 0 {
+					_, err := s.Write(context.Background(), bytes.NewReader(b), WriteOptions{Size: int64(len(b)), Code: code})
+					require.True(t, errs.Is(err, x.refused), "%v", err)
+					return
+				}
+				w, run := put(t, s, b, WriteOptions{Code: code})
+				require.Equal(t, bytes.Repeat([]byte{byte(x.want)}, 8), codeBytes(pools(run)))
+				require.Equal(t, map[bool]Counts{true: {Fallbacks: 8}, false: {Stripes: 8}}[x.want == 0], s.Counts())
+				requireRange(t, s, run, b, 0, len(b))
+				w.Abort()
+				require.Eventually(t, func() bool {
+					left := 0
+					c.forEachVolume(func(_ uint32, v *fakeVolume) { left += len(v.blobs) })
+					return left == 0
+				}, time.Minute, time.Millisecond, "pieces of abandoned and aborted stripes are dropped")
+			})
 		})
 	}
 }
@@ -396,22 +403,24 @@ func codeBytes(codes []object.Code) (b []byte) {
 // must still finish, and must not reuse the buffers that the volume holds (P7).
 func TestAVolumeThatHangsBlocksNoWriteAndKeepsItsBuffers(t *testing.T) {
 	t.Parallel()
-	c, release := codedCluster(0x22, 4, 256<<10), make(chan struct{})
-	hung := &hungVolume{release: release}
-	c.volumes[1] = hung
-	s := codedStore(t, c, Options{})
-	s.stripeWait, s.stripeHang, s.stragglers, s.hedge = 10*time.Millisecond, time.Millisecond, time.Millisecond, time.Millisecond
-	for size := 1 << 20; size < 1<<20+3; size++ {
-		b := randomBytes(size)
-		_, run := put(t, s, b, WriteOptions{Code: 0x22})
-		require.NotContains(t, pools(run), object.Code(0x22))
-		requireRange(t, s, run, b, 0, size)
-	}
-	require.Eventually(t, func() bool { return s.Memory().Writes == 0 }, time.Minute, time.Millisecond)
-	put(t, s, text(2<<20), WriteOptions{}) // overwrites any buffers that were returned to the pools
-	close(release)
-	hung.calls.Wait()
-	require.False(t, hung.changed.Load(), "a buffer was used again while the volume had it")
+	synctest.Test(t, func(t *testing.T) {
+		c, release := codedCluster(0x22, 4, 256<<10), make(chan struct{})
+		hung := &hungVolume{release: release}
+		c.volumes[1] = hung
+		s := codedStore(t, c, Options{})
+		s.stripeWait, s.stripeHang, s.stragglers, s.hedge = 10*time.Millisecond, time.Millisecond, time.Millisecond, time.Millisecond
+		for size := 1 << 20; size < 1<<20+3; size++ {
+			b := randomBytes(size)
+			_, run := put(t, s, b, WriteOptions{Code: 0x22})
+			require.NotContains(t, pools(run), object.Code(0x22))
+			requireRange(t, s, run, b, 0, size)
+		}
+		require.Eventually(t, func() bool { return s.Memory().Writes == 0 }, time.Minute, time.Millisecond)
+		put(t, s, text(2<<20), WriteOptions{}) // overwrites any buffers that were returned to the pools
+		close(release)
+		hung.calls.Wait()
+		require.False(t, hung.changed.Load(), "a buffer was used again while the volume had it")
+	})
 }
 
 func TestStripesResumeWhenAStalledVolumeStoresABlob(t *testing.T) {
@@ -461,63 +470,67 @@ func (v *hungVolume) Abort(context.Context, ...object.BlobID) error { return nil
 // Parity and compression frames are charged to the budgets, and the reserve lets every upload
 // finish (P5).
 func TestStripesStayWithinASmallBudget(t *testing.T) {
-	const blob, limit = 256 << 10, 2 << 20
-	c, b := codedCluster(0x22, 4, blob), text(4*blob)
-	s := codedStore(t, c, Options{BudgetBytes: limit, BudgetWait: time.Minute})
-	var over atomic.Bool
-	c.forEachVolume(func(_ uint32, v *fakeVolume) {
-		v.prepare = func(context.Context, object.BlobID, object.Epochs) error {
-			if s.writes.Used() > limit {
-				over.Store(true)
+	synctest.Test(t, func(t *testing.T) {
+		const blob, limit = 256 << 10, 2 << 20
+		c, b := codedCluster(0x22, 4, blob), text(4*blob)
+		s := codedStore(t, c, Options{BudgetBytes: limit, BudgetWait: time.Minute})
+		var over atomic.Bool
+		c.forEachVolume(func(_ uint32, v *fakeVolume) {
+			v.prepare = func(context.Context, object.BlobID, object.Epochs) error {
+				if s.writes.Used() > limit {
+					over.Store(true)
+				}
+				return nil
 			}
-			return nil
+		})
+		failures := make(chan error)
+		for i := range 24 {
+			go func() {
+				_, err := s.Write(context.Background(), bytes.NewReader(b), WriteOptions{Size: -1, Code: 0x22, Compress: i%2 == 0})
+				failures <- err
+			}()
 		}
+		for range 24 {
+			require.NoError(t, <-failures)
+		}
+		require.False(t, over.Load())
 	})
-	failures := make(chan error)
-	for i := range 24 {
-		go func() {
-			_, err := s.Write(context.Background(), bytes.NewReader(b), WriteOptions{Size: -1, Code: 0x22, Compress: i%2 == 0})
-			failures <- err
-		}()
-	}
-	for range 24 {
-		require.NoError(t, <-failures)
-	}
-	require.False(t, over.Load())
 }
 
 func TestAStripeFollowsItsSlots(t *testing.T) {
-	c, b := codedCluster(0x22, 5, 256<<10), randomBytes(256<<10)
-	s := codedStore(t, c, Options{})
-	stale := c.Layout()
-	moved := proto.CloneOf(stale)
-	for _, row := range moved.Slots {
-		if _, group, slot := object.SplitShard(row.Shard); slot == 1 {
-			row.Epoch, row.Members = 2, []uint32{(group+4)%5 + 1}
-		}
-	}
-	w, _ := put(t, s, b, WriteOptions{Code: 0x22})
-	c.layout.Store(moved)
-	run := confirmedRun(t, s, w) // Written copies the moved piece to its new volume
-	v, id := pieceOf(c, run, 0)
-	delete(v.blobs, id)
-	requireRange(t, s, run, b, 0, len(b))
-
-	c.layout.Store(stale)
-	c.onRefresh = func() { c.layout.Store(moved) }
-	c.forEachVolume(func(_ uint32, v *fakeVolume) {
-		v.prepare = func(_ context.Context, id object.BlobID, ep object.Epochs) error {
-			if ep.Shard < layout.Of(moved, id).Epoch {
-				return errs.E("fake", errs.StaleShardEpoch, "injected")
+	synctest.Test(t, func(t *testing.T) {
+		c, b := codedCluster(0x22, 5, 256<<10), randomBytes(256<<10)
+		s := codedStore(t, c, Options{})
+		stale := c.Layout()
+		moved := proto.CloneOf(stale)
+		for _, row := range moved.Slots {
+			if _, group, slot := object.SplitShard(row.Shard); slot == 1 {
+				row.Epoch, row.Members = 2, []uint32{(group+4)%5 + 1}
 			}
-			return nil
 		}
-	})
-	_, run = put(t, s, b, WriteOptions{Code: 0x22})
-	require.Equal(t, []object.Code{0x22}, pools(run), "an old layout is no outage")
+		w, _ := put(t, s, b, WriteOptions{Code: 0x22})
+		c.layout.Store(moved)
+		run := confirmedRun(t, s, w) // Written copies the moved piece to its new volume
+		v, id := pieceOf(c, run, 0)
+		delete(v.blobs, id)
+		requireRange(t, s, run, b, 0, len(b))
 
-	before := proto.CloneOf(stale)
-	before.Pools, before.Slots = before.Pools[:1], nil
-	c.layout.Store(before)
-	requireRange(t, s, run, b, 0, len(b)) // read with a layout that does not have the pool yet
+		c.layout.Store(stale)
+		c.onRefresh = func() { c.layout.Store(moved) }
+		c.forEachVolume(func(_ uint32, v *fakeVolume) {
+			v.prepare = func(_ context.Context, id object.BlobID, ep object.Epochs) error {
+				if ep.Shard < layout.Of(moved, id).Epoch {
+					return errs.E("fake", errs.StaleShardEpoch, "injected")
+				}
+				return nil
+			}
+		})
+		_, run = put(t, s, b, WriteOptions{Code: 0x22})
+		require.Equal(t, []object.Code{0x22}, pools(run), "an old layout is no outage")
+
+		before := proto.CloneOf(stale)
+		before.Pools, before.Slots = before.Pools[:1], nil
+		c.layout.Store(before)
+		requireRange(t, s, run, b, 0, len(b)) // read with a layout that does not have the pool yet
+	})
 }

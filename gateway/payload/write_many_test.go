@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -56,42 +57,44 @@ func TestWriteMany(t *testing.T) {
 		"full":                     {volumes: 3, replicas: 3, hooks: []hook{full, full}, want: errs.StorageFull},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cl := newCluster(c.volumes, c.replicas, 10, 64<<10)
-			cl.forEachVolume(func(n uint32, v *fakeVolume) {
-				v.unsynced, cl.volumes[n] = c.unsynced, (&fakeManyVolume{fakeVolume: v})
-				if int(n) <= len(c.hooks) {
-					v.prepare = c.hooks[n-1]
+			synctest.Test(t, func(t *testing.T) {
+				cl := newCluster(c.volumes, c.replicas, 10, 64<<10)
+				cl.forEachVolume(func(n uint32, v *fakeVolume) {
+					v.unsynced, cl.volumes[n] = c.unsynced, (&fakeManyVolume{fakeVolume: v})
+					if int(n) <= len(c.hooks) {
+						v.prepare = c.hooks[n-1]
+					}
+				})
+				s := NewStore(cl, Options{})
+				s.stragglers = time.Minute
+				if name == "a replica hangs" {
+					s.stragglers = time.Millisecond
 				}
-			})
-			s := NewStore(cl, Options{})
-			s.stragglers = time.Minute
-			if name == "a replica hangs" {
-				s.stragglers = time.Millisecond
-			}
-			writes := make([]*Write, 200)
-			for i := range writes {
-				var err error
-				writes[i], err = s.Small(body(8+i), WriteOptions{Digests: md5Only})
-				require.NoError(t, err)
-			}
-			err := s.WriteMany(t.Context(), writes)
-			require.Equal(t, c.want, errs.KindOf(err), "%v", err)
-			named := map[object.BlobID]bool{}
-			for i := 0; i < len(writes) && err == nil; i++ {
-				written, err := writes[i].Written(t.Context())
-				require.NoError(t, err)
-				require.GreaterOrEqual(t, len(written.Shards[0].Confirmations[0].Volumes), quorum(c.replicas))
-				got, err := readAll(s, written.Run, 0, written.Run.Length)
-				require.NoError(t, err)
-				require.Equal(t, body(8+i), got)
-				named[object.RunBase(written.Run.Base).Blob(written.Run.Ranges[0].First)] = true
-			}
-			s.Close()
-			cl.forEachVolume(func(n uint32, v *fakeVolume) {
-				require.EqualValues(t, 1, cl.volumes[n].(*fakeManyVolume).shared.Load())
-				for id := range v.blobs {
-					require.True(t, named[id], "volume %d keeps a blob of no run", n)
+				writes := make([]*Write, 200)
+				for i := range writes {
+					var err error
+					writes[i], err = s.Small(body(8+i), WriteOptions{Digests: md5Only})
+					require.NoError(t, err)
 				}
+				err := s.WriteMany(t.Context(), writes)
+				require.Equal(t, c.want, errs.KindOf(err), "%v", err)
+				named := map[object.BlobID]bool{}
+				for i := 0; i < len(writes) && err == nil; i++ {
+					written, err := writes[i].Written(t.Context())
+					require.NoError(t, err)
+					require.GreaterOrEqual(t, len(written.Shards[0].Confirmations[0].Volumes), quorum(c.replicas))
+					got, err := readAll(s, written.Run, 0, written.Run.Length)
+					require.NoError(t, err)
+					require.Equal(t, body(8+i), got)
+					named[object.RunBase(written.Run.Base).Blob(written.Run.Ranges[0].First)] = true
+				}
+				s.Close()
+				cl.forEachVolume(func(n uint32, v *fakeVolume) {
+					require.EqualValues(t, 1, cl.volumes[n].(*fakeManyVolume).shared.Load())
+					for id := range v.blobs {
+						require.True(t, named[id], "volume %d keeps a blob of no run", n)
+					}
+				})
 			})
 		})
 	}

@@ -116,31 +116,33 @@ func TestQuorum(t *testing.T) {
 		{"two unsynced", 2, 0, errs.Unavailable, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cl := newCluster(3, 3, 16, 1<<20)
-			s := newStore(t, cl, Options{})
-			for v := 1; v <= c.bad; v++ {
-				cl.fakes[uint32(v)].unsynced = c.unsyn
-				if !c.unsyn {
-					cl.fakes[uint32(v)].prepare = failing(c.kind)
+			synctest.Test(t, func(t *testing.T) {
+				cl := newCluster(3, 3, 16, 1<<20)
+				s := newStore(t, cl, Options{})
+				for v := 1; v <= c.bad; v++ {
+					cl.fakes[uint32(v)].unsynced = c.unsyn
+					if !c.unsyn {
+						cl.fakes[uint32(v)].prepare = failing(c.kind)
+					}
 				}
-			}
-			b := body(3<<20 + 5)
-			w, err := s.Write(context.Background(), bytes.NewReader(b), WriteOptions{Size: int64(len(b)), Digests: md5Only})
-			if c.want != 0 {
-				require.Equal(t, c.want, errs.KindOf(err), "%v", err)
-				return
-			}
-			require.NoError(t, err)
-			written, err := w.Written(context.Background())
-			require.NoError(t, err)
-			checkRun(t, cl.Layout(), written)
-			for _, sw := range written.Shards {
-				require.Equal(t, uint64(1), sw.Epoch)
-				for _, cf := range sw.Confirmations {
-					require.Len(t, cf.Volumes, 3-c.bad)
-					require.True(t, cf.Volumes[0] > uint32(c.bad))
+				b := body(3<<20 + 5)
+				w, err := s.Write(context.Background(), bytes.NewReader(b), WriteOptions{Size: int64(len(b)), Digests: md5Only})
+				if c.want != 0 {
+					require.Equal(t, c.want, errs.KindOf(err), "%v", err)
+					return
 				}
-			}
+				require.NoError(t, err)
+				written, err := w.Written(context.Background())
+				require.NoError(t, err)
+				checkRun(t, cl.Layout(), written)
+				for _, sw := range written.Shards {
+					require.Equal(t, uint64(1), sw.Epoch)
+					for _, cf := range sw.Confirmations {
+						require.Len(t, cf.Volumes, 3-c.bad)
+						require.True(t, cf.Volumes[0] > uint32(c.bad))
+					}
+				}
+			})
 		})
 	}
 }
@@ -256,57 +258,25 @@ func (p *peakMemoryReader) Read(b []byte) (int, error) {
 // volume's shards. The body still reads back in order.
 func TestCountersSkipDeadShards(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		const blob = 4096
-		c := newCluster(4, 1, 32, blob)
-		s := NewStore(c, Options{})
-		defer s.Close()
-		dead := uint32(rapid.IntRange(1, 4).Draw(rt, "dead"))
-		dieAt := rapid.IntRange(0, 6).Draw(rt, "dies after")
-		var n atomic.Int64
-		c.fakes[dead].prepare = func(context.Context, object.BlobID, object.Epochs) error {
-			if n.Add(1) > int64(dieAt) {
-				return errs.E("fake", errs.StorageFull, "full")
-			}
-			return nil
-		}
-		want := body(rapid.IntRange(1, 40*blob).Draw(rt, "bytes"))
-		w, err := s.Write(context.Background(), bytes.NewReader(want), WriteOptions{Size: int64(len(want)), Digests: md5Only})
-		if err != nil {
-			rt.Fatal(err)
-		}
-		written, err := w.Written(context.Background())
-		if err != nil {
-			rt.Fatal(err)
-		}
-		checkRun(t, c.Layout(), written)
-		got, err := readAll(s, written.Run, 0, uint64(len(want)))
-		if err != nil || !bytes.Equal(want, got) {
-			rt.Fatalf("bytes differ: %v", err)
-		}
-	})
-}
-
-// With any mix of failing prepares, a write either yields a valid run that reads back correctly, or
-// fails and leaves no blobs on the volumes (I7).
-func TestRandomFailures(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		const blob = 4096
-		c := newCluster(5, 3, 16, blob)
-		s := storeAwaitingStragglers(c, Options{})
-		rate := rapid.IntRange(0, 12).Draw(rt, "one in")
-		kind := rapid.SampledFrom([]errs.Kind{errs.Other, errs.StorageFull, errs.StaleShardEpoch}).Draw(rt, "kind")
-		var calls atomic.Int32
-		for n := range uint32(3) { // volumes 4 and 5 never fail
-			c.fakes[n+1].prepare = func(context.Context, object.BlobID, object.Epochs) error {
-				if rate > 0 && int(calls.Add(1))%(rate+1) == 0 {
-					return errs.E("fake", kind, "injected")
+		rapid.SyncTest(rt, func(rt *rapid.T) {
+			const blob = 4096
+			c := newCluster(4, 1, 32, blob)
+			s := NewStore(c, Options{})
+			defer s.Close()
+			dead := uint32(rapid.IntRange(1, 4).Draw(rt, "dead"))
+			dieAt := rapid.IntRange(0, 6).Draw(rt, "dies after")
+			var n atomic.Int64
+			c.fakes[dead].prepare = func(context.Context, object.BlobID, object.Epochs) error {
+				if n.Add(1) > int64(dieAt) {
+					return errs.E("fake", errs.StorageFull, "full")
 				}
 				return nil
 			}
-		}
-		want := body(rapid.IntRange(1, 30*blob).Draw(rt, "bytes"))
-		w, err := s.Write(context.Background(), bytes.NewReader(want), WriteOptions{Size: -1, Digests: md5Only})
-		if err == nil {
+			want := body(rapid.IntRange(1, 40*blob).Draw(rt, "bytes"))
+			w, err := s.Write(context.Background(), bytes.NewReader(want), WriteOptions{Size: int64(len(want)), Digests: md5Only})
+			if err != nil {
+				rt.Fatal(err)
+			}
 			written, err := w.Written(context.Background())
 			if err != nil {
 				rt.Fatal(err)
@@ -316,86 +286,128 @@ func TestRandomFailures(t *testing.T) {
 			if err != nil || !bytes.Equal(want, got) {
 				rt.Fatalf("bytes differ: %v", err)
 			}
-			w.Commit()
-		}
-		s.Close()
-		c.forEachVolume(func(n uint32, v *fakeVolume) {
-			for id := range v.blobs {
-				if w == nil || !v.committed[id] {
-					rt.Fatalf("volume %d keeps %v, which nobody references", n, id)
+		})
+	})
+}
+
+// With any mix of failing prepares, a write either yields a valid run that reads back correctly, or
+// fails and leaves no blobs on the volumes (I7).
+func TestRandomFailures(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		rapid.SyncTest(rt, func(rt *rapid.T) {
+			const blob = 4096
+			c := newCluster(5, 3, 16, blob)
+			s := storeAwaitingStragglers(c, Options{})
+			rate := rapid.IntRange(0, 12).Draw(rt, "one in")
+			kind := rapid.SampledFrom([]errs.Kind{errs.Other, errs.StorageFull, errs.StaleShardEpoch}).Draw(rt, "kind")
+			var calls atomic.Int32
+			for n := range uint32(3) { // volumes 4 and 5 never fail
+				c.fakes[n+1].prepare = func(context.Context, object.BlobID, object.Epochs) error {
+					if rate > 0 && int(calls.Add(1))%(rate+1) == 0 {
+						return errs.E("fake", kind, "injected")
+					}
+					return nil
 				}
 			}
+			want := body(rapid.IntRange(1, 30*blob).Draw(rt, "bytes"))
+			w, err := s.Write(context.Background(), bytes.NewReader(want), WriteOptions{Size: -1, Digests: md5Only})
+			if err == nil {
+				written, err := w.Written(context.Background())
+				if err != nil {
+					rt.Fatal(err)
+				}
+				checkRun(t, c.Layout(), written)
+				got, err := readAll(s, written.Run, 0, uint64(len(want)))
+				if err != nil || !bytes.Equal(want, got) {
+					rt.Fatalf("bytes differ: %v", err)
+				}
+				w.Commit()
+			}
+			s.Close()
+			c.forEachVolume(func(n uint32, v *fakeVolume) {
+				for id := range v.blobs {
+					if w == nil || !v.committed[id] {
+						rt.Fatalf("volume %d keeps %v, which nobody references", n, id)
+					}
+				}
+			})
+			if m := s.Memory().Writes; m != 0 {
+				rt.Fatalf("%d bytes are still held", m)
+			}
 		})
-		if m := s.Memory().Writes; m != 0 {
-			rt.Fatalf("%d bytes are still held", m)
-		}
 	})
 }
 
 func TestStaleShardEpochRetriesTheSameBlob(t *testing.T) {
-	c := newCluster(3, 3, 1, 1<<20)
-	var ids []object.BlobID
-	c.fakes[1].prepare = func(_ context.Context, id object.BlobID, ep object.Epochs) error {
-		ids = append(ids, id)
-		if ep.Shard < 2 {
-			return errs.E("fake", errs.StaleShardEpoch, "old")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(3, 3, 1, 1<<20)
+		var ids []object.BlobID
+		c.fakes[1].prepare = func(_ context.Context, id object.BlobID, ep object.Epochs) error {
+			ids = append(ids, id)
+			if ep.Shard < 2 {
+				return errs.E("fake", errs.StaleShardEpoch, "old")
+			}
+			return nil
 		}
-		return nil
-	}
-	c.fakes[2].prepare = failing(errs.Other) // with volume 2 failing, the quorum needs volume 1
-	c.onRefresh = func() {
-		l := proto.Clone(c.Layout()).(*metapb.Layout)
-		l.Shards[0].Epoch = 2
-		c.layout.Store(l)
-	}
-	_, written := mustWrite(t, newStore(t, c, Options{}), body(100))
-	require.Equal(t, int32(1), c.refreshes.Load())
-	require.Equal(t, uint64(2), written.Shards[0].Epoch)
-	require.Len(t, ids, 2)
-	require.Equal(t, ids[0], ids[1])
+		c.fakes[2].prepare = failing(errs.Other) // with volume 2 failing, the quorum needs volume 1
+		c.onRefresh = func() {
+			l := proto.Clone(c.Layout()).(*metapb.Layout)
+			l.Shards[0].Epoch = 2
+			c.layout.Store(l)
+		}
+		_, written := mustWrite(t, newStore(t, c, Options{}), body(100))
+		require.Equal(t, int32(1), c.refreshes.Load())
+		require.Equal(t, uint64(2), written.Shards[0].Epoch)
+		require.Len(t, ids, 2)
+		require.Equal(t, ids[0], ids[1])
+	})
 }
 
 func TestPersistentStaleShardEpochIsUnavailable(t *testing.T) {
-	c := newCluster(1, 1, 1, 1<<20)
-	c.fakes[1].prepare = failing(errs.StaleShardEpoch)
-	_, err := newStore(t, c, Options{}).Write(context.Background(), bytes.NewReader(body(1)), WriteOptions{Size: 1})
-	require.Equal(t, errs.Unavailable, errs.KindOf(err))
-	require.Equal(t, int32(staleTriesMax), c.refreshes.Load())
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(1, 1, 1, 1<<20)
+		c.fakes[1].prepare = failing(errs.StaleShardEpoch)
+		_, err := newStore(t, c, Options{}).Write(context.Background(), bytes.NewReader(body(1)), WriteOptions{Size: 1})
+		require.Equal(t, errs.Unavailable, errs.KindOf(err))
+		require.Equal(t, int32(staleTriesMax), c.refreshes.Load())
+	})
 }
 
 // When volumes refuse a cluster epoch that is older than the horizon, a write that has stored
 // nothing yet refreshes the layout and restarts with the newer epoch.
 func TestStaleEpoch(t *testing.T) {
-	horizon := func(c *cluster) {
-		c.forEachVolume(func(_ uint32, v *fakeVolume) {
-			v.prepare = func(_ context.Context, _ object.BlobID, ep object.Epochs) error {
-				if ep.Cluster < 9 {
-					return errs.E("fake", errs.StaleEpoch, "below the horizon")
+	synctest.Test(t, func(t *testing.T) {
+		horizon := func(c *cluster) {
+			c.forEachVolume(func(_ uint32, v *fakeVolume) {
+				v.prepare = func(_ context.Context, _ object.BlobID, ep object.Epochs) error {
+					if ep.Cluster < 9 {
+						return errs.E("fake", errs.StaleEpoch, "below the horizon")
+					}
+					return nil
 				}
-				return nil
-			}
-		})
-	}
-	for _, rf := range []int{1, 3} {
-		c := newCluster(3, rf, 4, 4096)
-		c.onRefresh = func() {
-			l := proto.Clone(c.Layout()).(*metapb.Layout)
-			l.Cluster.Epoch = 10
-			c.layout.Store(l)
+			})
 		}
+		for _, rf := range []int{1, 3} {
+			c := newCluster(3, rf, 4, 4096)
+			c.onRefresh = func() {
+				l := proto.Clone(c.Layout()).(*metapb.Layout)
+				l.Cluster.Epoch = 10
+				c.layout.Store(l)
+			}
+			s := newStore(t, c, Options{})
+			horizon(c)
+			_, written := mustWrite(t, s, body(100))
+			require.Equal(t, uint64(10), written.LowestEpoch)
+		}
+		// A write that has already stored blobs under the old epoch fails instead.
+		c := newCluster(1, 1, 4, 4096)
 		s := newStore(t, c, Options{})
-		horizon(c)
-		_, written := mustWrite(t, s, body(100))
-		require.Equal(t, uint64(10), written.LowestEpoch)
-	}
-	// A write that has already stored blobs under the old epoch fails instead.
-	c := newCluster(1, 1, 4, 4096)
-	s := newStore(t, c, Options{})
-	_, err := s.Write(context.Background(), &afterBytes{r: bytes.NewReader(body(10 * 4096)), n: 6 * 4096, f: func() { horizon(c) }}, WriteOptions{Size: -1})
-	require.Equal(t, errs.Unavailable, errs.KindOf(err))
-	// A write also fails if the refreshed layout has no newer epoch.
-	_, err = s.Write(context.Background(), bytes.NewReader(body(1)), WriteOptions{Size: 1})
-	require.Equal(t, errs.Unavailable, errs.KindOf(err))
+		_, err := s.Write(context.Background(), &afterBytes{r: bytes.NewReader(body(10 * 4096)), n: 6 * 4096, f: func() { horizon(c) }}, WriteOptions{Size: -1})
+		require.Equal(t, errs.Unavailable, errs.KindOf(err))
+		// A write also fails if the refreshed layout has no newer epoch.
+		_, err = s.Write(context.Background(), bytes.NewReader(body(1)), WriteOptions{Size: 1})
+		require.Equal(t, errs.Unavailable, errs.KindOf(err))
+	})
 }
 
 // afterBytes calls f once, when n bytes have been read.
@@ -417,15 +429,17 @@ func (a *afterBytes) Read(p []byte) (int, error) {
 
 // During a move both the old and the new members must have a quorum.
 func TestMoveNeedsBothQuorums(t *testing.T) {
-	c := newCluster(4, 3, 1, 1<<20)
-	c.Layout().Shards[0] = &metapb.ShardRow{Shard: 0, Epoch: 3, Members: []uint32{1, 2, 3}, Joining: []uint32{4}, Leaving: []uint32{1}}
-	s := newStore(t, c, Options{})
-	c.fakes[3].prepare, c.fakes[4].prepare = failing(errs.Other), failing(errs.Other)
-	_, err := s.Write(context.Background(), bytes.NewReader(body(1)), WriteOptions{Size: 1})
-	require.Equal(t, errs.Unavailable, errs.KindOf(err), "1 and 2 are a quorum of the members, not of those to come")
-	c.fakes[4].prepare = nil
-	_, written := mustWrite(t, s, body(1))
-	require.Equal(t, []uint32{1, 2, 4}, written.Shards[0].Confirmations[0].Volumes)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(4, 3, 1, 1<<20)
+		c.Layout().Shards[0] = &metapb.ShardRow{Shard: 0, Epoch: 3, Members: []uint32{1, 2, 3}, Joining: []uint32{4}, Leaving: []uint32{1}}
+		s := newStore(t, c, Options{})
+		c.fakes[3].prepare, c.fakes[4].prepare = failing(errs.Other), failing(errs.Other)
+		_, err := s.Write(context.Background(), bytes.NewReader(body(1)), WriteOptions{Size: 1})
+		require.Equal(t, errs.Unavailable, errs.KindOf(err), "1 and 2 are a quorum of the members, not of those to come")
+		c.fakes[4].prepare = nil
+		_, written := mustWrite(t, s, body(1))
+		require.Equal(t, []uint32{1, 2, 4}, written.Shards[0].Confirmations[0].Volumes)
+	})
 }
 
 // After a move, Written reports the existing confirmations under the new shard epoch if they are
@@ -471,18 +485,20 @@ func TestBadBodiesAreAborted(t *testing.T) {
 		{"grows too large", bytes.NewReader(body(300000)), -1, 100000, nil, errs.EntityTooLarge},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cl := newCluster(3, 3, 8, 16<<10)
-			s := NewStore(cl, Options{})
-			w, err := s.Write(context.Background(), c.r, WriteOptions{Size: c.size, SizeMax: c.max, Digests: md5Only})
-			require.Nil(t, w)
-			require.Equal(t, c.kind, errs.KindOf(err), "%v", err)
-			if c.is != nil {
-				require.ErrorIs(t, err, c.is)
-			}
-			s.Close()
-			m := s.Memory().Writes
-			require.Zero(t, m)
-			cl.forEachVolume(func(n uint32, v *fakeVolume) { require.Empty(t, v.blobs, "volume %d", n) })
+			synctest.Test(t, func(t *testing.T) {
+				cl := newCluster(3, 3, 8, 16<<10)
+				s := NewStore(cl, Options{})
+				w, err := s.Write(context.Background(), c.r, WriteOptions{Size: c.size, SizeMax: c.max, Digests: md5Only})
+				require.Nil(t, w)
+				require.Equal(t, c.kind, errs.KindOf(err), "%v", err)
+				if c.is != nil {
+					require.ErrorIs(t, err, c.is)
+				}
+				s.Close()
+				m := s.Memory().Writes
+				require.Zero(t, m)
+				cl.forEachVolume(func(n uint32, v *fakeVolume) { require.Empty(t, v.blobs, "volume %d", n) })
+			})
 		})
 	}
 }
@@ -492,17 +508,19 @@ type emptyReader struct{}
 func (emptyReader) Read([]byte) (int, error) { return 0, nil }
 
 func TestCanceledWriteEnds(t *testing.T) {
-	c := newCluster(3, 3, 8, 16<<10)
-	s := newStore(t, c, Options{})
-	ctx, cancel := context.WithCancel(context.Background())
-	c.forEachVolume(func(_ uint32, v *fakeVolume) {
-		v.prepare = func(vctx context.Context, id object.BlobID, ep object.Epochs) error {
-			cancel()
-			return hanging(vctx, id, ep)
-		}
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(3, 3, 8, 16<<10)
+		s := newStore(t, c, Options{})
+		ctx, cancel := context.WithCancel(context.Background())
+		c.forEachVolume(func(_ uint32, v *fakeVolume) {
+			v.prepare = func(vctx context.Context, id object.BlobID, ep object.Epochs) error {
+				cancel()
+				return hanging(vctx, id, ep)
+			}
+		})
+		_, err := s.Write(ctx, bytes.NewReader(body(1<<20)), WriteOptions{Size: 1 << 20})
+		require.Equal(t, errs.Canceled, errs.KindOf(err))
 	})
-	_, err := s.Write(ctx, bytes.NewReader(body(1<<20)), WriteOptions{Size: 1 << 20})
-	require.Equal(t, errs.Canceled, errs.KindOf(err))
 }
 
 func TestHints(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"minikv/gateway/internal/worker"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -35,6 +36,7 @@ type store struct {
 	mu       sync.Mutex
 	index    uint64
 	advances int
+	random   *rand.Rand // decides which calls are slow or fail
 }
 
 func withStore(t *testing.T, test func(*testing.T, *store)) {
@@ -44,7 +46,7 @@ func withStore(t *testing.T, test func(*testing.T, *store)) {
 		t.Cleanup(func() { require.NoError(t, db.Close()) })
 		m, err := meta.New(db)
 		require.NoError(t, err)
-		s := &store{t: t, db: db, m: m}
+		s := &store{t: t, db: db, m: m, random: testenv.Rand(t)}
 		s.must(&metapb.Command{Op: &metapb.Command_CreateCluster{CreateCluster: &metapb.CreateCluster{
 			Id: make([]byte, 16), Fsync: "always", Pool: &metapb.PoolRow{Shards: 1, Replication: 1, BlobSize: 4 << 20},
 			Volumes: []*metapb.VolumeRow{{Number: 1, Id: []byte{1}}}, Shards: []*metapb.ShardRow{{Epoch: 1, Members: []uint32{1}}},
@@ -132,14 +134,14 @@ func (g *gateway) Do(_ context.Context, c *metapb.Command) (*metapb.Result, erro
 		return nil, errs.E("gateway", errs.NotProposed, "cut off")
 	}
 	r, err := g.apply(c)
-	if g.lossy.Load() && rand.N(4) == 0 {
+	if g.lossy.Load() && g.random.IntN(4) == 0 {
 		return nil, errs.E("gateway", errs.IndeterminateResult, "the answer is lost")
 	}
 	return r, err
 }
 
 func (g *gateway) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {
-	if g.cutOff.Load() || g.lossy.Load() && rand.N(4) == 0 {
+	if g.cutOff.Load() || g.lossy.Load() && g.random.IntN(4) == 0 {
 		return nil, errs.E("gateway", errs.Unavailable, "cut off")
 	}
 	return g.m.Read(q)
@@ -223,21 +225,22 @@ func TestEveryChangeArrivesInOrder(t *testing.T) {
 	withStore(t, func(t *testing.T, s *store) {
 		var down atomic.Bool
 		x := newTarget(t, func(Change) error {
-			<-time.After(rand.N(300 * time.Millisecond))
-			if down.Load() || rand.N(10) == 0 {
+			<-time.After(time.Duration(s.random.Int64N(int64(300 * time.Millisecond))))
+			if down.Load() || s.random.IntN(10) == 0 {
 				return errDown
 			}
 			return nil
 		})
 		gates, total := []*gateway{s.open("g0", x.open), s.open("g1", x.open)}, 0
+		steps := testenv.Rand(t)
 		for range 60 {
-			keys := numberedKeys(30)[rand.N(30):]
+			keys := numberedKeys(30)[steps.IntN(30):]
 			s.put(keys...)
 			total += len(keys)
-			switch i := rand.N(2); rand.N(8) {
+			switch i := steps.IntN(2); steps.IntN(8) {
 			case 0:
 				// Cutting the gateway off before it stops simulates a crash instead of a clean shutdown.
-				gates[i].cutOff.Store(rand.N(2) == 0)
+				gates[i].cutOff.Store(steps.IntN(2) == 0)
 				gates[i].stop()
 				gates[i] = s.open(fmt.Sprint("g", i), x.open)
 			case 1, 2:
@@ -247,7 +250,7 @@ func TestEveryChangeArrivesInOrder(t *testing.T) {
 			case 4:
 				down.Store(!down.Load())
 			}
-			advanceTime(rand.N(4 * time.Second))
+			advanceTime(time.Duration(steps.Int64N(int64(4 * time.Second))))
 			x.mu.Lock()
 			for n := range s.position() {
 				require.NotZero(t, x.times[n+1], "the position is beyond change %d", n+1)
