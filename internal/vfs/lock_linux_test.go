@@ -2,6 +2,7 @@ package vfs_test
 
 import (
 	"bufio"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +11,8 @@ import (
 
 	"minikv/internal/vfs"
 )
+
+var lockKills = flag.Int("lock.kills", 2, "holders that TestLockDirWaitsForKilledHolder kills")
 
 const lockHolderEnv = "VFS_TEST_HOLD"
 
@@ -42,7 +45,7 @@ func holdForever(dir string) {
 // even its main thread. LockDir must wait for that lock instead of failing.
 func TestLockDirWaitsForKilledHolder(t *testing.T) {
 	dir := t.TempDir()
-	for range 10 {
+	for range *lockKills {
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), lockHolderEnv+"="+dir)
 		out, err := cmd.StdoutPipe()

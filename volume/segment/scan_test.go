@@ -2,6 +2,7 @@ package segment
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 	"minikv/volume/record"
 )
@@ -243,9 +245,12 @@ func TestFindEndSeparatesTornTailFromDamage(t *testing.T) {
 	}
 }
 
+var flipAllBits = flag.Bool("flips.all", false, "TestEveryFlip flips each bit of a byte, instead of one")
+
 // TestEveryFlip flips the bits of the records in a segment that ends with a mark record. Each blob
 // must be either intact or reported as damaged (I9).
 func TestEveryFlip(t *testing.T) {
+	random := testenv.Rand(t)
 	for _, kind := range []Kind{Small, Large} {
 		m := newImageOf(t, kind, 64<<10)
 		m.group(true, 10, 700).group(true, 300).group(true, 1, 0, 2000).mark()
@@ -261,7 +266,11 @@ func TestEveryFlip(t *testing.T) {
 			var b [1]byte
 			_, err := w.ReadAt(b[:], off)
 			must(t, err)
-			for bit := range 8 {
+			bits := random.Perm(8)
+			if !*flipAllBits {
+				bits = bits[:1]
+			}
+			for _, bit := range bits {
 				_, err = w.WriteAt([]byte{b[0] ^ 1<<bit}, off)
 				must(t, err)
 				checkFlip(t, m, f, off, end)

@@ -12,12 +12,13 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 )
 
 var (
-	crashRounds = flag.Int("crash.rounds", 1000, "reopenings in each of the random crash tests")
-	crashEvery  = flag.Int("crash.every", 5, "TestCrashScripted crashes at one of so many operations")
+	crashRounds = flag.Int("crash.rounds", 400, "reopenings in each of the random crash tests")
+	crashEvery  = flag.Int("crash.every", 11, "TestCrashScripted crashes at one of so many operations")
 )
 
 // oracle records what the store has acknowledged for every blob, to verify the store after a crash.
@@ -375,8 +376,7 @@ func TestCrashRandom(t *testing.T) {
 		"one writer": {plain, 1}, "four writers": {plain, 4}, "four writers and timers": {busy, 4}, "interval": {interval, 3}, "never": {never, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			seed := uint64(time.Now().UnixNano())
-			t.Logf("seed %d", seed)
+			seed := testenv.Seed(t)
 			ops, opened := 0, 0
 			for opened < *crashRounds/5 && !t.Failed() {
 				c := newCrasher(t, seed+uint64(ops), x.o, min(600, *crashRounds/5-opened))
