@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 )
 
@@ -39,8 +40,7 @@ func TestPowerCuts(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // Each start allocates much short-lived memory.
 	for _, disks := range []int{2, 3, 4} {
 		t.Run(fmt.Sprint(disks, " disks"), func(t *testing.T) {
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := testenv.Seed(t)
 			cuts := cutsOfRun(t, disks, rand.New(rand.NewPCG(seed, 0)))
 			starts := 0
 			for _, c := range cuts {

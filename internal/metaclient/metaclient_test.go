@@ -3,7 +3,6 @@ package metaclient
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"minikv/internal/errs"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -139,34 +139,36 @@ func notProposed() error   { return errs.E("test", errs.NotProposed, "not now") 
 // Every command takes effect exactly once, whether attempts are lost before or after they are
 // applied (I3, S1).
 func TestEveryCommandTakesEffectOnce(t *testing.T) {
-	f := newFake()
-	lossy := func(errors ...func() error) func(*metapb.Command) error {
-		return func(c *metapb.Command) error {
-			if c.GetPutTags() == nil || rand.IntN(3) > 0 {
-				return nil
-			}
-			return errors[rand.IntN(len(errors))]()
-		}
-	}
-	f.before, f.after = lossy(indeterminate, notProposed), lossy(indeterminate)
-	c := connect(t, f, Config{})
-	defer c.Close()
-	var wg sync.WaitGroup
-	for w := range 16 {
-		wg.Go(func() {
-			for i := range 50 {
-				key := fmt.Sprintf("%d-%d", w, i)
-				r, err := c.Do(t.Context(), tags(key))
-				if err != nil || r.Message != key || f.count(key) != 1 {
-					t.Errorf("%s: %v, %v, applied %d times", key, r, err, f.count(key))
+	synctest.Test(t, func(t *testing.T) {
+		f, random := newFake(), testenv.Rand(t)
+		lossy := func(errors ...func() error) func(*metapb.Command) error {
+			return func(c *metapb.Command) error {
+				if c.GetPutTags() == nil || random.IntN(3) > 0 {
+					return nil
 				}
+				return errors[random.IntN(len(errors))]()
 			}
-		})
-	}
-	wg.Wait()
-	if low, next := c.session.lowestOutstanding(), c.session.next; low != next {
-		t.Errorf("sequence %d is still outstanding; %d is next", low, next)
-	}
+		}
+		f.before, f.after = lossy(indeterminate, notProposed), lossy(indeterminate)
+		c := connect(t, f, Config{})
+		defer c.Close()
+		var wg sync.WaitGroup
+		for w := range 16 {
+			wg.Go(func() {
+				for i := range 50 {
+					key := fmt.Sprintf("%d-%d", w, i)
+					r, err := c.Do(t.Context(), tags(key))
+					if err != nil || r.Message != key || f.count(key) != 1 {
+						t.Errorf("%s: %v, %v, applied %d times", key, r, err, f.count(key))
+					}
+				}
+			})
+		}
+		wg.Wait()
+		if low, next := c.session.lowestOutstanding(), c.session.next; low != next {
+			t.Errorf("sequence %d is still outstanding; %d is next", low, next)
+		}
+	})
 }
 
 // A refusal is returned as an error with the recorded kind and message, together with the result.

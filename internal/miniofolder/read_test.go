@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -105,7 +106,8 @@ func requireLoss(t testing.TB, property string, err error) {
 // text returns n compressible bytes that never repeat.
 func text(n int) (b []byte) {
 	for i := n; len(b) < n; i++ {
-		b = fmt.Appendf(b, "this is line %d\n", i)
+		b = append(b, "this is line "...)
+		b = append(strconv.AppendInt(b, int64(i), 10), '\n')
 	}
 	return b[:n]
 }

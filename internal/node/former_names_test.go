@@ -32,6 +32,6 @@ func TestNamesOnceParsedAsNumbersAreKept(t *testing.T) {
 		status, _ = r.s3Do("GET", "/"+name, "")
 		require.Equal(t, want, status, name)
 	}
-	require.Contains(t, r.log.String(), "42798")
 	require.NoError(t, r.shutdown())
+	require.Contains(t, r.log.String(), "42798")
 }

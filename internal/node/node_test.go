@@ -24,6 +24,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/sigv4"
 )
 
@@ -269,7 +270,9 @@ func (r *testNode) upload(path string, n int) net.Conn {
 // Requests that are running when the node is stopped get their response, and no new connections are
 // accepted (N2).
 func TestShutdownFinishesRunningRequests(t *testing.T) {
-	r := start(t, testConfig(t))
+	cfg := testConfig(t)
+	cfg.REST = testenv.ReservedAddress(t) // no other server takes the port once it is closed
+	r := start(t, cfg)
 	c := r.upload("/slow", len("first half, second half"))
 	r.stop()
 	addr := strings.TrimPrefix(r.rest, "http://")

@@ -35,9 +35,10 @@ func TestReload(t *testing.T) {
 	other.RootPassword, other.LogLevel = "another-secret", "warn"
 	reload(&other, "settings reloaded")
 	require.Equal(t, http.StatusUnauthorized, code())
-	other.RootUser, other.RootUserOld, other.RootPasswordOld = "another", testUser, testSecret
-	other.Warnings = []string{"a word of warning"}
-	reload(&other, "settings reloaded")
+	renamed := other // the node may still be reading other
+	renamed.RootUser, renamed.RootUserOld, renamed.RootPasswordOld = "another", testUser, testSecret
+	renamed.Warnings = []string{"a word of warning"}
+	reload(&renamed, "a word of warning")
 	require.Eventually(t, func() bool { return code() == http.StatusOK }, time.Minute, 10*time.Millisecond, "the old key is root's too")
 	again := *cfg
 	reload(&again, "settings reloaded")

@@ -68,7 +68,8 @@ func (c *trio) client(t *testing.T, addrs ...string) *CoordinatorClient {
 		addrs = c.addrs[:]
 	}
 	client := NewCoordinatorClient(newPool(t, node(t, nil, "g1", gateway|volume|coordinator)), CoordinatorConfig{AttemptMax: time.Minute}, addrs...)
-	client.finder.times = findTimes{time.Minute, time.Minute, time.Minute, time.Minute, time.Minute} // no live coordinator times out, even on a busy machine
+	// No live coordinator times out, even on a busy machine.
+	client.finder.times = findTimes{time.Minute, time.Minute, time.Minute, time.Minute, time.Minute, time.Minute}
 	return client
 }
 
@@ -102,9 +103,7 @@ func TestNoLeader(t *testing.T) {
 
 func TestCallsFailWhenNoCoordinatorResponds(t *testing.T) {
 	c := newTrio(t)
-	l := listen(t)
-	dead := l.Addr().String()
-	l.Close()
+	dead := testenv.RefusingAddress(t)
 	for _, addrs := range [][]string{{dead}, {dead, dead}} {
 		client := c.client(t, addrs...)
 		_, err := client.Propose(context.Background(), &metapb.Command{})

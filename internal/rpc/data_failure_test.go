@@ -173,7 +173,12 @@ func TestStalledSenderLosesReceiveBudget(t *testing.T) {
 		}
 		return true
 	}, time.Minute, time.Millisecond, "it has the budget")
-	c, err := NewVolumeClient(newPool(t, node(t, nil, "g2", gateway)), addr, "", VolumeRef{})
+	// The second sender shares the budget, but not the short timeout, which it could miss too.
+	patient := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
+		s.data.setVolumes(vs)
+		s.register(&volumeDesc, vs)
+	})
+	c, err := NewVolumeClient(newPool(t, node(t, nil, "g2", gateway)), patient, "", VolumeRef{})
 	require.NoError(t, err)
 	connectGRPC(t, c)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

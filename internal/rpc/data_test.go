@@ -21,6 +21,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/rpc/secure"
+	"minikv/internal/testenv"
 )
 
 // countDataConns returns the total number of the client's data connections, and the number of idle
@@ -107,9 +108,10 @@ func TestDataConnReleasesReceiveBudget(t *testing.T) {
 // Data connections from before a peer's restart do not make calls to the restarted peer fail.
 func TestPrepareSucceedsAfterPeerRestart(t *testing.T) {
 	v := newMemVolume()
-	l := listen(t)
-	addr := l.Addr().String()
-	begin := func(l net.Listener) (stop func()) {
+	addr := testenv.ReservedAddress(t)
+	begin := func() (stop func()) {
+		l, err := net.Listen("tcp", addr)
+		require.NoError(t, err)
 		s, err := NewServer(ServerConfig{Security: node(t, nil, "v1", volume)})
 		require.NoError(t, err)
 		RegisterVolumes(s, v.local())
@@ -120,7 +122,7 @@ func TestPrepareSucceedsAfterPeerRestart(t *testing.T) {
 			require.NoError(t, <-served)
 		}
 	}
-	stop := begin(l)
+	stop := begin()
 	c, err := NewVolumeClient(newPool(t, node(t, nil, "g1", gateway)), addr, "", VolumeRef{})
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -132,10 +134,7 @@ func TestPrepareSucceedsAfterPeerRestart(t *testing.T) {
 	all, _ := countDataConns(c)
 	require.Equal(t, 1, all)
 	stop()
-	if l, err = net.Listen("tcp", addr); err != nil {
-		t.Skip("somebody took the port meanwhile: ", err)
-	}
-	defer begin(l)()
+	defer begin()()
 	require.Eventually(t, func() bool { // gRPC reconnects after its own backoff
 		_, err = c.Stats(ctx)
 		return err == nil

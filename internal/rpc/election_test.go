@@ -40,7 +40,7 @@ func TestMajorityUp(t *testing.T) {
 	servers := []*coordpb.Server{{Incarnation: "a", Voter: true}, {Incarnation: "b", Voter: true}, {Incarnation: "c", Voter: true}, {Incarnation: "d"}}
 	for answering, want := range map[string]bool{"ab": true, "abc": true, "a": false, "aa": false, "ad": false} {
 		c := NewCoordinatorClient(nil, CoordinatorConfig{})
-		c.finder.times = findTimes{max: time.Minute, stragglers: time.Minute}
+		c.finder.times = findTimes{max: time.Minute, stragglers: time.Minute, quorumFresh: time.Minute}
 		c.finder.getStatus = func(_ context.Context, addr string) (*coordpb.StatusReply, error) {
 			if addr == "down" {
 				return nil, errs.E("test", errs.Unavailable, "down")

@@ -12,17 +12,15 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/proto/coordpb"
 )
 
 // Two nodes have swapped IP addresses. Once the host name resolves correctly, the client must
 // reconnect, although its connection to the wrong node still works.
 func TestClientReconnectsWhenHostNameMoves(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	_, port, err := net.SplitHostPort(testenv.ReservedAddress(t))
 	require.NoError(t, err)
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	require.NoError(t, err)
-	require.NoError(t, l.Close())
 	for _, n := range []struct{ name, ip string }{{"n1", "127.0.0.1"}, {"n2", "127.0.0.2"}} {
 		serveAt(t, net.JoinHostPort(n.ip, port), ServerConfig{Security: node(t, nil, n.name, coordinator)}, func(s *Server) {
 			RegisterCoordinator(s, LocalCoordinator{

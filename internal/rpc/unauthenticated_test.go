@@ -1,9 +1,7 @@
 package rpc
 
 import (
-	"context"
 	"crypto/tls"
-	"fmt"
 	"io"
 	"net"
 	"testing"
@@ -56,56 +54,32 @@ func idleWithoutProof(t *testing.T, ca *testCA, addr string) error {
 }
 
 // The server closes a gRPC connection on which no call proves the secret, even if the client
-// replies to pings (S5). An authenticated peer stays connected. The test retries with longer
-// timeouts, because on a stalling machine even a real peer may miss a short one.
+// replies to pings (S5). An authenticated peer stays connected.
 func TestUnauthenticatedConnsTimeOut(t *testing.T) {
+	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
-		var err error
-		for _, patience := range []time.Duration{200 * time.Millisecond, time.Second, 5 * time.Second} {
-			if err = checkAuthTimeout(t, ca, patience); err == nil {
-				return
-			}
-			t.Logf("with a patience of %v: %v", patience, err)
-		}
+		t.Parallel()
+		// A peer gets as long to prove the secret as to connect.
+		addr := serve(t, ServerConfig{Security: node(t, ca, "n1", certs.AllRoles), authTimeout: dialTimeout}, func(s *Server) {
+			RegisterVolumes(s, newMemVolume().local())
+		})
+		var dialed connCutter
+		p := newPool(t, node(t, ca, "x", certs.AllRoles))
+		dialed.wrap(p)
+		c, err := NewVolumeClient(p, addr, "", VolumeRef{})
 		require.NoError(t, err)
-	})
-}
+		connectGRPC(t, c)
+		_, err = c.Prepare(t.Context(), blobID(1), object.Epochs{}, [][]byte{randomBytes(FrameMax)})
+		require.NoError(t, err)
 
-// checkAuthTimeout returns an error if the server does not cleanly close unauthenticated
-// connections, or if it closes those of an authenticated peer.
-func checkAuthTimeout(t *testing.T, ca *testCA, patience time.Duration) error {
-	addr := serve(t, ServerConfig{Security: node(t, ca, "n1", certs.AllRoles), authTimeout: patience}, func(s *Server) {
-		RegisterVolumes(s, newMemVolume().local())
+		// Once a later connection has timed out, the peer's connections are older than the timeout.
+		require.ErrorIs(t, idleWithoutProof(t, ca, addr), io.EOF)
+		_, err = c.Stats(t.Context())
+		require.NoError(t, err)
+		_, err = c.ReadAt(t.Context(), blobID(1), make([]byte, FrameMax), 0)
+		require.NoError(t, err)
+		dialed.mu.Lock()
+		defer dialed.mu.Unlock()
+		require.Len(t, dialed.conns, 2, "one connection for calls and one for blobs")
 	})
-	var dialed connCutter
-	p := newPool(t, node(t, ca, "x", certs.AllRoles))
-	dialed.wrap(p)
-	c, err := NewVolumeClient(p, addr, "", VolumeRef{})
-	require.NoError(t, err)
-	ctx := context.Background()
-	ask := func() error { _, err := c.Stats(ctx); return err }
-	store := func() error {
-		_, err := c.Prepare(ctx, blobID(1), object.Epochs{}, [][]byte{randomBytes(FrameMax)})
-		return err
-	}
-	read := func() error { _, err := c.ReadAt(ctx, blobID(1), make([]byte, FrameMax), 0); return err }
-	stranger := func() error {
-		if err := idleWithoutProof(t, ca, addr); err != io.EOF {
-			return fmt.Errorf("a stranger: %w", err)
-		}
-		return nil
-	}
-	// After two unauthenticated connections have timed out, the peer's connections are older than the
-	// timeout.
-	for _, step := range []func() error{ask, store, stranger, stranger, ask, read} {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	dialed.mu.Lock()
-	defer dialed.mu.Unlock()
-	if n := len(dialed.conns); n != 2 {
-		return fmt.Errorf("%d connections, not one for calls and one for blobs", n)
-	}
-	return nil
 }

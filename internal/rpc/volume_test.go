@@ -207,8 +207,8 @@ func TestCallerMayReuseBufferAfterPrepare(t *testing.T) {
 	v, c := volumePair(t, nil)
 	v.before = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 	data := randomBytes(BlobMax)
-	for range 10 {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(rand.IntN(20))*time.Millisecond)
+	for i := range 10 {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(2*i)*time.Millisecond)
 		c.Prepare(ctx, blobID(1), object.Epochs{}, [][]byte{data})
 		cancel()
 		clear(data)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/certs"
+	"minikv/internal/testenv"
 )
 
 // After a coordinator restarts, all pooled connections to it are broken. The first pre-vote request
@@ -18,7 +19,7 @@ func TestVoteRequestsReachRestartedCoordinator(t *testing.T) {
 	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		a := newTransport(t, security(t, ca, "c1", coordinators, secret), "a")
 		sec := security(t, ca, "c2", coordinators, secret)
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := net.Listen("tcp", testenv.ReservedAddress(t))
 		require.NoError(t, err)
 		addr := raft.ServerAddress(l.Addr().String())
 		start := func() *Transport {
