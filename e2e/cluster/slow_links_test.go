@@ -56,8 +56,8 @@ func TestLongElectionTimeoutServesOverSlowLinks(t *testing.T) {
 		leader, follower := site.LeaderOf(t, c)
 		client := follower.S3(network.NewHost().Client())
 		site.PutAllSizes(t, client, "bucket")
-		status := site.Call(t, follower, ops.Status, nil)
-		require.Equal(t, ops.Healthy, status.Health, "%v", status.Problems)
+		// A write is acknowledged with two replicas, so the third may still need a repair.
+		status := site.AwaitStatus(t, follower, "a healthy store", site.Healthy)
 		require.Equal(t, term, status.Term)
 
 		leader.Kill()
