@@ -116,7 +116,7 @@ func TestClusterIsRestoredOntoOneDiskAndBack(t *testing.T) {
 	e.takeOver(t, alone)
 	alone.Kill()
 
-	c := harness.StartClusterWithDisks(t, 3, 3, r.serveFlags(harness.StableLeader, "--code", "4+2")...)
+	c := harness.StartClusterWithDisks(t, 3, 3, r.serveFlags("--code", "4+2")...)
 	file := filepath.Join(t.TempDir(), "loaded")
 	_, followers := c.Roles()
 	run(t, followers[0], 0, "repo", "load", file)

@@ -24,7 +24,7 @@ func TestOneProcessBecomesACluster(t *testing.T) {
 	b := alone.Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), alone.AWS(), b, "before", harness.ForVolumes("before")))
 	require.NoError(t, alone.Stop())
-	c := harness.GrowCluster(t, alone, 3, harness.StableLeader)
+	c := harness.GrowCluster(t, alone, 3)
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	members := func() (ms ops.RaftMembers, err error) {
 		if err = n2.Operate("raft/list", ops.None{}, &ms); err == nil && len(ms.Members) != 3 {
@@ -42,7 +42,7 @@ func TestOneProcessBecomesACluster(t *testing.T) {
 		return err
 	}
 	harness.Eventually(t, time.Minute, "three voters with addresses", whole)
-	require.NoError(t, n2.Operate("raft/transfer", ops.RaftTransferRequest{Member: "n2"}, new(ops.RaftTransferAnswer)))
+	transferLeadership(t, n2, "n2")
 	require.NoError(t, harness.PutKey(t.Context(), n2.AWS(harness.Retries), b, "after", harness.ForVolumes("after")))
 	harness.Eventually(t, time.Minute, "n1 follows", whole)
 	c.Nodes[2].Kill()

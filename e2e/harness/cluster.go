@@ -18,8 +18,9 @@ import (
 const ClusterSecret = "cluster-secret-0123456789-0123456789"
 
 // StableLeader is a flag for the nodes of a cluster that keeps a busy or stalling machine from
-// causing an election. Use it unless the test kills the leader or restarts a majority, which would
-// then take five seconds or more, or runs a release that lacks the setting.
+// causing an election. Use it unless the test runs a release that lacks the setting, or needs an
+// election, which then takes five seconds or more: after a killed leader, a restart of the
+// majority, a restore or GrowCluster.
 const StableLeader = "--election-timeout=5s"
 
 // Cluster is a set of minikv processes named n1, n2 and so on, each with all roles.

@@ -211,7 +211,7 @@ func TestBackupOfACluster(t *testing.T) {
 // A restore from the surviving coordinator must recover every object.
 func TestRestoreFromTheLastCoordinator(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
+	c := harness.StartCluster(t, 3, nil)
 	bucket := c.Nodes[0].Bucket(t)
 	client := c.Nodes[0].AWS(harness.Retries)
 	for i := range int64(30) {
