@@ -19,7 +19,7 @@ export GOFLAGS ?= $(shell cat .ci/goflags)
 export CGO_ENABLED := 0
 # The tiers of tests are selected by build tags; see docs/testing.md. The first tier is every package
 # with tests that need no tag, except the tools, which `make check` tests. The slowest start first.
-LONGEST   = ./e2e/s3 ./e2e/iam ./e2e/cluster ./e2e/simulator ./e2e/simulator/races ./e2e/storage ./e2e/replication ./e2e/migration
+LONGEST   = ./coordinator/meta ./volume/store ./e2e/s3 ./e2e/iam ./e2e/cluster ./e2e/simulator ./e2e/simulator/races ./e2e/storage ./e2e/replication ./e2e/migration
 PACKAGES  = $(LONGEST) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKGS) | \
 	sed 's,^minikv,.,' | grep -v /internal/tools/ | grep -vxF $(addprefix -e ,$(LONGEST)))
 E2E_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build e2e' . | sed 's,/[^/]*$$,,' | sort -u)
@@ -112,10 +112,15 @@ shared:
 test: shared binary bin/testreport ## run the unit tests, the simulation, and the tests of whole nodes in one process; needs only Go
 	@$(TESTENV) bin/testreport $(TAGS) -vet=off -timeout 20m $(TESTFLAGS) $(PACKAGES)
 
-# The packages run one at a time, because tests that measure time or memory must not run beside
-# other servers.
+# Two packages run at a time, the slowest first. Those of E2E_ALONE depend on real time, so they run
+# afterwards, without other servers beside them.
+E2E_FIRST = $(addprefix ./e2e/,backup migration docs storage/damage storage/rebalance cli iam/ldap cli/mcdiff)
+E2E_ALONE = ./e2e/storage/space ./e2e/cluster ./e2e/s3 ./e2e/faults ./internal/rpc ./internal/rpc/raftnet
+E2E_OTHER = $$(printf '%s\n' $(E2E_PACKAGES) | grep -vxF $(addprefix -e ,$(E2E_FIRST) $(E2E_ALONE)))
+E2E_TEST  = $(TESTENV) bin/testreport $(TAGS),e2e -vet=off -count=1 -timeout 20m
 e2e: binary bin/testreport ## test the real binary, as one process and as clusters, with real clients
-	@$(TESTENV) bin/testreport $(TAGS),e2e -vet=off -count=1 -p 1 -parallel 4 -timeout 20m $(E2E_PACKAGES)
+	@$(E2E_TEST) -p 2 -parallel 3 $(E2E_FIRST) $(E2E_OTHER); paired=$$?; \
+	$(E2E_TEST) -p 1 -parallel 4 $(E2E_ALONE) && exit $$paired
 
 bin/testreport: $(wildcard internal/tools/testreport/*.go)
 	@$(GO) build -o $@ ./internal/tools/testreport

@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
+	"minikv/internal/argon"
 )
 
 var (
@@ -214,6 +215,7 @@ func outline(log string) string {
 // runChild runs one seed, writes its log to standard error, and exits the process. If coverage is
 // measured, it returns instead, so that package testing writes the counters.
 func runChild(t *testing.T, seed uint64) {
+	argon.LowerCostForTests()
 	ended := make(chan result, 1) // created outside the synctest bubble
 	end := func(failure string, counts map[string]int) {
 		ended <- result{failure, counts}

@@ -85,7 +85,8 @@ func (r *report) add(e event) {
 		if r.running[e.Package] == nil {
 			r.running[e.Package] = map[string][]byte{}
 		}
-		if tests := r.running[e.Package]; !strings.HasPrefix(e.Output, "=== ") {
+		tests := r.running[e.Package]
+		if !strings.HasPrefix(e.Output, "=== ") {
 			tests[e.Test] = append(tests[e.Test], e.Output...)
 		}
 	case "pass", "skip", "fail":
