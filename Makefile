@@ -13,7 +13,7 @@ BENCH    ?= .
 PKGS     := ./...
 # Builds, tests and scripts use the same flags, so that they share the build cache, and with
 # -trimpath all clones do. To be faster, the compiler leaves out debug data that the linker would
-# strip, and collects its garbage less often. -toolexec keeps that GOGC away from the tests.
+# strip, and collects its garbage less often. -toolexec keeps that GOGC away from the servers.
 export GOFLAGS ?= $(shell cat .ci/goflags)
 # The binary is static. Checks and tests also disable cgo, so that they reuse its compiled packages.
 export CGO_ENABLED := 0
@@ -109,8 +109,9 @@ packages: manual ## build deb, rpm and tar.gz packages for TARGETS, the Homebrew
 shared:
 	@$(GO) build $(TAGS) ./cmd/minikv/command ./e2e/harness
 
+# These tests allocate much short-lived memory, so a higher GOGC saves processor time.
 test: shared binary bin/testreport ## run the unit tests, the simulation, and the tests of whole nodes in one process; needs only Go
-	@$(TESTENV) bin/testreport $(TAGS) -vet=off -timeout 20m $(TESTFLAGS) $(PACKAGES)
+	@$(TESTENV) GOGC=400 bin/testreport $(TAGS) -vet=off -timeout 20m $(TESTFLAGS) $(PACKAGES)
 
 # Two packages run at a time, the slowest first. Those of E2E_ALONE depend on real time, so they run
 # afterwards, without other servers beside them.
