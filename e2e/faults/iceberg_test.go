@@ -12,6 +12,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/icebergtest"
+	"minikv/internal/testenv"
 )
 
 var icebergKills = flag.Int("iceberg.kills", 2, "how many leaders are killed while writers commit to Iceberg tables")
@@ -35,7 +36,7 @@ func TestIcebergCommitsSurviveKilledLeaders(t *testing.T) {
 	var writing sync.WaitGroup
 	stop := func() { cancel(); writing.Wait() }
 	defer stop()
-	random := harness.Random(t)
+	random := testenv.Rand(t)
 	for w := range writers {
 		writing.Go(func() {
 			for ctx.Err() == nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/internal/testenv"
 )
 
 var killRounds = flag.Int("kill.rounds", 5, "how often the kill test kills the server")
@@ -62,7 +63,7 @@ func TestKill(t *testing.T) {
 	n := harness.Start(t, harness.Options{Args: []string{"--inline.max", "1KiB"}})
 	bucket := n.Bucket(t)
 	h := &history{acked: map[string]uint64{}, unknown: map[string]map[uint64]bool{}}
-	random := harness.Random(t)
+	random := testenv.Rand(t)
 	var seed uint64
 	for round := range *killRounds {
 		ctx, cancel := context.WithCancel(t.Context())

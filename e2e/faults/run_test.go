@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"minikv/e2e/harness"
+	"minikv/internal/testenv"
 )
 
 const (
@@ -78,7 +79,7 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 		strays:       map[string][]stray{},
 		loadKeys:     map[string]bool{},
 	}
-	r.random = harness.Random(t)
+	r.random = testenv.Rand(t)
 	r.stalls = harness.WatchStalls(t)
 	p.Args = slices.Concat(faultArgs, p.Args)
 	if p.ReleaseCommit != harness.FirstRelease && p.ReleaseCommit != harness.SecondRelease { // they have no soft delete

@@ -1,15 +1,18 @@
 package testenv
 
 import (
+	"hash/crc32"
 	"math/rand/v2"
 	"sync"
 	"testing"
 )
 
-// Rand returns a generator that starts from Seed, and is safe for concurrent use.
+// Rand returns a generator whose numbers depend only on Seed and the name of the test. It is safe
+// for concurrent use.
 func Rand(t testing.TB) *rand.Rand {
 	t.Helper()
-	return rand.New(&lockedSource{source: rand.NewPCG(Seed(t), 0)})
+	stream := uint64(crc32.ChecksumIEEE([]byte(t.Name())))
+	return rand.New(&lockedSource{source: rand.NewPCG(Seed(t), stream)})
 }
 
 type lockedSource struct {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/internal/testenv"
 )
 
 // Load writes objects of all size classes, and reads back the acknowledged ones. A test either
@@ -45,7 +46,7 @@ func Body(i int) []byte {
 
 // NewLoad returns a load on a new bucket that writes only when Write is called.
 func NewLoad(t *testing.T, n *harness.Node) *Load {
-	return &Load{T: t, Client: n.AWS(harness.Retries), Bucket: n.Bucket(t), random: harness.Random(t)}
+	return &Load{T: t, Client: n.AWS(harness.Retries), Bucket: n.Bucket(t), random: testenv.Rand(t)}
 }
 
 // StartLoad returns a load on a new bucket that writes in the background until Stop is called.

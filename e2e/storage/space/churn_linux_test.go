@@ -20,6 +20,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/pace"
+	"minikv/internal/testenv"
 )
 
 const (
@@ -52,7 +53,7 @@ func singleAttempt(o *s3.Options) {
 
 // fill stores live bytes in objects of the given sizes.
 func fill(t *testing.T, n *harness.Node, live int64, sizes []int) *churn {
-	c := &churn{t: t, node: n, client: n.AWS(singleAttempt), bucket: n.Bucket(t), random: harness.Random(t)}
+	c := &churn{t: t, node: n, client: n.AWS(singleAttempt), bucket: n.Bucket(t), random: testenv.Rand(t)}
 	for left := live; left > 0; {
 		size := min(int64(sizes[len(c.objects)%len(sizes)]), left)
 		c.objects = append(c.objects, noise[:size])
