@@ -41,7 +41,7 @@ func (k *Key) IsIncomplete() (bool, error) {
 			return false, unavailable(err)
 		}
 		if err != nil || v.Loss.isDamage() {
-			return true, nil
+			return true, nil //nolint:nilerr // a part that cannot be read is the answer
 		}
 	}
 	return false, nil
