@@ -144,7 +144,8 @@ BASE  ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
 RUNS  ?= 20
 STALL ?= 800ms
 stress: binary ## repeat the tests that changed since BASE, or those that match TESTS, with new seeds and stalls
-	@$(TESTENV) $(GO) run ./internal/tools/stress -base '$(BASE)' -run '$(value TESTS)' -runs '$(RUNS)' -stall '$(STALL)'
+	@$(TESTENV) $(GO) run ./internal/tools/stress -base '$(BASE)' -run '$(value TESTS)' -runs '$(RUNS)' -stall '$(STALL)' \
+		-seed '$(or $(MINIKV_TEST_SEED),0)'
 
 check: fmt vet staticcheck lint flow arch generated ## run the static checks: gofmt, vet, linters, control flow, import rules and generated files
 

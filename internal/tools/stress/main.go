@@ -22,6 +22,7 @@ type options struct {
 	base    string
 	pattern string
 	runs    int
+	seed    uint64
 	stall   time.Duration
 }
 
@@ -30,6 +31,7 @@ func main() {
 	flag.StringVar(&o.base, "base", "HEAD", "repeat the tests that differ from this commit")
 	flag.StringVar(&o.pattern, "run", "", "repeat the tests whose names match this pattern instead")
 	flag.IntVar(&o.runs, "runs", 20, "how often each test runs")
+	flag.Uint64Var(&o.seed, "seed", 0, "the seed of all runs; 0 for a new one in each")
 	flag.DurationVar(&o.stall, "stall", 800*time.Millisecond, "the length of a stall; 0 for none")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -61,7 +61,7 @@ func TestFailuresAndSkipsAreErrors(t *testing.T) {
 	enterRepository(t)
 	write(t, "p/b_test.go", `package p
 import ("os"; "os/signal"; "syscall"; "testing")
-func TestSkips(t *testing.T) { t.Skip() }
+func TestSkips(t *testing.T) { t.Run("subtest", func(t *testing.T) { t.Skip() }) }
 func TestFailsOnceStalled(t *testing.T) {
 	continued := make(chan os.Signal, 1)
 	signal.Notify(continued, syscall.SIGCONT)
@@ -79,4 +79,9 @@ func TestFailsOnceStalled(t *testing.T) {
 	require.Contains(t, out.String(), "was stalled")
 	require.ErrorContains(t, stress("TestSkips"), "were skipped")
 	require.ErrorContains(t, stress("TestAbsent"), "no test matches")
+
+	write(t, "p/c_test.go", "//go:build misspelled\n\npackage p\nfunc TestHidden() {}")
+	require.ErrorContains(t, stress("TestHidden"), "no tier builds")
+	write(t, "p/main_test.go", `package p; import "testing"; func TestMain(*testing.M) {}`)
+	require.ErrorContains(t, stress("TestOther"), "did not start: TestOther")
 }

@@ -57,8 +57,11 @@ func matchingSuites(pattern *regexp.Regexp) ([]suite, error) {
 
 // suitesOf groups the selected tests of a directory by their tier.
 func suitesOf(dir string, declarations []declaration, selected func(test string) bool) (suites []suite) {
-	for tier, tags := range tiers {
-		s := suite{dir: dir, tags: tags}
+	for tier := -1; tier < len(tiers); tier++ {
+		s := suite{dir: dir}
+		if tier >= 0 {
+			s.tags = tiers[tier]
+		}
 		for _, d := range declarations {
 			if d.isTest && d.tier == tier && selected(d.names[0]) {
 				s.tests = append(s.tests, d.names[0])

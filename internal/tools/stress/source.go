@@ -17,19 +17,19 @@ import (
 // file.
 var tiers = [][]string{{"grpcnotrace"}, {"grpcnotrace", "e2e"}, {"grpcnotrace", "e2e", "long"}, {"grpcnotrace", "kubernetes"}}
 
-var testName = regexp.MustCompile(`^(Test|Fuzz)(\P{Ll}|$)`)
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)(\P{Ll}|$)`)
 
 // declaration is a function, type, variable or constant at the top level of a test file.
 type declaration struct {
 	names  []string
 	tokens []string // its source, without comments and layout
 	isTest bool
-	tier   int // an index of tiers
+	tier   int // an index of tiers, or -1 if none has its file
 }
 
 func (d declaration) text() string { return strings.Join(d.tokens, " ") }
 
-// readDeclarations returns the declarations of the test files in dir that build on this system.
+// readDeclarations returns the declarations of the test files in dir.
 func readDeclarations(dir string) (all []declaration, err error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
 	if err != nil {
@@ -45,9 +45,6 @@ func readDeclarations(dir string) (all []declaration, err error) {
 			return nil, err
 		}
 		tier := tierOf(path)
-		if tier < 0 {
-			continue
-		}
 		for _, d := range found {
 			d.tier = tier
 			all = append(all, d)

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,16 +19,18 @@ import (
 // suite is the selected tests of one directory and tier.
 type suite struct {
 	dir   string
-	tags  []string
+	tags  []string // nil if no tier builds the tests
 	tests []string
 }
 
-// skippedTest matches the result of a skipped test, but not of a subtest.
-var skippedTest = regexp.MustCompile(`(?m)^--- SKIP: (\S+)`)
+var skippedTest = regexp.MustCompile(`(?m)^ *--- SKIP: (\S+)`)
 
-// repeat builds the suite and runs it until a run fails. A skipped test is an error too, because it
-// was not stressed.
+// repeat builds the suite and runs it until a run fails. A test that was left out is an error too,
+// because it was not stressed.
 func (s suite) repeat(ctx context.Context, o options, out io.Writer) error {
+	if s.tags == nil {
+		return fmt.Errorf("no tier builds these tests on this system: %s", strings.Join(s.tests, " "))
+	}
 	work, err := os.MkdirTemp("", "minikv-stress")
 	if err != nil {
 		return err
@@ -37,30 +40,40 @@ func (s suite) repeat(ctx context.Context, o options, out io.Writer) error {
 	if err := s.build(ctx, binary); err != nil {
 		return err
 	}
-	var output []byte
+	var skipped []string
 	for run := 1; run <= o.runs; run++ {
-		seed := 1 + rand.Uint64N(1e9) // rapid takes 0 for no seed
+		seed := cmp.Or(o.seed, 1+rand.Uint64N(1e9)) // rapid takes 0 for no seed
 		var stall time.Duration
 		if run%2 == 1 {
 			stall = o.stall
 		}
 		began := time.Now()
-		var stalls int
-		output, stalls, err = s.runOnce(ctx, binary, seed, stall)
+		output, stalls, err := s.runOnce(ctx, binary, seed, stall)
 		if err != nil {
 			fmt.Fprintf(out, "%s", output)
-			return fmt.Errorf("run %d failed after %d stalls, with MINIKV_TEST_SEED=%d RAPID_SEED=%[3]d: %w", run, stalls, seed, err)
+			return fmt.Errorf("run %d failed after %d stalls, with MINIKV_TEST_SEED=%d: %w", run, stalls, seed, err)
 		}
 		fmt.Fprintf(out, "  run %d of %d: ok, %.1f s, %d stalls\n", run, o.runs, time.Since(began).Seconds(), stalls)
-	}
-	var skipped []string
-	for _, m := range skippedTest.FindAllSubmatch(output, -1) {
-		skipped = append(skipped, string(m[1]))
+		skipped = append(skipped, s.leftOut(string(output))...)
 	}
 	if len(skipped) > 0 {
-		return fmt.Errorf("these tests were skipped, and go test -v says why: %s", strings.Join(skipped, " "))
+		slices.Sort(skipped)
+		return fmt.Errorf("these tests were skipped or did not start: %s", strings.Join(slices.Compact(skipped), " "))
 	}
 	return nil
+}
+
+// leftOut returns the tests and subtests that a run has skipped or not started.
+func (s suite) leftOut(output string) (names []string) {
+	for _, m := range skippedTest.FindAllStringSubmatch(output, -1) {
+		names = append(names, m[1])
+	}
+	for _, test := range s.tests {
+		if !strings.Contains(output, "--- PASS: "+test+" ") {
+			names = append(names, test)
+		}
+	}
+	return names
 }
 
 func (s suite) build(ctx context.Context, binary string) error {
