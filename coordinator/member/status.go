@@ -33,7 +33,7 @@ func (n *Node) Coordinators(ctx context.Context) (all []*coordpb.StatusReply) {
 }
 
 func (n *Node) ask(ctx context.Context, addrs []string) []*coordpb.StatusReply {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout.ScaleStatus(statusTimeout))
 	defer cancel()
 	replies := make([]*coordpb.StatusReply, len(addrs))
 	var wg sync.WaitGroup
@@ -54,7 +54,7 @@ func (n *Node) StatusOf(ctx context.Context, m consensus.Member) (*coordpb.Statu
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout.ScaleStatus(statusTimeout))
 	defer cancel()
 	s, err := n.Others.StatusOf(ctx, addr)
 	if err == nil && s.Incarnation != m.ID {

@@ -69,6 +69,31 @@ func TestLongElectionTimeoutServesOverSlowLinks(t *testing.T) {
 	})
 }
 
+func TestStatusAnswersInTimeWithTheLongestElectionTimeout(t *testing.T) {
+	t.Parallel()
+	for _, role := range []string{"leader", "follower"} {
+		t.Run(role, func(t *testing.T) {
+			site.Simulate(t, func(t *testing.T) {
+				network := new(memnet.Network)
+				c := inproc.StartCluster(t, network, 3, "--election-timeout=1m")
+				site.AwaitStatus(t, c.Nodes[0], "a healthy store", site.Healthy)
+				silent, asked := site.LeaderOf(t, c)
+				if role == "follower" {
+					silent, asked = asked, silent
+				}
+				host := silent.Host.IP
+				defer network.Disturb(func(from, to netip.Addr) memnet.Link { return memnet.Link{Blocked: from == host || to == host} })()
+
+				began := time.Now()
+				status := site.Do(t, site.At(asked, network.NewHost().Client()), ops.Status, nil)
+				require.Less(t, time.Since(began), ops.Status.Timeout)
+				down := site.Filter(status.Coordinators, func(c ops.StatusCoordinator) bool { return !c.Up })
+				require.Equal(t, silent.Name, site.Only(t, down).Node)
+			})
+		})
+	}
+}
+
 func TestStatusNamesUnequalElectionTimeouts(t *testing.T) {
 	t.Parallel()
 	site.Simulate(t, func(t *testing.T) {

@@ -17,3 +17,9 @@ func (t Timeout) Scale(limit time.Duration) time.Duration {
 	ratio := float64(t) / float64(DefaultTimeout)
 	return max(limit, time.Duration(float64(limit)*ratio))
 }
+
+// ScaleStatus is like Scale, for the requests that a status is collected from. It at most triples a
+// limit, so that a status names a silent node before its client gives up after 10 s.
+func (t Timeout) ScaleStatus(limit time.Duration) time.Duration {
+	return min(t.Scale(limit), 3*limit)
+}

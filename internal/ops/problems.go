@@ -48,7 +48,9 @@ var (
 	ProblemClusterUninitialized = newProblem("cluster-uninitialized", Unavailable,
 		"The coordinators have a leader, but have not created the store yet.", "Start all nodes of the cluster.")
 	ProblemNoLeader = newProblem("no-leader", Unavailable,
-		"No coordinator is the leader.", "A majority of the coordinators must run. If they are lost or damaged, [restore the metadata](../guides/recovery.md).")
+		"No coordinator is the leader.",
+		"A majority of the coordinators must run. If it does, wait for the election, which can take five times `election-timeout`. "+
+			"Only if they are lost or damaged, [restore the metadata](../guides/recovery.md).")
 	ProblemLeaderUnreachable = newProblem("leader-unreachable", Unavailable,
 		"The leader does not answer this node.", "Check the network between the two nodes.")
 	ProblemLeaderFull = newProblem("leader-full", Unavailable,

@@ -49,7 +49,7 @@ func backupOps(c *coordinator.Coordinator, check ResumeCheck) []ops.Handler {
 
 // askBackups returns the leader's state of the backups. It returns nil if none are configured.
 func askBackups(ctx context.Context, d *ops.Dispatcher, cfg *config.Config) *ops.RepoStatusAnswer {
-	ctx, cancel := context.WithTimeout(ctx, cfg.ElectionTimeout.Scale(2*statusMax))
+	ctx, cancel := context.WithTimeout(ctx, cfg.ElectionTimeout.ScaleStatus(2*statusMax))
 	defer cancel()
 	a, err := ops.Call(ctx, d.Once(), ops.RepoStatus, &ops.None{}, nil)
 	switch {

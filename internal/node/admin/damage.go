@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"minikv/coordinator/meta"
 	"minikv/internal/layout"
@@ -16,11 +15,11 @@ import (
 
 // describeDamage adds to a status how the missing replicas and pieces affect their objects. It has
 // its own timeout, because a hanging volume may have used up the timeout of the status.
-func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []*coordpb.StatusReply, timeout time.Duration) {
+func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []*coordpb.StatusReply) {
 	if a.Counts == nil || a.Counts.UnderReplicated == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusMax)
 	defer cancel()
 	q := &metapb.StatsQuery{Damage: true}
 	for _, volume := range a.Volumes {

@@ -35,8 +35,6 @@ func describeDiskUse(ctx context.Context, a *ops.StatusAnswer, v View, cfg *conf
 	if !ok || a.Counts == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, cfg.ElectionTimeout.Scale(statusMax))
-	defer cancel()
 	sum, missing := sumDiskUse(ctx, reporter, storageNodes(a))
 	live, overhead := float64(sum.Live), 0.0
 	if share := reportedShare(a.Volumes, missing); share > 0 {
@@ -75,6 +73,8 @@ func storageNodes(a *ops.StatusAnswer) map[string]storageNode {
 
 // sumDiskUse adds up the reports of the nodes, and names the nodes that gave none.
 func sumDiskUse(ctx context.Context, reporter DiskUseReporter, nodes map[string]storageNode) (sum NodeDiskUse, missing []string) {
+	ctx, cancel := context.WithTimeout(ctx, statusMax)
+	defer cancel()
 	var mu sync.Mutex // guards sum and reported
 	reported := map[string]bool{}
 	var wg sync.WaitGroup

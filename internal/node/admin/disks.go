@@ -66,14 +66,14 @@ func diskOps(v View, disks Disks, leader ops.Caller, moves func(context.Context)
 }
 
 func (d diskOperator) list(ctx context.Context) (*ops.DiskListAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.election.Scale(5*statusMax))
+	ctx, cancel := context.WithTimeout(ctx, d.election.ScaleStatus(5*statusMax))
 	defer cancel()
 	known, err := d.view.Nodes(ctx)
 	if err != nil {
 		return nil, errs.Wrap(ops.DiskList.Name, err)
 	}
 	layout := d.view.CurrentLayout(ctx)
-	short, stop := context.WithTimeout(ctx, d.election.Scale(2*statusMax))
+	short, stop := context.WithTimeout(ctx, d.election.ScaleStatus(2*statusMax))
 	defer stop()
 	moves := d.moves(short)
 	return &ops.DiskListAnswer{Disks: describeDisks(known, layout, statusVolumes(short, d.view, layout), moves)}, nil
@@ -181,7 +181,7 @@ func disksAt(all []ops.Disk, node, path string) (up bool, failed *ops.Disk) {
 // bytesOf returns the size of a volume's shards in bytes, or 0 if the leader cannot measure them in
 // time.
 func (d diskOperator) bytesOf(ctx context.Context, volume uint32) uint64 {
-	ctx, cancel := context.WithTimeout(ctx, d.election.Scale(5*statusMax))
+	ctx, cancel := context.WithTimeout(ctx, d.election.ScaleStatus(5*statusMax))
 	defer cancel()
 	if plan, err := ops.Call(ctx, d.leader, ops.RebalancePlan, &ops.None{}, nil); err == nil {
 		for _, v := range plan.Volumes {

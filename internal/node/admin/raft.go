@@ -113,7 +113,7 @@ func (g raftGroup) memberStatus(ctx context.Context, m consensus.Member) *coordp
 	if err != nil || g.statusOf == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, g.election.Scale(statusMax))
+	ctx, cancel := context.WithTimeout(ctx, g.election.ScaleStatus(statusMax))
 	defer cancel()
 	s, err := g.statusOf(ctx, addr)
 	if err != nil || s.Incarnation != m.ID || s.State == "Shutdown" {
@@ -131,7 +131,7 @@ func (g raftGroup) add(ctx context.Context, addr string) error {
 	if g.statusOf == nil {
 		return errAlone
 	}
-	ask, cancel := context.WithTimeout(ctx, g.election.Scale(2*statusMax))
+	ask, cancel := context.WithTimeout(ctx, g.election.ScaleStatus(2*statusMax))
 	defer cancel()
 	s, err := g.statusOf(ask, addr)
 	switch {

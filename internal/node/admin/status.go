@@ -49,6 +49,9 @@ func queryStats(ctx context.Context, v View, q *metapb.StatsQuery) (*metapb.Stat
 
 func statusOp(p Parts, d *ops.Dispatcher, moves func(context.Context) *ops.RebalanceAnswer) ops.Handler {
 	return ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
+		// Queries can wait longer for a leader than the client waits for the status.
+		ctx, cancel := context.WithTimeout(ctx, ops.Status.Timeout-statusMax)
+		defer cancel()
 		backups := make(chan *ops.RepoStatusAnswer, 1)
 		go func() { backups <- askBackups(ctx, d, p.Config) }()
 		unprobed := probeDisks(ctx, p.View)
@@ -66,13 +69,21 @@ func statusOp(p Parts, d *ops.Dispatcher, moves func(context.Context) *ops.Rebal
 // it.
 const statusMax = time.Second
 
+// statusLayout returns the leader's layout, or else the last known one. With a long election
+// timeout, a silent leader is not replaced in time, so it must not use up the time for the others.
+func statusLayout(ctx context.Context, v View, cfg *config.Config) *metapb.Layout {
+	ctx, cancel := context.WithTimeout(ctx, max(2*statusMax, cfg.ElectionTimeout.ScaleStatus(statusMax)))
+	defer cancel()
+	return v.CurrentLayout(ctx)
+}
+
 // collectStatus queries all coordinators and volumes in parallel, and builds the status from their
 // replies. One that does not respond in time is shown as down.
 func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
 	request := ctx
-	ctx, cancel := context.WithTimeout(ctx, cfg.ElectionTimeout.Scale(2*statusMax))
+	ctx, cancel := context.WithTimeout(ctx, cfg.ElectionTimeout.ScaleStatus(2*statusMax))
 	defer cancel()
-	layout := v.CurrentLayout(ctx)
+	layout := statusLayout(ctx, v, cfg)
 	a := &ops.StatusAnswer{Fsync: cfg.Fsync, Coordinators: []ops.StatusCoordinator{}, Nodes: []ops.StatusNode{}}
 	a.Version, _ = buildinfo.Get()
 	a.Node, _ = v.Self()
@@ -151,7 +162,7 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 			a.Counts.HeldMore = h.More
 		}
 	}
-	describeDamage(ctx, a, v, replies, cfg.ElectionTimeout.Scale(statusMax))
+	describeDamage(ctx, a, v, replies)
 	describeDiskUse(request, a, v, cfg, layout, stats) // a hung node may have used up ctx
 	noteWeakReplicas(a, layout)
 	judge(a, layout)
