@@ -39,7 +39,7 @@ func ServeFails(t *testing.T, env []string, args ...string) string {
 }
 
 // Suspend sends SIGSTOP to a process, and waits until it has stopped. On a busy machine, its
-// threads keep running for a while after the signal is sent.
+// threads can still run after the signal is sent.
 func Suspend(p *os.Process) error {
 	for {
 		if err := p.Signal(syscall.SIGSTOP); err != nil {

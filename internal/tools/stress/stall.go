@@ -43,8 +43,8 @@ func runStalled(cmd *exec.Cmd, length time.Duration) (stalls int, err error) {
 	}
 }
 
-// stallGroup stops the process group of a test for a while, and reports whether it did. It leaves
-// the group alone while the test has frozen one of its servers, which SIGCONT would thaw.
+// stallGroup suspends the process group of a test for length, and reports whether it did. It does
+// nothing while the test has suspended one of its servers, which SIGCONT would resume.
 func stallGroup(test int, length time.Duration) bool {
 	send(test, syscall.SIGSTOP) // so that it freezes nothing during the check
 	if hasFrozenMember(test) {
