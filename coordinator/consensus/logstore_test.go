@@ -330,12 +330,50 @@ func TestAMismatchWhileRunningIsFatal(t *testing.T) {
 	must(t, err)
 	defer s.wal.Close()
 	appendEntries(t, s, 1, 200)
-	modifyFile(t, fs, tailFile(t, fs), func(b []byte) { b[walFileHeader+walFrameHeader+20] ^= 1 })
-	if err := s.GetLog(1, new(raft.Log)); !errs.Is(err, errs.Corrupt) || f.n.Load() != 1 {
+	damageEntry(t, fs, 50)
+	if err := s.GetLog(50, new(raft.Log)); !errs.Is(err, errs.Corrupt) || f.n.Load() != 1 {
 		t.Fatalf("%v, %d fatal", err, f.n.Load())
 	}
 	if err := s.GetLog(1000, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) || f.n.Load() != 1 {
 		t.Fatalf("an absent entry: %v, %d fatal", err, f.n.Load())
+	}
+}
+
+// damageEntry flips a bit in the data of an entry in the last segment.
+func damageEntry(t *testing.T, fs vfs.FS, index uint64) {
+	t.Helper()
+	modifyFile(t, fs, tailFile(t, fs), func(b []byte) { b[bytes.Index(b, entry(index).Data)+1] ^= 1 })
+}
+
+// Raft reads the oldest entry for a metric. Damage there must not end the process before a repair.
+func TestOldestEntryIsNotReadFromDisk(t *testing.T) {
+	for _, name := range []string{"appended", "reopened", "compacted", "replaced"} {
+		t.Run(name, func(t *testing.T) {
+			fs := vfs.NewMem()
+			o := logOpts(fs, func(err error) { t.Errorf("fatal: %v", err) })
+			o.segmentBytes = 1 << 20
+			s, err := openLog(o)
+			must(t, err)
+			switch name {
+			case "appended":
+				appendEntries(t, s, 50, 200)
+			case "reopened":
+				appendEntries(t, s, 50, 200)
+				must(t, s.Close())
+				s, err = openLog(o)
+				must(t, err)
+			case "compacted":
+				appendEntries(t, s, 1, 200)
+				must(t, s.dropCovered(49))
+			case "replaced":
+				must(t, s.StoreLog(&raft.Log{Index: 50, Term: 1, Data: []byte("uncommitted")}))
+				must(t, s.DeleteRange(50, 50))
+				appendEntries(t, s, 50, 200)
+			}
+			damageEntry(t, fs, 50)
+			checkEntries(t, s, 50, 50)
+			must(t, s.Close())
+		})
 	}
 }
 

@@ -357,9 +357,7 @@ func (s *logStore) dropCovered(covered uint64) error {
 	if err := s.cutHistory(covered); err != nil {
 		return err
 	}
-	s.filer.awaitRotation()
-	s.cache.remove(first, covered)
-	return s.wal.DeleteRange(first, covered)
+	return s.removeEntries(first, covered)
 }
 
 // hasNoCommands reports whether the entries from first to last are all in the log and none of them

@@ -159,7 +159,6 @@ func (s *store) awaitRepaired(t *testing.T) {
 	t.Helper()
 	n := s.nodes[0]
 	harness.Eventually(t, 90*time.Second, "the store is sound and healthy", func() error {
-		s.restartAfterDamagedRead()
 		for _, args := range [][]string{{"verify", "--deep", "--repair"}, {"status"}} {
 			if ran := n.CLI(t, args...); ran.Code != 0 {
 				return fmt.Errorf("%v exits with %d:\n%s%s", args, ran.Code, ran.Out, ran.Err)
@@ -167,18 +166,6 @@ func (s *store) awaitRepaired(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// restartAfterDamagedRead starts the nodes again that have exited because they read a damaged entry
-// of the Raft log before its repair. Raft reads a leader's oldest entry every 10 s, for a metric.
-func (s *store) restartAfterDamagedRead() {
-	for _, n := range s.nodes {
-		log := strings.TrimSpace(n.Log())
-		lastLine := log[strings.LastIndexByte(log, '\n')+1:]
-		if strings.HasPrefix(lastLine, "minikv: fatal: reading entry ") {
-			n.Restart()
-		}
-	}
 }
 
 // requireIntactCopies checks that every copy of the metadata in a stopped store is usable and
