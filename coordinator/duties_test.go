@@ -290,6 +290,28 @@ func TestFullDisk(t *testing.T) {
 	must(t, put(t.Context(), connect(t, c), b, "c"))
 }
 
+// A compaction can end between the check of the disk and the question whether space is being freed.
+// Clients do not retry a 507, so it must not come from a cached result.
+func TestWriteIsNotRefusedOnceTheDiskHasRoomAgain(t *testing.T) {
+	cfg := testConfig(t, vfs.NewMem(), "/c")
+	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
+	var free atomic.Uint64
+	free.Store(100 << 20)
+	cfg.Clock, cfg.BallastBytes = ck, 4<<20
+	cfg.MinFree = func(uint64) uint64 { return 10 << 20 }
+	cfg.Space = func() (uint64, uint64, error) { return free.Load(), 1 << 30, nil }
+	m := connect(t, open(t, cfg))
+	b := createBucket(t, m, "bucket")
+
+	free.Store(9 << 20)
+	ck.move(2 * time.Second)
+	if err := put(t.Context(), m, b, "a"); !errs.Is(err, errs.StorageFull) {
+		t.Fatalf("a write to a full disk: %v", err)
+	}
+	free.Store(100 << 20)
+	must(t, put(t.Context(), m, b, "a"))
+}
+
 // TestFullDiskReclaimsDeletedInlineData checks that deleting inline objects frees disk space while
 // nothing else can be written (I11). That requires flushing the memtables, and replacing the
 // snapshots that link to the old tables.

@@ -51,11 +51,15 @@ func TestTinyVolume(t *testing.T) {
 			data := smallDisk(t, "100m")
 			n := harness.Start(t, harness.Options{Data: data})
 			c := fill(t, n, 60*mib, []int{size})
-			var refusal error
-			for i := 0; refusal == nil; i++ {
-				refusal = harness.PutKey(t.Context(), c.client, c.bucket, fmt.Sprint("more/", i), noise[:mib])
+			// A compaction can fill the disk for a moment. It is full if the next write fails too.
+			var refusal, next error
+			for i := 0; refusal == nil || next == nil; i++ {
+				refusal = next
+				next = harness.PutKey(t.Context(), c.client, c.bucket, fmt.Sprint("more/", i), noise[:mib])
+				if next != nil {
+					harness.RequireStatus(t, next, http.StatusInsufficientStorage, "InsufficientStorage")
+				}
 			}
-			harness.RequireStatus(t, refusal, http.StatusInsufficientStorage, "InsufficientStorage")
 			require.Regexp(t, `needs [\d.]+ \w+ more free space.*volume\.reserve`, refusal.Error())
 
 			n.Kill()
