@@ -66,19 +66,11 @@ func TestStalledDownloadsDoNotDelayOthers(t *testing.T) {
 	require.NoError(t, harness.PutKey(t.Context(), c, "minikv", "small", small))
 	require.NoError(t, harness.PutKey(t.Context(), other, "theirs", "large", large))
 
-	// maxLatency is below the 5 s after which the gateway ends a stalled transfer. The test takes the
-	// best of three attempts, because the machine itself may pause.
-	const maxLatency, attempts = 4 * time.Second, 3
-	var stalled []net.Conn
-	for attempt := 1; ; attempt++ {
-		stalled = stalledGets(t, n, bucket, "large")
-		slowest := smallGets(t, n, c, bucket, small)
-		if slowest < maxLatency {
-			break
-		}
-		require.Less(t, attempt, attempts, "a small GET takes %v behind downloads that stand still, time and again", slowest)
-		closeStalled(t, n, "out", stalled)
-	}
+	const maxLatency = 4 * time.Second // below the 5 s after which the gateway ends a stalled transfer
+	stalled := stalledGets(t, n, bucket, "large")
+	pauses, began := harness.WatchStalls(t), time.Now()
+	slowest := smallGets(t, n, c, bucket, small)
+	require.Less(t, slowest-pauses.Since(began), maxLatency, "a small GET waits behind stalled downloads")
 	requireWithin(t, 20*time.Second, "a large GET of another account", func(ctx context.Context) error {
 		out, err := other.GetObject(ctx, &s3.GetObjectInput{Bucket: aws.String("theirs"), Key: aws.String("large")})
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -31,6 +32,11 @@ type trio struct {
 }
 
 func newTrio(t *testing.T) *trio {
+	t.Helper()
+	return newTrioWith(t, serve)
+}
+
+func newTrioWith(t *testing.T, serve func(testing.TB, ServerConfig, func(*Server)) string) *trio {
 	t.Helper()
 	c := &trio{hints: true}
 	for i := range c.nodes {
@@ -135,33 +141,55 @@ func TestALostAnswerIsIndeterminate(t *testing.T) {
 		"late":   {300 * time.Millisecond, func(ctx context.Context, _ *connCutter) { <-ctx.Done() }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			conns := &connCutter{}
-			m := &memCoordinator{}
-			var proposed [50]atomic.Int64 // indexed by sequence number
-			m.propose = func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
-				proposed[c.Sequence].Add(1)
-				lost.end(ctx, conns)
-				return nil, ctx.Err()
-			}
-			addr := serve(t, ServerConfig{Security: node(t, nil, "c", coordinator)}, func(s *Server) { RegisterCoordinator(s, m.local()) })
-			p := newPool(t, node(t, nil, "g1", gateway))
-			conns.wrap(p)
-			client := NewCoordinatorClient(p, CoordinatorConfig{AttemptMax: lost.attemptMax}, addr, addr, addr)
-			arrived := false
-			// On a busy machine, a short attempt may time out before the proposal arrives, so try several.
-			for i := 0; i < len(proposed) && !arrived; i++ {
-				_, err := client.Propose(context.Background(), &metapb.Command{Sequence: uint64(i)})
-				require.Error(t, err)
-				if arrived = proposed[i].Load() > 0; arrived {
-					require.Equal(t, errs.IndeterminateResult, errs.KindOf(err), "%v", err)
+			synctest.Test(t, func(t *testing.T) {
+				conns, network := &connCutter{}, memNetwork{}
+				m := &memCoordinator{}
+				var proposed atomic.Int64
+				m.propose = func(ctx context.Context, _ *metapb.Command) (*metapb.Result, error) {
+					proposed.Add(1)
+					lost.end(ctx, conns)
+					return nil, ctx.Err()
 				}
-			}
-			require.True(t, arrived)
-			for i := range proposed {
-				require.LessOrEqual(t, proposed[i].Load(), int64(1), "command %d", i)
-			}
+				addr := network.serve(t, ServerConfig{Security: node(t, nil, "c", coordinator)}, func(s *Server) { RegisterCoordinator(s, m.local()) })
+				p := network.pool(t)
+				conns.wrap(p)
+				client := NewCoordinatorClient(p, CoordinatorConfig{AttemptMax: lost.attemptMax}, addr, addr, addr)
+				_, err := client.Propose(context.Background(), &metapb.Command{})
+				require.Equal(t, errs.IndeterminateResult, errs.KindOf(err), "%v", err)
+				time.Sleep(time.Hour)
+				require.EqualValues(t, 1, proposed.Load())
+			})
 		})
 	}
+}
+
+// A frozen coordinator, whose kernel still accepts connections, delays reads and proposals only
+// briefly.
+func TestFrozenCoordinatorDelaysCallsBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memNetwork{}
+		c := newTrioWith(t, network.serve)
+		c.leads.Store(1)
+		silent, frozen := network.listen()
+		defer silent.Close()
+		go func() {
+			for err := error(nil); err == nil; {
+				_, err = silent.Accept()
+			}
+		}()
+		client := NewCoordinatorClient(network.pool(t), CoordinatorConfig{AttemptMax: time.Second}, frozen, c.addrs[1], c.addrs[2])
+		client.finder.hint("", frozen) // the frozen coordinator is the cached leader
+
+		began := time.Now()
+		_, err := client.Read(context.Background(), &metapb.Query{})
+		require.NoError(t, err)
+		require.Less(t, time.Since(began), 2*time.Second)
+
+		began = time.Now()
+		_, err = client.Propose(context.Background(), &metapb.Command{})
+		require.NoError(t, err)
+		require.Less(t, time.Since(began), 500*time.Millisecond)
+	})
 }
 
 // proposalErrorKinds maps the error kinds with which a coordinator may fail a proposal to the kinds

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"path/filepath"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
 
 	"minikv/internal/certs"
 	"minikv/internal/errs"
@@ -83,11 +85,17 @@ func serve(t testing.TB, cfg ServerConfig, register func(*Server)) string {
 
 func serveAt(t testing.TB, at string, cfg ServerConfig, register func(*Server)) string {
 	t.Helper()
+	l, err := net.Listen("tcp", at)
+	require.NoError(t, err)
+	serveOn(t, l, cfg, register)
+	return l.Addr().String()
+}
+
+func serveOn(t testing.TB, l net.Listener, cfg ServerConfig, register func(*Server)) {
+	t.Helper()
 	s, err := NewServer(cfg)
 	require.NoError(t, err)
 	register(s)
-	l, err := net.Listen("tcp", at)
-	require.NoError(t, err)
 	var wg sync.WaitGroup
 	wg.Go(func() { s.Serve(l) })
 	t.Cleanup(func() {
@@ -96,7 +104,33 @@ func serveAt(t testing.TB, at string, cfg ServerConfig, register func(*Server)) 
 		require.NoError(t, s.Stop(ctx))
 		wg.Wait()
 	})
-	return l.Addr().String()
+}
+
+// memNetwork maps addresses to listeners in memory, for tests in simulated time.
+type memNetwork map[string]*bufconn.Listener
+
+func (n memNetwork) listen() (l net.Listener, addr string) {
+	addr = fmt.Sprintf("127.0.0.1:%d", len(n)+1)
+	n[addr] = bufconn.Listen(1 << 20)
+	return n[addr], addr
+}
+
+func (n memNetwork) serve(t testing.TB, cfg ServerConfig, register func(*Server)) string {
+	t.Helper()
+	l, addr := n.listen()
+	cfg.Security.AllowPlaintext = true
+	serveOn(t, l, cfg, register)
+	return addr
+}
+
+// pool returns a gateway's Pool that reaches only this network.
+func (n memNetwork) pool(t testing.TB) *Pool {
+	t.Helper()
+	security := node(t, nil, "g1", gateway)
+	security.AllowPlaintext = true
+	p := newPool(t, security)
+	p.dial = func(ctx context.Context, addr string) (net.Conn, error) { return n[addr].DialContext(ctx) }
+	return p
 }
 
 func newPool(t testing.TB, cfg *secure.Config) *Pool {

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/certs"
-	"minikv/proto/metapb"
 )
 
 // These tests assert upper bounds on real time, so they belong to `make e2e`.
@@ -69,34 +68,4 @@ func TestSilentConnsDoNotLockOutPeers(t *testing.T) {
 		<-ended
 	}
 	require.Less(t, time.Since(began), authTimeout/2, "they were turned out, not too late")
-}
-
-// A frozen coordinator, whose kernel still accepts connections, delays reads and proposals only
-// briefly.
-func TestFrozenCoordinatorDelaysCallsBriefly(t *testing.T) {
-	c := newTrio(t)
-	c.leads.Store(1)
-	frozen := listen(t)
-	defer frozen.Close()
-	const attempt = time.Second
-	took := func(ask func() error) time.Duration {
-		began := time.Now()
-		err := ask()
-		took := time.Since(began)
-		if took < attempt { // otherwise the machine may have stalled for the whole attempt
-			require.NoError(t, err)
-		}
-		return took
-	}
-	read, proposal := time.Hour, time.Hour
-	// Take the best of several tries, because the machine may be busy.
-	for i := 0; i < 20 && (read >= 2*time.Second || proposal >= 500*time.Millisecond); i++ {
-		client := c.client(t, frozen.Addr().String(), c.addrs[1], c.addrs[2])
-		client.cfg.AttemptMax, client.finder.times = attempt, defaultFindTimes
-		client.finder.hint("", frozen.Addr().String()) // the frozen coordinator is the cached leader
-		read = min(read, took(func() error { _, err := client.Read(context.Background(), &metapb.Query{}); return err }))
-		proposal = min(proposal, took(func() error { _, err := client.Propose(context.Background(), &metapb.Command{}); return err }))
-	}
-	require.Less(t, read, 2*time.Second)
-	require.Less(t, proposal, 500*time.Millisecond)
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -17,6 +16,8 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/inproc"
+	"minikv/e2e/internal/memnet"
+	simulation "minikv/e2e/internal/site"
 	"minikv/gateway"
 	"minikv/gateway/rates"
 )
@@ -219,16 +220,23 @@ func TestRateLimitsApply(t *testing.T) {
 // The S3 handlers rely on the connection for that timeout, but the REST port's connections have
 // none of their own.
 func TestStalledUploadTimesOut(t *testing.T) {
-	patient := start(t)
-	b := patient.signedIn(inproc.Root)
-	// The timeout also applies to the request's header, so it must outlast a pause of the machine.
-	s := open(t, patient.Store, func(o *gateway.Options) { o.IdleTimeout = 3 * time.Second })
-	conn, err := net.Dial("tcp", strings.TrimPrefix(s.rest, "http://"))
+	t.Parallel()
+	simulation.Simulate(t, testStalledUploadTimesOut)
+}
+
+func testStalledUploadTimesOut(t *testing.T) {
+	network := new(memnet.Network)
+	n := inproc.StartNode(t, network, "n1", "--idle-timeout=3s")
+	laptop := network.NewHost()
+	b := newBrowser(t, n.RESTURL()+"/console/")
+	b.client.Transport = laptop.Client().Transport
+	b.signIn(inproc.Root).expect("200")
+	conn, err := laptop.Dial(t.Context(), "tcp", n.Host.Address(inproc.RESTPort))
 	require.NoError(t, err)
 	defer conn.Close()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(10*time.Second)))
 	_, err = fmt.Fprintf(conn, "PUT /console/%s HTTP/1.1\r\nHost: localhost\r\nX-Minikv-Proof: %s\r\nCookie: %s\r\nContent-Length: 10\r\n\r\nhalf",
-		objectPath("rest", "k"), b.proof, b.cookies("session")[0])
+		objectPath("minikv", "k"), b.proof, b.cookies("session")[0])
 	require.NoError(t, err)
 	r, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	require.NoError(t, err)
