@@ -152,6 +152,33 @@ func TestRestoreWithKMSVariableCreatesNoRingKey(t *testing.T) {
 	r := harness.Command(t, map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey},
 		"restore", "--password-file", passphrase, "--repo", repository, "--data", restored)
 	require.Zero(t, r.Code, r.Err)
-	require.True(t, decryptsWith(t, n, restored, bucket, withKMSKey))
-	require.NoFileExists(t, restored+"/ring.key")
+	requireProtected(t, n, restored, bucket)
+}
+
+func TestMetadataRestoreWithKMSVariableKeepsTheStoreProtected(t *testing.T) {
+	t.Parallel()
+	drive, backup := t.TempDir(), t.TempDir()+"/backup"
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive, withKMSKey)})
+	bucket := n.Bucket(t)
+	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, kmsKeyName))
+	operator.Run(t, n, 0, "backup", backup)
+	for _, source := range [][]string{{backup}, {"--from-coordinator", drive, "--yes"}} {
+		require.NoError(t, n.Stop())
+		restored := t.TempDir()
+		require.NoError(t, os.CopyFS(restored+"/volume-1", os.DirFS(drive+"/volume-1")))
+		r := harness.Command(t, map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey},
+			append([]string{"restore", "--data", restored}, source...)...)
+		require.Zero(t, r.Code, r.Err)
+		requireProtected(t, n, restored, bucket)
+	}
+}
+
+// requireProtected checks that only the variable opens a store, even after `keyring unlock`.
+func requireProtected(t *testing.T, n *harness.Node, drive, bucket string) {
+	file := t.TempDir() + "/key"
+	require.NoError(t, os.WriteFile(file, []byte(foldertest.KMSKey), 0o600))
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	require.False(t, decryptsWith(t, n, drive, bucket))
+	require.Contains(t, n.CLI(t, "keyring", "unlock", file).Err, "remove the file MINIO-KMS")
+	require.NoFileExists(t, drive+"/ring.key")
 }

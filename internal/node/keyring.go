@@ -55,7 +55,7 @@ func (n *Node) ringSlotsAlone(file keyring.File) []keyring.Slot {
 // KMS key. Other stores create ring.key, so that they keep opening without the variable.
 const MinIOKeyFile = "MINIO-KMS"
 
-const minioKeyMissing = "the store was created with " + keyring.MinIOKeyName + ", which is not set: set it to the same value again"
+const minioKeyMissing = "the store was created with " + keyring.MinIOKeyName + ", which this server lacks: start minio server with the same value again"
 
 // makeRingKeyUnlessProtected creates ring.key, unless the store was created with MinIO's KMS key.
 func (n *Node) makeRingKeyUnlessProtected() ([]byte, error) {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -241,7 +242,7 @@ func newRestore(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printRestored(e, r, data, keys.missing)
+		return finishRestore(e, r, to, keys)
 	}
 	return c
 }
@@ -258,6 +259,15 @@ func (u contextReader) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	return u.r.Read(p)
+}
+
+// finishRestore keeps a restored store protected by MinIO's KMS key, and prints the result.
+func finishRestore(e *env, r *coordinator.Restored, to restoreTarget, keys *keyCheck) error {
+	var unmarked error
+	if keys.opensWithKMSKey {
+		unmarked = markProtected(to.fs, to.paths)
+	}
+	return cmp.Or(printRestored(e, r, to.paths[0], keys.missing), unmarked)
 }
 
 // printRestored prints the result of a restore into the directory data. missingKeys describes the

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -74,7 +75,9 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 	if err != nil {
 		return cmp.Or(c.Context().Err(), asRepoError(err)) // an interrupted start fails with other errors
 	}
+	var unmarked error
 	if kmsKey != "" {
+		unmarked = markProtected(e.files(), cfg.DataPaths())
 		fmt.Fprintln(e.err, "minikv: MINIO_KMS_SECRET_KEY takes the place of ring.key: start minio server with the same value.")
 	}
 	defer warnOfMinIOFolder(e, restored.Store, cfg.DataPaths()[0], restored.Backup.Time)
@@ -83,7 +86,7 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 		if err := printJSON(e.out, restored); err != nil {
 			return err
 		}
-		return lossOf(restored.RepoLoadAnswer)
+		return errors.Join(lossOf(restored.RepoLoadAnswer), unmarked)
 	}
 	fmt.Fprintf(e.out, "restored %s\n", backupText(&restored.Backup))
 	if restored.Kept != "" {
@@ -92,7 +95,7 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 	printNotRestored(e.out, restored.RepoLoadAnswer)
 	printRevived(e.out, restored.Store.Revived)
 	fmt.Fprintf(e.out, "\nStart the server and check the store. %s\n", afterRepoRestore)
-	return lossOf(restored.RepoLoadAnswer)
+	return errors.Join(lossOf(restored.RepoLoadAnswer), unmarked)
 }
 
 const afterRepoRestore = "If it replaces the original one, run minikv resume and minikv repo adopt."

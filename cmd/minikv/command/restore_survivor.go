@@ -122,7 +122,7 @@ same way, and take the one with the highest term, and among those the one with t
 		if err != nil {
 			return err
 		}
-		return printRestored(e, restored, data, keys.missing)
+		return finishRestore(e, restored, to, keys)
 	}
 	next := s.dir.Recovered()
 	if err := to.fs.RemoveAll(next); err != nil { // an earlier attempt may have left this directory
@@ -143,7 +143,7 @@ same way, and take the one with the highest term, and among those the one with t
 	if old != "" {
 		fmt.Fprintf(e.err, "The old coordinator is in %s; remove it once the store is healthy.\n", old)
 	}
-	return printRestored(e, restored, data, keys.missing)
+	return finishRestore(e, restored, to, keys)
 }
 
 // printLoss prints the damage in a coordinator's directory, and the writes and objects that are
