@@ -103,16 +103,16 @@ func (r *faultRun) sumBlobs() (sum uint64, err error) {
 // countBlobs waits until the total number of blobs is stable, and records it. The number lags,
 // because volumes report it with their heartbeats.
 func (r *faultRun) countBlobs([]string) error {
-	same, last := 0, uint64(0)
+	changed, last := time.Now(), uint64(0)
 	harness.Eventually(r.t, 3*time.Minute, "a steady number of blobs", func() error {
 		n, err := r.sumBlobs()
 		if err != nil {
 			return err
 		}
 		if n != last || n == 0 {
-			same, last = 0, n
+			changed, last = time.Now(), n
 		}
-		if same++; same < steadyPolls {
+		if time.Since(changed) < steadyTime {
 			return fmt.Errorf("%d blobs", n)
 		}
 		return nil
@@ -122,9 +122,8 @@ func (r *faultRun) countBlobs([]string) error {
 	return nil
 }
 
-// steadyPolls is the number of consecutive polls that must see the same blob count. At 20 ms or
-// more apart, they span more than a heartbeat interval.
-const steadyPolls = 75
+// steadyTime is how long the blob count must stay the same. It spans two heartbeat intervals.
+const steadyTime = 2 * time.Second
 
 func (r *faultRun) kept(args []string) error {
 	d, err := time.ParseDuration(args[0])
