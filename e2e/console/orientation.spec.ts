@@ -1,6 +1,6 @@
 // The console shows each user what they can use, and leads from a problem to its cause and its fix.
 import { button, choose, dialog, downloaded, drawer } from "./harness/objects";
-import { expect, fullTest, signIn, test } from "./harness/test";
+import { addUser, expect, fullTest, signIn, test } from "./harness/test";
 import { Webhook } from "./harness/webhook";
 
 test("users see only the tabs and settings that they can use", async ({ page, store }) => {
@@ -161,4 +161,22 @@ fullTest("without a quorum, a page says why it failed", async ({ page, startStor
   await expect(page.locator("main").getByRole("alert")).toContainText("a quorum needs a majority", { timeout: 60_000 });
   await page.getByRole("link", { name: "Disks and pools" }).click();
   await expect(page.getByRole("table", { name: "Disks" })).toContainText("Unreachable");
+});
+
+test("the landing page does not replace a page that the user has just opened", async ({ page, store }) => {
+  const ann = await addUser(store, "ann", [{ Effect: "Allow", Action: "iam:*AccessKey*", Resource: "*" }]);
+  // The click comes just before the answer that chooses the landing page, with no task in between.
+  await page.addInitScript(() => {
+    const { json } = Response.prototype;
+    Response.prototype.json = async function () {
+      const body: unknown = await json.call(this);
+      if (this.url.endsWith("/ListAccessibleBuckets")) {
+        Response.prototype.json = json;
+        document.querySelector<HTMLElement>('nav a[href="#/keys"]')?.click();
+      }
+      return body;
+    };
+  });
+  await signIn(page, store.first.consoleURL, ann);
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("Access keys");
 });

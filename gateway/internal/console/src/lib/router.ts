@@ -18,7 +18,9 @@ function parse() {
 
 export const route = signal(parse());
 
-addEventListener("hashchange", () => {
+// popstate fires as soon as a link changes the address. hashchange fires in a later task, and a
+// response that arrives in between would navigate from the page that the user has left.
+addEventListener("popstate", () => {
   route.value = parse();
 });
 

@@ -1,1 +1,0 @@
-import{a}from"./chunk-MLXBAG6Z.js";import"./chunk-BIRHQGH4.js";import"./chunk-A3BRO3NL.js";import"./chunk-TLFWVFJF.js";import"./chunk-TVZRW32P.js";import"./chunk-SVH4734P.js";import"./chunk-NJLM3EFE.js";import"./chunk-XLOW53OD.js";import"./chunk-Q3WFJ6MP.js";import"./chunk-AQ2QBO5A.js";import"./chunk-YUSOADPC.js";export{a as createBucket};

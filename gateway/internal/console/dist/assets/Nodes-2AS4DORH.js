@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-ZGDPDQ3B.js";import"./chunk-5U4MOYFQ.js";import"./chunk-ZYQ6ANOA.js";import"./chunk-W62H3LHK.js";import"./chunk-TCCP4CQ7.js";import"./chunk-SBNZ6DJX.js";import"./chunk-SVH4734P.js";import"./chunk-FSSINCJR.js";import"./chunk-NJLM3EFE.js";import"./chunk-XLOW53OD.js";import"./chunk-AQ2QBO5A.js";import"./chunk-YUSOADPC.js";export{a as HowToGrow,b as Nodes};

@@ -1,1 +1,0 @@
-import{a,b,c}from"./chunk-KOJAJRMP.js";import"./chunk-6S5UGQ7J.js";import"./chunk-SVH4734P.js";import"./chunk-7QXDGT37.js";import"./chunk-FSSINCJR.js";import"./chunk-NJLM3EFE.js";import"./chunk-XLOW53OD.js";import"./chunk-AQ2QBO5A.js";import"./chunk-YUSOADPC.js";export{c as PasswordCard,b as changePassword,a as useLoginProfile};
