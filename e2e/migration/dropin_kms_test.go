@@ -153,6 +153,15 @@ func TestRestoreWithKMSVariableCreatesNoRingKey(t *testing.T) {
 		"restore", "--password-file", passphrase, "--repo", repository, "--data", restored)
 	require.Zero(t, r.Code, r.Err)
 	requireProtected(t, n, restored, bucket)
+
+	first, second := t.TempDir(), t.TempDir()
+	r = harness.Command(t, map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey, "MINIKV_DISKS_SHARED": "true"},
+		"restore", "--password-file", passphrase, "--repo", repository, "--data", first, "--data", second)
+	require.Zero(t, r.Code, r.Err)
+	for _, disk := range []string{first, second} {
+		require.FileExists(t, disk+"/MINIO-KMS")
+		require.NoFileExists(t, disk+"/ring.key")
+	}
 }
 
 func TestMetadataRestoreWithKMSVariableKeepsTheStoreProtected(t *testing.T) {
@@ -181,4 +190,46 @@ func requireProtected(t *testing.T, n *harness.Node, drive, bucket string) {
 	require.False(t, decryptsWith(t, n, drive, bucket))
 	require.Contains(t, n.CLI(t, "keyring", "unlock", file).Err, "remove the file MINIO-KMS")
 	require.NoFileExists(t, drive+"/ring.key")
+}
+
+func TestRestoredStoreWithoutSecretsIsProtected(t *testing.T) {
+	t.Parallel()
+	drive, restored, backup := t.TempDir(), t.TempDir(), t.TempDir()+"/backup"
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive, withKMSKey)})
+	bucket := n.Bucket(t)
+	operator.Run(t, n, 0, "backup", backup)
+	require.NoError(t, n.Stop())
+	require.NoError(t, os.CopyFS(restored+"/volume-1", os.DirFS(drive+"/volume-1")))
+	env := map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey}
+
+	// A restore fails if it cannot write the marker, and can be repeated.
+	require.NoError(t, os.Link(drive+"/minikv.json", restored+"/minikv.json"))
+	require.NoError(t, os.MkdirAll(restored+"/MINIO-KMS/obstacle", 0o700))
+	r := harness.Command(t, env, "restore", "--data", restored, backup)
+	require.NotZero(t, r.Code)
+	require.Contains(t, r.Err, "MINIO-KMS")
+	require.FileExists(t, restored+"/RESTORING")
+	require.NoError(t, os.RemoveAll(restored+"/MINIO-KMS"))
+
+	r = harness.Command(t, env, "restore", "--data", restored, backup)
+	require.Zero(t, r.Code, r.Err)
+	n.SetWrap(asMinIO(t, restored, withKMSKey))
+	n.Restart()
+	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, kmsKeyName))
+	requireProtected(t, n, restored, bucket)
+}
+
+func TestRestoreInPlaceKeepsAnUnprotectedStoreOpening(t *testing.T) {
+	t.Parallel()
+	drive := t.TempDir()
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive)})
+	bucket := n.Bucket(t)
+	require.NoError(t, n.Stop())
+	r := harness.Command(t, map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey},
+		"restore", "--data", drive, "--from-coordinator", drive, "--yes")
+	require.Zero(t, r.Code, r.Err)
+	n.SetWrap(asMinIO(t, drive, withKMSKey))
+	n.Restart()
+	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, kmsKeyName))
+	require.True(t, decryptsWith(t, n, drive, bucket))
 }

@@ -14,6 +14,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/httpclient"
+	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
 )
 
@@ -51,18 +52,14 @@ func (n *Node) ringSlotsAlone(file keyring.File) []keyring.Slot {
 	return []keyring.Slot{keyring.MinIOKey(key.Value), file}
 }
 
-// MinIOKeyFile is an empty file in the data directories of a store that was created with MinIO's
-// KMS key. Other stores create ring.key, so that they keep opening without the variable.
-const MinIOKeyFile = "MINIO-KMS"
-
 const minioKeyMissing = "the store was created with " + keyring.MinIOKeyName + ", which this server lacks: start minio server with the same value again"
 
 // makeRingKeyUnlessProtected creates ring.key, unless the store was created with MinIO's KMS key.
 func (n *Node) makeRingKeyUnlessProtected() ([]byte, error) {
 	for _, dir := range n.cfg.DataPaths() {
-		if _, err := n.opt.files().Stat(filepath.Join(dir, MinIOKeyFile)); err == nil {
+		if _, err := n.opt.files().Stat(filepath.Join(dir, datadir.MinIOKeyFile)); err == nil {
 			return nil, errs.E("", errs.InvalidRequest, "cannot store secrets: %s. To keep the key beside the data instead, "+
-				"remove the file %s from each data directory", minioKeyMissing, MinIOKeyFile)
+				"remove the file %s from each data directory", minioKeyMissing, datadir.MinIOKeyFile)
 		}
 	}
 	return n.dir.MakeRingKey()

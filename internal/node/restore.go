@@ -97,6 +97,11 @@ func (n *Node) loadAlone(ctx context.Context, backup string, progress ops.Progre
 	if err := n.dir.BeginLoad(); err != nil {
 		return false, err
 	}
+	if n.opt.MinIOKey.Value != "" {
+		if err := n.dir.MarkMinIOKey(); err != nil {
+			return false, err
+		}
+	}
 	n.openMonitor()
 	self := newNodeInfo(nil, "", "", nil, newCertificates(n.cfg, n.log))
 	self.monitor = n.monitor

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -238,11 +237,11 @@ func newRestore(e *env) *cobra.Command {
 		if err := keys.reportMissing(cmd.Context(), e, line, h); err != nil {
 			return err
 		}
-		r, err := restoreInto(to, stream, volumeNumbers(lost), line)
+		r, err := restoreInto(to, keys, stream, volumeNumbers(lost), line)
 		if err != nil {
 			return err
 		}
-		return finishRestore(e, r, to, keys)
+		return printRestored(e, r, data, keys.missing)
 	}
 	return c
 }
@@ -259,15 +258,6 @@ func (u contextReader) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	return u.r.Read(p)
-}
-
-// finishRestore keeps a restored store protected by MinIO's KMS key, and prints the result.
-func finishRestore(e *env, r *coordinator.Restored, to restoreTarget, keys *keyCheck) error {
-	var unmarked error
-	if keys.opensWithKMSKey {
-		unmarked = markProtected(to.fs, to.paths)
-	}
-	return cmp.Or(printRestored(e, r, to.paths[0], keys.missing), unmarked)
 }
 
 // printRestored prints the result of a restore into the directory data. missingKeys describes the
@@ -320,10 +310,13 @@ func (t restoreTarget) options() disks.Options {
 	}}
 }
 
-func restoreInto(to restoreTarget, in io.Reader, lost []uint32, line *progress.Line) (*coordinator.Restored, error) {
+func restoreInto(to restoreTarget, keys *keyCheck, in io.Reader, lost []uint32, line *progress.Line) (*coordinator.Restored, error) {
 	dir, err := datadir.OpenDisksToRestore(to.paths, to.options())
 	if err != nil {
 		return nil, err
+	}
+	if err := keys.protect(dir); err != nil {
+		return nil, errors.Join(err, dir.Restored(err), dir.Close())
 	}
 	r, err := coordinator.Restore(to.fs, dir.Coordinator(), in, lost...)
 	rerr := dir.Restored(err)

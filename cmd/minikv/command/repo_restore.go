@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -75,9 +74,7 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 	if err != nil {
 		return cmp.Or(c.Context().Err(), asRepoError(err)) // an interrupted start fails with other errors
 	}
-	var unmarked error
 	if kmsKey != "" {
-		unmarked = markProtected(e.files(), cfg.DataPaths())
 		fmt.Fprintln(e.err, "minikv: MINIO_KMS_SECRET_KEY takes the place of ring.key: start minio server with the same value.")
 	}
 	defer warnOfMinIOFolder(e, restored.Store, cfg.DataPaths()[0], restored.Backup.Time)
@@ -86,7 +83,7 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 		if err := printJSON(e.out, restored); err != nil {
 			return err
 		}
-		return errors.Join(lossOf(restored.RepoLoadAnswer), unmarked)
+		return lossOf(restored.RepoLoadAnswer)
 	}
 	fmt.Fprintf(e.out, "restored %s\n", backupText(&restored.Backup))
 	if restored.Kept != "" {
@@ -95,7 +92,7 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 	printNotRestored(e.out, restored.RepoLoadAnswer)
 	printRevived(e.out, restored.Store.Revived)
 	fmt.Fprintf(e.out, "\nStart the server and check the store. %s\n", afterRepoRestore)
-	return errors.Join(lossOf(restored.RepoLoadAnswer), unmarked)
+	return lossOf(restored.RepoLoadAnswer)
 }
 
 const afterRepoRestore = "If it replaces the original one, run minikv resume and minikv repo adopt."

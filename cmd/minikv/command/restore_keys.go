@@ -3,12 +3,10 @@ package command
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +22,7 @@ import (
 	"minikv/internal/miniofolder"
 	"minikv/internal/node"
 	"minikv/internal/node/datadir"
-	"minikv/internal/vfs"
+	"minikv/proto/metapb"
 )
 
 // vaultTimeout limits how long a restore waits for Vault.
@@ -38,8 +36,8 @@ type keyCheck struct {
 	flags *pflag.FlagSet
 	// missing describes the unavailable keys. reportMissing sets it.
 	missing string
-	// opensWithKMSKey is whether MINIO_KMS_SECRET_KEY unlocks the key ring. reportMissing sets it.
-	opensWithKMSKey bool
+	// ring is the key ring of the backup. reportMissing sets it.
+	ring []*metapb.RingRow
 }
 
 // reportMissing prints a warning if the key ring or the Vault keys of the backup with header h
@@ -49,6 +47,7 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	if err != nil || len(ring)+len(vault) == 0 {
 		return err
 	}
+	o.ring = ring
 	cfg, err := config.Load(o.flags, os.Environ())
 	if cfg == nil && o.flags.Changed("config") {
 		return usageError{err}
@@ -73,7 +72,6 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	vars, _ := minioenv.Read(os.Environ()) // A key that cannot be read is reported as missing.
 	if key, _ := vars.OptionalKMSKey(); key != "" {
 		slots = append(slots, keyring.MinIOKey(key))
-		o.opensWithKMSKey = len(ring) > 0 && keyring.Lacking(ring, keyring.MinIOKey(key)) == ""
 	}
 	if by := keyring.Lacking(ring, slots...); by != "" {
 		lacks = append(lacks, fmt.Sprintf("stored access keys and encrypted objects cannot be decrypted here yet: they were locked with %s. Copy the previous ring.key to %s, "+
@@ -109,26 +107,22 @@ func kmsKeyOfEnvironment() (string, error) {
 	return key, err
 }
 
-// markProtected gives a restored store the file KMSFile, so that it never creates a ring.key. It
-// leaves a store alone that has a ring.key. One marked disk is enough, because others may be lost.
-func markProtected(fs vfs.FS, dirs []string) error {
-	hasFile := func(dir, name string) bool {
-		_, err := fs.Stat(filepath.Join(dir, name))
-		return err == nil
-	}
-	if slices.ContainsFunc(dirs, func(dir string) bool { return hasFile(dir, "ring.key") }) {
+// protect keeps the store from creating a ring.key if MINIO_KMS_SECRET_KEY unlocks its key ring. If
+// the ring is empty, the variable protects a new directory, as it does for a new store.
+func (o *keyCheck) protect(dir *datadir.Dir) error {
+	key, _ := kmsKeyOfEnvironment() // The server reports a key that it cannot use.
+	if key == "" || keyring.Lacking(o.ring, keyring.MinIOKey(key)) != "" {
 		return nil
 	}
-	var results []error
-	for _, dir := range dirs {
-		if hasFile(dir, "coordinator") {
-			results = append(results, vfs.AtomicWriteFile(fs, filepath.Join(dir, KMSFile), nil, 0o600))
-		}
+	founded, err := dir.Founded()
+	if err != nil {
+		return err
 	}
-	if err := errors.Join(results...); err != nil && !slices.Contains(results, nil) {
-		return fmt.Errorf("the store is restored, but lacks the empty file %s: %w", KMSFile, err)
+	isExistingStore := founded || dir.Disks != nil
+	if len(o.ring) == 0 && isExistingStore {
+		return nil
 	}
-	return nil
+	return dir.MarkMinIOKey()
 }
 
 // peekHeader returns the header of a backup and a reader for the whole backup, including the

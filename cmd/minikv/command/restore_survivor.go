@@ -118,11 +118,14 @@ same way, and take the one with the highest term, and among those the one with t
 	defer line.End()
 	in := contextReader{ctx, line.Reader(r, "restoring", -1)}
 	if s.dir == nil || !s.dir.Includes(abs) {
-		restored, err := restoreInto(to, in, lost, line)
+		restored, err := restoreInto(to, keys, in, lost, line)
 		if err != nil {
 			return err
 		}
-		return finishRestore(e, restored, to, keys)
+		return printRestored(e, restored, data, keys.missing)
+	}
+	if err := keys.protect(s.dir); err != nil {
+		return err
 	}
 	next := s.dir.Recovered()
 	if err := to.fs.RemoveAll(next); err != nil { // an earlier attempt may have left this directory
@@ -143,7 +146,7 @@ same way, and take the one with the highest term, and among those the one with t
 	if old != "" {
 		fmt.Fprintf(e.err, "The old coordinator is in %s; remove it once the store is healthy.\n", old)
 	}
-	return finishRestore(e, restored, to, keys)
+	return printRestored(e, restored, data, keys.missing)
 }
 
 // printLoss prints the damage in a coordinator's directory, and the writes and objects that are

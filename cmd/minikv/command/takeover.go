@@ -12,6 +12,7 @@ import (
 	"minikv/gateway"
 	"minikv/internal/miniofolder"
 	"minikv/internal/node"
+	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
 )
 
@@ -90,4 +91,4 @@ func newOriginLosses(e *env) *cobra.Command {
 }
 
 // KMSFile marks a store that was created with MinIO's KMS key.
-const KMSFile = node.MinIOKeyFile
+const KMSFile = datadir.MinIOKeyFile

@@ -9,6 +9,7 @@
 //	DATA/RESTORING          marks an unfinished restore, and holds the reason as text
 //	DATA/credentials.json   root credentials generated at the first start, mode 0600
 //	DATA/ring.key           unlocks the key ring in the metadata, mode 0600
+//	DATA/MINIO-KMS          marks a store that must not create ring.key
 //	DATA/acme.json          the certificate of acme.domain and its keys, mode 0600
 //	DATA/history.bin        samples of the node's metrics
 //	DATA/jobs.json          records of the node's background jobs

@@ -54,3 +54,29 @@ func (d *Dir) MakeRingKey() ([]byte, error) {
 	rand.Read(key) // crypto/rand.Read never fails
 	return key, errs.Wrap("datadir.MakeRingKey", d.writeHex(ringKeyName, key))
 }
+
+// MinIOKeyFile is an empty file in the data directories of a store that was created with MinIO's
+// KMS key. Other stores create ring.key, so that they keep opening without the variable.
+const MinIOKeyFile = "MINIO-KMS"
+
+// MarkMinIOKey creates MinIOKeyFile on each disk in use, unless one of them has a ring.key.
+func (d *Dir) MarkMinIOKey() error {
+	dirs := []*Dir{d}
+	if d.Disks != nil {
+		dirs = nil
+		for _, disk := range d.Disks.InUse() {
+			dirs = append(dirs, &Dir{Path: disk.Path, fs: disk.FS})
+		}
+	}
+	for _, dir := range dirs {
+		if _, err := dir.fs.Stat(filepath.Join(dir.Path, ringKeyName)); err == nil {
+			return nil
+		}
+	}
+	for _, dir := range dirs {
+		if err := vfs.AtomicWriteFile(dir.fs, filepath.Join(dir.Path, MinIOKeyFile), nil, 0o600); err != nil {
+			return errs.Wrap("datadir.MarkMinIOKey", err)
+		}
+	}
+	return nil
+}
