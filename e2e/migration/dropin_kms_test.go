@@ -162,6 +162,14 @@ func TestRestoreWithKMSVariableCreatesNoRingKey(t *testing.T) {
 		require.FileExists(t, disk+"/MINIO-KMS")
 		require.NoFileExists(t, disk+"/ring.key")
 	}
+
+	used := t.TempDir()
+	require.NoError(t, os.Link(restored+"/minikv.json", used+"/minikv.json"))
+	require.NoError(t, os.WriteFile(used+"/ring.key", []byte(strings.Repeat("ab", 32)+"\n"), 0o600))
+	r = harness.Command(t, map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey},
+		"restore", "--password-file", passphrase, "--repo", repository, "--data", used)
+	require.Zero(t, r.Code, r.Err)
+	require.Contains(t, r.Err, "does not protect the store")
 }
 
 func TestMetadataRestoreWithKMSVariableKeepsTheStoreProtected(t *testing.T) {
@@ -202,7 +210,7 @@ func TestRestoredStoreWithoutSecretsIsProtected(t *testing.T) {
 	require.NoError(t, os.CopyFS(restored+"/volume-1", os.DirFS(drive+"/volume-1")))
 	env := map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey}
 
-	// A restore fails if it cannot write the marker, and can be repeated.
+	// A restore fails if it cannot write the marker.
 	require.NoError(t, os.Link(drive+"/minikv.json", restored+"/minikv.json"))
 	require.NoError(t, os.MkdirAll(restored+"/MINIO-KMS/obstacle", 0o700))
 	r := harness.Command(t, env, "restore", "--data", restored, backup)
@@ -210,6 +218,7 @@ func TestRestoredStoreWithoutSecretsIsProtected(t *testing.T) {
 	require.Contains(t, r.Err, "MINIO-KMS")
 	require.FileExists(t, restored+"/RESTORING")
 	require.NoError(t, os.RemoveAll(restored+"/MINIO-KMS"))
+	require.NoError(t, os.RemoveAll(restored+"/coordinator"))
 
 	r = harness.Command(t, env, "restore", "--data", restored, backup)
 	require.Zero(t, r.Code, r.Err)
@@ -232,4 +241,34 @@ func TestRestoreInPlaceKeepsAnUnprotectedStoreOpening(t *testing.T) {
 	n.Restart()
 	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, kmsKeyName))
 	require.True(t, decryptsWith(t, n, drive, bucket))
+}
+
+func TestRestoreMarksOnlyAProtectedStore(t *testing.T) {
+	t.Parallel()
+	drive, backup := t.TempDir(), t.TempDir()+"/backup"
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive, withKMSKey)})
+	operator.Run(t, n, 0, "backup", backup)
+	require.NoError(t, n.Stop())
+	whole, err := os.ReadFile(backup)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(backup+".cut", whole[:len(whole)-1], 0o600))
+	for _, c := range []struct {
+		name, variable, value string
+		source                []string
+		says                  string
+		isMarked              bool
+	}{
+		{"malformed key", "MINIO_KMS_SECRET_KEY", "short", []string{backup}, "cannot use", false},
+		{"missing file", "MINIO_KMS_SECRET_KEY_FILE", drive + "/absent", []string{backup}, drive + "/absent", false},
+		{"failed restore", "MINIO_KMS_SECRET_KEY", foldertest.KMSKey, []string{backup + ".cut"}, "must not be served", false},
+		{"protected source", "MINIO_KMS_SECRET_KEY", "", []string{"--from-coordinator", drive, "--yes"}, "0 objects", true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			restored := t.TempDir()
+			r := harness.Command(t, map[string]string{c.variable: c.value}, append([]string{"restore", "--data", restored}, c.source...)...)
+			require.Contains(t, r.Err, c.says)
+			_, err := os.Stat(restored + "/MINIO-KMS")
+			require.Equal(t, c.isMarked, err == nil)
+		})
+	}
 }

@@ -315,10 +315,10 @@ func restoreInto(to restoreTarget, keys *keyCheck, in io.Reader, lost []uint32, 
 	if err != nil {
 		return nil, err
 	}
-	if err := keys.protect(dir); err != nil {
-		return nil, errors.Join(err, dir.Restored(err), dir.Close())
-	}
 	r, err := coordinator.Restore(to.fs, dir.Coordinator(), in, lost...)
+	if err == nil {
+		err = keys.protect(dir)
+	}
 	rerr := dir.Restored(err)
 	line.End()
 	if err == nil {

@@ -75,7 +75,7 @@ func (r *repoRestore) run(e *env, c *cobra.Command) error {
 		return cmp.Or(c.Context().Err(), asRepoError(err)) // an interrupted start fails with other errors
 	}
 	if kmsKey != "" {
-		fmt.Fprintln(e.err, "minikv: MINIO_KMS_SECRET_KEY takes the place of ring.key: start minio server with the same value.")
+		fmt.Fprintln(e.err, "minikv:", kmsKeyNotice(e.files(), cfg.DataPaths()))
 	}
 	defer warnOfMinIOFolder(e, restored.Store, cfg.DataPaths()[0], restored.Backup.Time)
 	restored.Store.Outer = nil // only the restore itself needs these encrypted keys

@@ -22,6 +22,7 @@ import (
 	"minikv/internal/miniofolder"
 	"minikv/internal/node"
 	"minikv/internal/node/datadir"
+	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
 
@@ -38,11 +39,21 @@ type keyCheck struct {
 	missing string
 	// ring is the key ring of the backup. reportMissing sets it.
 	ring []*metapb.RingRow
+	// kmsKey is the value of MINIO_KMS_SECRET_KEY, if that is usable. reportMissing sets it.
+	kmsKey string
+	// sourceIsProtected is whether the directory of --from-coordinator has KMSFile.
+	sourceIsProtected bool
 }
 
 // reportMissing prints a warning if the key ring or the Vault keys of the backup with header h
 // cannot be unlocked here. It is called before anything is restored.
 func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Line, h backup.Header) error {
+	var unusable error
+	if o.kmsKey, unusable = kmsKeyOfEnvironment(); unusable != nil {
+		if err := line.Print(e.err, "minikv: the restore ignores a KMS key that it cannot use: %s\n", unusable); err != nil {
+			return err
+		}
+	}
 	ring, vault, err := coordinator.OuterKeys(h)
 	if err != nil || len(ring)+len(vault) == 0 {
 		return err
@@ -69,9 +80,8 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 			slots = append(slots, keyring.Secret(s))
 		}
 	}
-	vars, _ := minioenv.Read(os.Environ()) // A key that cannot be read is reported as missing.
-	if key, _ := vars.OptionalKMSKey(); key != "" {
-		slots = append(slots, keyring.MinIOKey(key))
+	if o.kmsKey != "" {
+		slots = append(slots, keyring.MinIOKey(o.kmsKey))
 	}
 	if by := keyring.Lacking(ring, slots...); by != "" {
 		lacks = append(lacks, fmt.Sprintf("stored access keys and encrypted objects cannot be decrypted here yet: they were locked with %s. Copy the previous ring.key to %s, "+
@@ -103,15 +113,19 @@ func kmsKeyOfEnvironment() (string, error) {
 	if err != nil || key == "" {
 		return "", err
 	}
-	_, _, err = miniofolder.ParseKMSKey(key)
-	return key, err
+	if _, _, err := miniofolder.ParseKMSKey(key); err != nil {
+		return "", err
+	}
+	return key, nil
 }
 
 // protect keeps the store from creating a ring.key if MINIO_KMS_SECRET_KEY unlocks its key ring. If
 // the ring is empty, the variable protects a new directory, as it does for a new store.
 func (o *keyCheck) protect(dir *datadir.Dir) error {
-	key, _ := kmsKeyOfEnvironment() // The server reports a key that it cannot use.
-	if key == "" || keyring.Lacking(o.ring, keyring.MinIOKey(key)) != "" {
+	if o.sourceIsProtected {
+		return dir.MarkMinIOKey()
+	}
+	if o.kmsKey == "" || keyring.Lacking(o.ring, keyring.MinIOKey(o.kmsKey)) != "" {
 		return nil
 	}
 	founded, err := dir.Founded()
@@ -123,6 +137,23 @@ func (o *keyCheck) protect(dir *datadir.Dir) error {
 		return nil
 	}
 	return dir.MarkMinIOKey()
+}
+
+// kmsKeyNotice says what unlocks a store that was restored from a repository with a KMS key. An
+// interrupted restore without the key can have left a ring.key.
+func kmsKeyNotice(fs vfs.FS, dirs []string) string {
+	for _, dir := range dirs {
+		if hasFile(fs, dir, "ring.key") {
+			return fmt.Sprintf("MINIO_KMS_SECRET_KEY does not protect the store, because %s has a ring.key: "+
+				"start minio server with the same value, and follow minikv status.", dir)
+		}
+	}
+	return "MINIO_KMS_SECRET_KEY takes the place of ring.key: start minio server with the same value."
+}
+
+func hasFile(fs vfs.FS, dir, name string) bool {
+	_, err := fs.Stat(filepath.Join(dir, name))
+	return err == nil
 }
 
 // peekHeader returns the header of a backup and a reader for the whole backup, including the

@@ -94,6 +94,7 @@ same way, and take the one with the highest term, and among those the one with t
 	for _, v := range h.Volumes {
 		fmt.Fprintf(e.err, "volume %d is on node %s\n", v.Number, orDash(v.Node))
 	}
+	keys.sourceIsProtected = hasFile(to.fs, filepath.Dir(s.coordinatorDir), KMSFile)
 	if err := keys.reportMissing(ctx, e, &progress.Line{}, h); err != nil {
 		return err
 	}
@@ -124,9 +125,6 @@ same way, and take the one with the highest term, and among those the one with t
 		}
 		return printRestored(e, restored, data, keys.missing)
 	}
-	if err := keys.protect(s.dir); err != nil {
-		return err
-	}
 	next := s.dir.Recovered()
 	if err := to.fs.RemoveAll(next); err != nil { // an earlier attempt may have left this directory
 		return err
@@ -138,6 +136,9 @@ same way, and take the one with the highest term, and among those the one with t
 	line.End()
 	r.Close()
 	<-closed
+	if err := keys.protect(s.dir); err != nil {
+		return err
+	}
 	old, err := s.dir.ReplaceCoordinator(next)
 	if err != nil {
 		return err
