@@ -107,7 +107,7 @@ func (p *Port) Begin(v Visitor, w http.ResponseWriter, r *http.Request) {
 func (p *Port) End(v Visitor) {
 	recovered := recover()
 	c := v.call()
-	defer c.carrier.running.Done()
+	defer c.carrier.running.Add(-1)
 	if recovered != nil && recovered != http.ErrAbortHandler {
 		p.log.Error("panic", zap.String("request_id", c.ID), zap.Any("panic", recovered), zap.ByteString("stack", debug.Stack()))
 		recovered = http.ErrAbortHandler

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"net"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +29,7 @@ type Port struct {
 	diskFullLog telemetry.Seldom // rate-limits the log lines of disk-full errors
 	idSeed      uint64
 	idsMade     atomic.Uint64
-	running     sync.WaitGroup // counts requests, which may outlive their connections
+	running     atomic.Int64 // counts requests, which may outlive their connections
 	draining    atomic.Bool
 	aborted     atomic.Bool // Shutdown has closed connections with running requests
 }
@@ -90,14 +89,15 @@ func (p *Port) Shutdown(ctx context.Context) error {
 }
 
 // waitForRequests waits until all requests have returned, and logs a warning if that takes longer
-// than timeout.
+// than timeout. It polls, because a request can begin during the wait, which a WaitGroup forbids.
 func (p *Port) waitForRequests(timeout time.Duration) {
-	ended := make(chan struct{})
-	go func() { p.running.Wait(); close(ended) }()
-	select {
-	case <-ended:
-	case <-time.After(timeout):
-		p.log.Warn("requests are still running after their connections were closed")
+	deadline := time.Now().Add(timeout)
+	for p.running.Load() > 0 {
+		if time.Now().After(deadline) {
+			p.log.Warn("requests are still running after their connections were closed")
+			return
+		}
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 

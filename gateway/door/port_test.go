@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -174,4 +175,25 @@ func TestRequestIDsDiffer(t *testing.T) {
 		require.False(t, seen[id])
 		seen[id] = true
 	}
+}
+
+// A request that was read just before its connection was closed begins while Shutdown is waiting.
+func TestShutdownWaitsForARequestThatBeginsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		port := NewPort(&http.Server{}, zap.NewNop(), NewMeter(prometheus.NewRegistry(), "late"))
+		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)
+		early, late := &visit{}, &visit{}
+		port.Begin(early, w, r)
+		done := make(chan error, 1)
+		go func() { done <- port.Shutdown(t.Context()) }()
+		synctest.Wait()
+		port.End(early)
+		port.Begin(late, w, r)
+		time.Sleep(afterAbortTimeout / 2)
+		require.Empty(t, done)
+		port.End(late)
+		ended := time.Now()
+		require.NoError(t, <-done)
+		require.Less(t, time.Since(ended), afterAbortTimeout/10)
+	})
 }
