@@ -137,7 +137,7 @@ SITE_TESTS = ^($$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)[(]t .*/\1/p' $(SITE_FILE
 RACE_SKIP  = ./e2e/cluster ./e2e/softdelete ./coordinator/meta ./e2e/iam ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference
 RACE_SHORT = -skip "$(SITE_TESTS)" $$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
 race: binary bin/testreport ## run the tests under the race detector; needs a C compiler
-	@$(TESTENV) CGO_ENABLED=1 GOGC=400 bin/testreport -race $(RACE) -vet=off -timeout 40m $(TESTFLAGS) $(if $(RACE),$(RACE_SHORT),$(PACKAGES))
+	@$(TESTENV) CGO_ENABLED=1 GOGC=400 bin/testreport -race $(RACE) -vet=off -timeout $(if $(RACE),40m,2h) $(TESTFLAGS) $(if $(RACE),$(RACE_SHORT),$(PACKAGES))
 
 # BASE is the last commit that was pushed, or HEAD on a branch without an upstream.
 BASE  ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
