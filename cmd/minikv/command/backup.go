@@ -315,10 +315,7 @@ func restoreInto(to restoreTarget, keys *keyCheck, in io.Reader, lost []uint32, 
 	if err != nil {
 		return nil, err
 	}
-	r, err := coordinator.Restore(to.fs, dir.Coordinator(), in, lost...)
-	if err == nil {
-		err = keys.protect(dir)
-	}
+	r, err := restoreProtected(to.fs, dir, keys, in, lost)
 	rerr := dir.Restored(err)
 	line.End()
 	if err == nil {
@@ -328,6 +325,15 @@ func restoreInto(to restoreTarget, keys *keyCheck, in io.Reader, lost []uint32, 
 		err = fmt.Errorf("%w (%s must not be served until a restore succeeds)", err, to.paths[0])
 	}
 	return r, errors.Join(err, dir.Close())
+}
+
+// restoreProtected restores the coordinator of dir, and keeps the protection of its key ring.
+func restoreProtected(fs vfs.FS, dir *datadir.Dir, keys *keyCheck, in io.Reader, lost []uint32) (*coordinator.Restored, error) {
+	r, err := coordinator.Restore(fs, dir.Coordinator(), in, lost...)
+	if err != nil {
+		return nil, err
+	}
+	return r, keys.protect(dir)
 }
 
 // notUndoRestore is for users who mistake minikv restore for the restore of a bucket.
