@@ -19,6 +19,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/disktest"
 	"minikv/e2e/internal/operator"
+	"minikv/e2e/internal/s3test"
 	"minikv/internal/ops"
 )
 
@@ -55,6 +56,13 @@ func loseDisks(t *testing.T, disks int, lost []int, running bool, args ...string
 				return nil
 			}
 			return fmt.Errorf("%+v: %v", a, err)
+		})
+		// The server lists the disks as failed before it has decided whether it can go on without them.
+		harness.Eventually(t, time.Minute, "the server exits, or accepts a write", func() error {
+			if operator.Exited(t, n) {
+				return nil
+			}
+			return harness.PutKey(t.Context(), n.AWS(s3test.NoRetries), objects.Bucket, "probe", nil)
 		})
 	}
 	// A running server exits when most of its disks fail together.
