@@ -98,7 +98,7 @@ func (n *Node) loadAlone(ctx context.Context, backup string, progress ops.Progre
 		return false, err
 	}
 	if n.opt.MinIOKey.Value != "" {
-		if err := n.dir.MarkMinIOKey(); err != nil {
+		if err := datadir.MarkMinIOKey(n.dir); err != nil {
 			return false, err
 		}
 	}

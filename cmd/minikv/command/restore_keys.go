@@ -123,7 +123,7 @@ func kmsKeyOfEnvironment() (string, error) {
 // the ring is empty, the variable protects a new directory, as it does for a new store.
 func (o *keyCheck) protect(dir *datadir.Dir) error {
 	if o.sourceIsProtected {
-		return dir.MarkMinIOKey()
+		return datadir.MarkMinIOKey(dir)
 	}
 	if o.kmsKey == "" || keyring.Lacking(o.ring, keyring.MinIOKey(o.kmsKey)) != "" {
 		return nil
@@ -136,7 +136,7 @@ func (o *keyCheck) protect(dir *datadir.Dir) error {
 	if len(o.ring) == 0 && isExistingStore {
 		return nil
 	}
-	return dir.MarkMinIOKey()
+	return datadir.MarkMinIOKey(dir)
 }
 
 // kmsKeyNotice says what unlocks a store that was restored from a repository with a KMS key. An

@@ -60,7 +60,7 @@ func (d *Dir) MakeRingKey() ([]byte, error) {
 const MinIOKeyFile = "MINIO-KMS"
 
 // MarkMinIOKey creates MinIOKeyFile on each disk in use, unless one of them has a ring.key.
-func (d *Dir) MarkMinIOKey() error {
+func MarkMinIOKey(d *Dir) error {
 	dirs := []*Dir{d}
 	if d.Disks != nil {
 		dirs = nil
