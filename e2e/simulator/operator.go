@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"minikv/internal/ops"
+	"minikv/internal/rpc"
 	"minikv/internal/vfs"
 )
 
@@ -135,6 +136,7 @@ func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 			p.Remedy = advice[2]
 		}
 	case ops.ProblemNoLeader.Code:
+		st.markLostCoordinators(a)
 		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
 	case ops.ProblemShardsUnreadable.Code, ops.ProblemPoolUnreadable.Code, ops.ProblemPoolDegraded.Code:
 		if strings.Contains(p.Message, "--lost-volumes") {
@@ -385,6 +387,21 @@ func (st *site) recoverFromSurvivor() bool {
 	}
 	st.excused.restored = true
 	return true
+}
+
+// markLostCoordinators marks as wiped the coordinators that wait for a leader to send them the
+// metadata: those that report damage, and those that have joined again as new members.
+func (st *site) markLostCoordinators(a *ops.StatusAnswer) {
+	if !st.calmFor(time.Minute) {
+		return
+	}
+	for _, c := range a.Coordinators {
+		isNewMember := c.Up && !c.Voter
+		lacksMetadata := isNewMember || rpc.IsDamaged(c.Cause)
+		if lacksMetadata && !st.isRetired(c.Node) {
+			st.machineOf(c.Node).wiped = true
+		}
+	}
 }
 
 const damagedAdvice = "If they are lost or damaged too"
