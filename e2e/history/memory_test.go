@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -30,8 +30,14 @@ const (
 	lostAck      fault = "acknowledged and lost"
 )
 
-// memory is a Store that keeps its objects in a map, and can simulate a bug.
+// memory is one client's Store. It keeps the objects in a map, and can simulate a bug.
 type memory struct {
+	*sharedMemory
+	delays *rand.Rand // guarded by mu
+}
+
+// sharedMemory is the state that all clients of an in-memory store share.
+type sharedMemory struct {
 	fault       fault
 	lossPercent int // the percentage of writes whose response is lost
 
@@ -42,8 +48,14 @@ type memory struct {
 	late    []func() // writes without a response that will be applied later
 }
 
-func newMemory(f fault, lose int, seed uint64) *memory {
-	return &memory{fault: f, lossPercent: lose, objects: map[string][]byte{}, before: map[string][]byte{}, rng: rand.New(rand.NewPCG(seed, 2))}
+// newMemory returns the clients of a new store. Each draws its own delays, so that in simulated
+// time the seed alone decides the order of their steps.
+func newMemory(f fault, clients, lose int, seed uint64) (stores []Store) {
+	shared := &sharedMemory{fault: f, lossPercent: lose, objects: map[string][]byte{}, before: map[string][]byte{}, rng: rand.New(rand.NewPCG(seed, 2))}
+	for range clients {
+		stores = append(stores, &memory{shared, rand.New(rand.NewPCG(seed, shared.rng.Uint64()))})
+	}
+	return stores
 }
 
 var errLost = errors.New("the connection broke")
@@ -62,10 +74,9 @@ func (m *memory) applyLateWrite() {
 
 // yield briefly releases m.mu, so that other clients can run. The caller must hold m.mu.
 func (m *memory) yield() {
+	delay := time.Duration(1 + m.delays.Int64N(int64(100*time.Millisecond)))
 	m.mu.Unlock()
-	for range 1 + rand.IntN(100) {
-		runtime.Gosched()
-	}
+	time.Sleep(delay)
 	m.mu.Lock()
 }
 
@@ -268,17 +279,21 @@ func (m *memory) Batch(_ context.Context, ops []BatchOp) ([]BatchResult, error) 
 }
 
 // record runs a workload with several clients against an in-memory store, and returns the history.
-func record(f fault, w Workload, clients, lose int) *History {
+// A seed always gives the same history, because a few histories take minutes to check.
+func record(t *testing.T, f fault, w Workload, clients, lose int) (h *History) {
 	var keys []string
 	for i := range 4 {
 		keys = append(keys, fmt.Sprintf("k/%d", i))
 	}
-	r := NewRecorder(keys, nil)
 	w.Prefix = "k/"
-	m := newMemory(f, lose, w.Seed)
-	w.Run(context.Background(), r, slices.Repeat([]Store{m}, clients))
-	w.Settle(context.Background(), r, m)
-	return r.History()
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRecorder(keys, nil)
+		stores := newMemory(f, clients, lose, w.Seed)
+		w.Run(t.Context(), r, stores)
+		w.Settle(t.Context(), r, stores[0])
+		h = r.History()
+	})
+	return h
 }
 
 // A correct store must pass the check even if responses are lost, and each simulated bug must be
@@ -300,7 +315,7 @@ func TestWorkloadDetectsStoreBugs(t *testing.T) {
 		t.Run(fmt.Sprintf("%s, %d%% lost", name, c.lose), func(t *testing.T) {
 			t.Parallel()
 			for seed := range uint64(20) {
-				h := record(c.fault, Workload{Seed: seed, Weights: c.weights, Ops: 200, Pause: 300 * time.Microsecond}, 5, c.lose)
+				h := record(t, c.fault, Workload{Seed: seed, Weights: c.weights, Ops: 200}, 5, c.lose)
 				if n := h.Acknowledged(); n < 800 {
 					t.Fatalf("only %d operations: %v", n, h.Stats())
 				}
