@@ -12,6 +12,9 @@ import (
 type Link struct {
 	// Delay is the longest time that bytes take to arrive. They take at least half of it.
 	Delay time.Duration
+	// Latency is a further time that all bytes take, without jitter, so that a test can count round
+	// trips.
+	Latency time.Duration
 	// ByteTime is how long a connection takes to send one byte. Connections do not delay each other.
 	ByteTime time.Duration
 	// Blocked holds back all bytes, and even the end of a connection, until the link is unblocked.
@@ -51,7 +54,10 @@ func (n *Network) link(from, to netip.Addr) (sum Link) {
 	}
 	for _, rule := range n.rules {
 		l := (*rule)(from, to)
-		sum = Link{Delay: sum.Delay + l.Delay, ByteTime: sum.ByteTime + l.ByteTime, Blocked: sum.Blocked || l.Blocked}
+		sum.Delay += l.Delay
+		sum.Latency += l.Latency
+		sum.ByteTime += l.ByteTime
+		sum.Blocked = sum.Blocked || l.Blocked
 	}
 	return sum
 }

@@ -145,7 +145,7 @@ func (p *pipe) schedule(n int) {
 	if now := time.Now(); p.sent.Before(now) {
 		p.sent = now
 	}
-	delay := p.link.Delay - rand.N(p.link.Delay/2+1)
+	delay := p.link.Latency + p.link.Delay - rand.N(p.link.Delay/2+1)
 	for n > 0 {
 		length := n
 		if p.link.ByteTime > 0 {
