@@ -12,6 +12,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
+	"minikv/internal/leadership"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -247,7 +248,7 @@ func (c *Coordinator) handOverForClock(ctx context.Context) error {
 		return nil
 	}
 	c.cfg.Log.Warn("the clocks of most nodes differ from the leader's: transferring leadership", zap.String("to", to.Node))
-	return c.node.TransferTo(to.Incarnation)
+	return c.handOver(to.Incarnation, leadership.WrongClock)
 }
 
 // isUnused reports whether the store has no data that time could affect. It must have no objects,

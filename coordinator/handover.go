@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/internal/errs"
+	"minikv/internal/leadership"
 	"minikv/proto/coordpb"
 )
 
@@ -20,11 +21,22 @@ const (
 	successorLagMax = 8192
 )
 
-// handover is the state of a leader with a full disk that looks for a voter with free space.
+// handover is the state of a coordinator's planned transfers of leadership.
 type handover struct {
+	log     leadership.Handovers
 	stuckIn atomic.Uint64 // the term in which no successor was found for the full disk, or 0
 	// next is the monotonic time before which no transfer is attempted. Only handOverIfFull uses it.
 	next time.Duration
+}
+
+// handOver transfers leadership to the voter id, or to the most current one if id is empty. It
+// counts and logs the attempt first, because even one that fails may end the term.
+func (c *Coordinator) handOver(id string, reason leadership.Reason) error {
+	if term, err := c.node.Ready(); err == nil && id != c.ID() {
+		c.handover.log.Add(reason)
+		c.cfg.Log.Info("handing over leadership", zap.String("reason", string(reason)), zap.String("to", id), zap.Uint64("term", term))
+	}
+	return c.node.TransferTo(id)
 }
 
 // noRoomError returns the error for a command that this leader's disk has no room for. That is
@@ -58,7 +70,7 @@ func (c *Coordinator) handOverIfFull(ctx context.Context, _ time.Time) error {
 	}
 	c.handover.stuckIn.Store(0)
 	c.cfg.Log.Warn("the leader's disk is almost full: handing over leadership to a coordinator with free space", zap.String("to", to.Node))
-	if err = c.node.TransferTo(to.Incarnation); err != nil {
+	if err = c.handOver(to.Incarnation, leadership.DiskFull); err != nil {
 		c.handover.next = c.cfg.Clock.Elapsed() + handoverPause
 	}
 	return err

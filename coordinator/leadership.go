@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"minikv/coordinator/consensus"
+	"minikv/internal/leadership"
 	"minikv/proto/metapb"
 )
 
@@ -35,7 +36,10 @@ func (c *Coordinator) Remove(id string, answers func(consensus.Member) bool) err
 func (c *Coordinator) Admit(id, addr string) error { return c.node.Admit(id, addr) }
 
 // TransferTo transfers leadership to a voter; see consensus.Node.TransferTo.
-func (c *Coordinator) TransferTo(id string) error { return c.node.TransferTo(id) }
+func (c *Coordinator) TransferTo(id string) error { return c.handOver(id, leadership.Operator) }
+
+// Handovers returns the record of this coordinator's planned transfers of leadership.
+func (c *Coordinator) Handovers() *leadership.Handovers { return &c.handover.log }
 
 // AppendEmpty starts to append an empty entry to the Raft log; see consensus.Node.AppendEmpty.
 func (c *Coordinator) AppendEmpty() (index uint64, err error) { return c.node.AppendEmpty() }

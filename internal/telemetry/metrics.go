@@ -136,6 +136,8 @@ var (
 		"1 if this coordinator is the Raft leader.")
 	RaftLeaderKnown = raftMetrics.add(Gauge, "minikv_raft_leader_known",
 		"1 if this coordinator knows the current Raft leader.")
+	RaftHandovers = raftMetrics.add(Counter, "minikv_raft_handovers_total",
+		"Transfers of leadership that this coordinator has begun, by reason: operator, disk-full, clock, slow, unreachable or witness.", "reason")
 	RaftMembers = raftMetrics.add(Gauge, "minikv_raft_members",
 		"Members of the Raft group, by kind: voter or non_voter.", "kind")
 	RaftCommitIndex = raftMetrics.add(Counter, "minikv_raft_commit_index",

@@ -9,6 +9,7 @@ import (
 
 	"minikv/coordinator"
 	"minikv/internal/config"
+	"minikv/internal/leadership"
 	"minikv/internal/node/admin"
 	"minikv/internal/object"
 	"minikv/internal/telemetry"
@@ -39,6 +40,9 @@ func Coordinator(c *coordinator.Coordinator) []telemetry.Sample {
 		telemetry.RaftEntries.Sample(float64(st.Entries)),
 		telemetry.RaftReads.Sample(float64(st.Reads)),
 		telemetry.RaftReadRounds.Sample(float64(st.ReadRounds)),
+	}
+	for _, reason := range leadership.Reasons {
+		out = append(out, telemetry.RaftHandovers.Sample(float64(c.Handovers().Count(reason)), string(reason)))
 	}
 	if h := c.Held(); h != nil {
 		age := 0.0
