@@ -29,6 +29,7 @@ func (m *Mem) CrashClone(s Survival) *Mem {
 	defer m.mu.Unlock()
 	c := &cloner{Survival: s, rng: rand.New(rand.NewPCG(s.Seed, 1)), clones: map[*memNode]*memNode{}}
 	out := &Mem{locked: map[string]bool{}, capacity: m.capacity}
+	out.syncTime.Store(m.syncTime.Load())
 	out.root = c.clone(m.root)
 	for _, n := range c.clones {
 		out.used += n.allocated()
@@ -139,7 +140,9 @@ func (c *cloner) survivingBlock(old, current []byte) (kept []byte, end int) {
 func (m *Mem) Clone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &Mem{root: copyNode(m.root, map[*memNode]*memNode{}), locked: map[string]bool{}, capacity: m.capacity, used: m.used}
+	out := &Mem{root: copyNode(m.root, map[*memNode]*memNode{}), locked: map[string]bool{}, capacity: m.capacity, used: m.used}
+	out.syncTime.Store(m.syncTime.Load())
+	return out
 }
 
 func copyNode(n *memNode, clones map[*memNode]*memNode) *memNode {

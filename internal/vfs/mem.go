@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -14,6 +15,8 @@ import (
 // crashes. It stores data in copy-on-write blocks of 4 KiB, so a clone costs one pointer per block.
 // Use NewMem to create one. It is safe for concurrent use.
 type Mem struct {
+	syncTime atomic.Int64 // a time.Duration
+
 	mu       sync.RWMutex // guards the fields below and all nodes
 	root     *memNode
 	locked   map[string]bool
@@ -38,6 +41,10 @@ func (m *Mem) SetCapacity(bytes int64) {
 	defer m.mu.Unlock()
 	m.capacity = bytes
 }
+
+// SetSyncTime sets how long each later sync of a file or directory takes. Syncs do not delay each
+// other, and a crash before the end of one loses its data. Clones inherit the time.
+func (m *Mem) SetSyncTime(d time.Duration) { m.syncTime.Store(int64(d)) }
 
 // walk returns the parent directory of name and the last element of name, which is "" for the root.
 // The caller must hold m.mu.

@@ -417,6 +417,7 @@ func (f *memFile) Stat() (FileInfo, error) {
 }
 
 func (f *memFile) Sync() error {
+	time.Sleep(time.Duration(f.fs.syncTime.Load()))
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if f.closed {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -257,6 +258,14 @@ func (c *Cluster) Add(args ...string) *Node {
 	n := c.newNode()
 	n.Args = slices.Concat(n.Args, []string{"--join", strings.Join(known, ",")}, args)
 	return n
+}
+
+// IPs returns the addresses of the nodes.
+func (c *Cluster) IPs() (ips []netip.Addr) {
+	for _, n := range c.Nodes {
+		ips = append(ips, n.Host.IP)
+	}
+	return ips
 }
 
 // Open starts all nodes that are stopped, and waits until they serve.

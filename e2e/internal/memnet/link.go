@@ -16,6 +16,7 @@ type Link struct {
 	// trips.
 	Latency time.Duration
 	// ByteTime is how long a connection takes to send one byte. Connections do not delay each other.
+	// For a rate that they share, see Network.Limit.
 	ByteTime time.Duration
 	// Blocked holds back all bytes, and even the end of a connection, until the link is unblocked.
 	Blocked bool
@@ -65,8 +66,18 @@ func (n *Network) link(from, to netip.Addr) (sum Link) {
 // applyRules updates both directions of a connection. The caller must hold n.mu.
 func (n *Network) applyRules(c *conn) {
 	out, in := n.link(c.local.Addr(), c.remote.Addr()), n.link(c.remote.Addr(), c.local.Addr())
-	c.out.update(func() { c.out.link, c.out.back = out, in })
-	c.in.update(func() { c.in.link, c.in.back = in, out })
+	c.out.update(func() { c.out.link, c.out.back, c.out.queues = out, in, n.queues(c.local.Addr(), c.remote.Addr()) })
+	c.in.update(func() { c.in.link, c.in.back, c.in.queues = in, out, n.queues(c.remote.Addr(), c.local.Addr()) })
+}
+
+// queues returns the queues on the way from one host to another. The caller must hold n.mu.
+func (n *Network) queues(from, to netip.Addr) (path []*queue) {
+	for _, r := range n.routers {
+		if q := r.queue(from, to); q != nil {
+			path = append(path, q)
+		}
+	}
+	return path
 }
 
 // awaitLink waits until two hosts can reach each other.

@@ -1,7 +1,8 @@
 // Package memnet is an in-memory TCP network whose hosts can be disconnected and whose links can be
-// delayed or blocked. It has no name resolution, so addresses have the form IP:PORT.
+// delayed, limited or blocked. It has no name resolution, so addresses have the form IP:PORT.
 //
-// Begin with Network.NewHost. A Host listens and dials, and Network.Disturb injects faults.
+// Begin with Network.NewHost. A Host listens and dials, Network.Disturb injects delays and faults,
+// and Network.Limit sets rates.
 package memnet
 
 import (
@@ -13,6 +14,7 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -29,7 +31,9 @@ type Network struct {
 	listeners map[netip.AddrPort]*listener
 	conns     map[*conn]bool
 	rules     []*Rule
-	changed   chan struct{} // closed when the rules change; nil if no Dial is waiting
+	routers   []*router
+	sent      map[[2]netip.Addr]*atomic.Int64 // bytes, by sender and receiver
+	changed   chan struct{}                   // closed when the rules change; nil if no Dial is waiting
 }
 
 // Host is one machine of a Network.
@@ -48,6 +52,25 @@ func (n *Network) NewHost() *Host {
 	defer n.mu.Unlock()
 	n.hosts++
 	return &Host{IP: netip.AddrFrom4([4]byte{127, 77, byte(n.hosts >> 8), byte(n.hosts)}), network: n}
+}
+
+// Sent returns how many bytes one host has sent to another so far, without the headers of packets.
+func (n *Network) Sent(from, to netip.Addr) int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.counter(from, to).Load()
+}
+
+// counter returns the counter behind Sent. The caller must hold n.mu.
+func (n *Network) counter(from, to netip.Addr) *atomic.Int64 {
+	if n.sent == nil {
+		n.sent = map[[2]netip.Addr]*atomic.Int64{}
+	}
+	pair := [2]netip.Addr{from, to}
+	if n.sent[pair] == nil {
+		n.sent[pair] = new(atomic.Int64)
+	}
+	return n.sent[pair]
 }
 
 // Address returns the address of one of the host's ports.
@@ -108,7 +131,7 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 		return nil, opError("dial", to, syscall.ECONNREFUSED)
 	}
 	from := h.freePort()
-	up, down := newPipe(), newPipe()
+	up, down := newPipe(n.counter(h.IP, to.Addr())), newPipe(n.counter(to.Addr(), h.IP))
 	client, server := &conn{down, up, h, from, to}, &conn{up, down, l.host, to, from}
 	if n.conns == nil {
 		n.conns = map[*conn]bool{}

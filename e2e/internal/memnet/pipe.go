@@ -7,12 +7,20 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
-// bufferBytes is the buffer size of one direction of a connection.
-const bufferBytes = 256 << 10
+const (
+	// bufferBytes is how many unread bytes one direction of a connection holds.
+	bufferBytes = 256 << 10
+	// windowBytes replaces bufferBytes on a path with a latency or a rate. Linux lets a connection's
+	// window grow to about this size, which is enough for 100 Mbit/s over 300 ms.
+	windowBytes = 4 << 20
+	// sendBufferBytes is how many bytes may wait for a Line before the writer blocks.
+	sendBufferBytes = 64 << 10
+)
 
 // packetBytes is the size of the parts in which a write arrives over a link with a ByteTime.
 const packetBytes = 16 << 10
@@ -24,10 +32,14 @@ type pipe struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	data    bytes.Buffer
-	packets []packet  // the boundaries and arrival times of the bytes in data
-	sent    time.Time // when the link will have sent the last packet
+	packets []packet      // the boundaries and arrival times of the bytes in data
+	sent    time.Time     // when the link will have sent the last packet
+	unsent  int           // the bytes at the end of data that wait for the queues, and are in no packet yet
+	feeding bool          // whether feed runs
+	total   *atomic.Int64 // the bytes that all pipes have sent between the same hosts
 
-	link, back     Link // the links toward the reader and toward the writer
+	queues         []*queue // the queues toward the reader
+	link, back     Link     // the links toward the reader and toward the writer
 	reader, writer endpoint
 }
 
@@ -43,8 +55,8 @@ type endpoint struct {
 	deadline time.Time
 }
 
-func newPipe() *pipe {
-	p := new(pipe)
+func newPipe(total *atomic.Int64) *pipe {
+	p := &pipe{total: total}
 	p.changed.L = &p.mu
 	return p
 }
@@ -86,7 +98,7 @@ func (p *pipe) Read(b []byte) (int, error) {
 		case err != nil || len(b) == 0:
 			return 0, err
 		case p.link.Blocked:
-		case len(p.packets) == 0 && p.writer.closed:
+		case p.data.Len() == 0 && p.writer.closed:
 			return 0, io.EOF
 		case len(p.packets) == 0:
 		case !time.Now().Before(p.packets[0].arrives):
@@ -113,6 +125,8 @@ func (p *pipe) take(most int) (n int) {
 
 // deliver makes all delayed packets arrive immediately.
 func (p *pipe) deliver() {
+	p.schedule(p.unsent, time.Now())
+	p.unsent = 0
 	for i := range p.packets {
 		p.packets[i].arrives = time.Time{}
 	}
@@ -128,9 +142,9 @@ func (p *pipe) Write(b []byte) (n int, err error) {
 		if p.reader.closed && !p.back.Blocked {
 			return n, syscall.EPIPE
 		}
-		if room := min(len(b)-n, bufferBytes-p.data.Len()); room > 0 {
+		if room := min(len(b)-n, p.room()); room > 0 {
 			p.data.Write(b[n : n+room])
-			p.schedule(room)
+			p.send(room)
 			p.changed.Broadcast()
 			n += room
 		}
@@ -140,11 +154,57 @@ func (p *pipe) Write(b []byte) (n int, err error) {
 	}
 }
 
-// schedule adds the packets for the last n bytes of p.data.
-func (p *pipe) schedule(n int) {
-	if now := time.Now(); p.sent.Before(now) {
-		p.sent = now
+// room returns how many more bytes the pipe takes from its writer.
+func (p *pipe) room() int {
+	switch {
+	case len(p.queues) > 0:
+		return min(windowBytes-p.data.Len(), sendBufferBytes-p.unsent)
+	case p.link.Latency > 0:
+		return windowBytes - p.data.Len()
 	}
+	return bufferBytes - p.data.Len()
+}
+
+// send starts the last n bytes of p.data on their way.
+func (p *pipe) send(n int) {
+	if len(p.queues) == 0 && !p.feeding {
+		p.schedule(n, time.Now())
+		return
+	}
+	p.unsent += n
+	if !p.feeding {
+		p.feeding = true
+		go p.feed()
+	}
+}
+
+// feed passes the unsent bytes through the queues, one packet at a time, until none are left.
+func (p *pipe) feed() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.unsent > 0 && !p.reader.closed {
+		queues, full := p.queues, sendBufferBytes
+		for _, q := range queues {
+			full = min(full, q.packetBytes())
+		}
+		length, leaves := min(p.unsent, full), time.Now()
+		p.mu.Unlock()
+		for _, q := range queues {
+			leaves = later(leaves, q.enter(length, length < full))
+		}
+		p.mu.Lock()
+		length = min(length, p.unsent) // deliver may have taken them
+		p.unsent -= length
+		p.schedule(length, leaves)
+		p.changed.Broadcast()
+	}
+	p.feeding = false
+}
+
+// schedule adds the packets for the next n bytes of p.data, which leave at the given time.
+func (p *pipe) schedule(n int, leaves time.Time) {
+	p.total.Add(int64(n))
+	p.sent = later(p.sent, leaves)
 	delay := p.link.Latency + p.link.Delay - rand.N(p.link.Delay/2+1)
 	for n > 0 {
 		length := n

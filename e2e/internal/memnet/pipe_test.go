@@ -14,13 +14,7 @@ import (
 
 func connect(t *testing.T) (client, server net.Conn) {
 	host := new(Network).NewHost()
-	l, err := host.Listen(t.Context(), "tcp", host.Address(0))
-	require.NoError(t, err)
-	client, err = host.Dial(t.Context(), "tcp", l.Addr().String())
-	require.NoError(t, err)
-	server, err = l.Accept()
-	require.NoError(t, err)
-	return client, server
+	return dial(t, host, host)
 }
 
 // After each request, net/http interrupts a read by setting a deadline in the past, and then clears
