@@ -49,6 +49,7 @@ type Gateway struct {
 	opt     Options
 	log     *zap.Logger
 	s3      *Server // nil without the gateway role
+	lobby   *lobby  // owns the S3 port on a node of a cluster; otherwise nil
 	rest    *rest.Server
 	console *console.Server // nil if the console is disabled
 	issuers *oidc.Verifier
@@ -74,8 +75,9 @@ type Gateway struct {
 	setupLacksSpace      atomic.Bool  // the same for Options.Provision
 }
 
-// Open starts a gateway and returns once it serves requests. The REST port serves health checks
-// while Open is still running. ctx limits only the startup; the gateway runs until Close.
+// Open starts a gateway and returns once it serves requests. The REST port, and in a cluster the
+// S3 port, serves health checks while Open is still running. ctx limits only the startup; the
+// gateway runs until Close.
 func Open(ctx context.Context, opt Options) (*Gateway, error) {
 	if opt.Accounts == nil || opt.Connect == nil {
 		return nil, errors.New("gateway.Open: Options.Accounts and Options.Connect are required")
@@ -96,6 +98,9 @@ func Open(ctx context.Context, opt Options) (*Gateway, error) {
 
 func (g *Gateway) open(ctx context.Context) error {
 	g.serveREST()
+	if !g.opt.Alone && g.opt.S3 != nil && g.opt.MinIOFolder == nil {
+		g.serveLobby()
+	}
 	backend, err := g.opt.Connect(ctx)
 	if err != nil {
 		return err
@@ -186,7 +191,10 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 		g.restWatches.End()
 	}
 	var ports errgroup.Group
-	if g.s3 != nil {
+	if g.lobby != nil {
+		g.lobby.open(nil)
+		ports.Go(func() error { return g.lobby.port.Door.Shutdown(ctx) })
+	} else if g.s3 != nil {
 		ports.Go(func() error { return g.s3.Shutdown(ctx) })
 	}
 	if g.console != nil {

@@ -83,9 +83,12 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 	if g.console != nil {
 		g.openConsole()
 	}
-	if g.started != nil {
+	switch {
+	case g.lobby != nil:
+		g.lobby.open(g.s3)
+	case g.started != nil:
 		close(g.started)
-	} else if g.opt.S3 != nil {
+	case g.opt.S3 != nil:
 		g.accept(g.s3.Serve, g.opt.S3)
 	}
 	return nil

@@ -79,9 +79,17 @@ func StartClusterOfRelease(t testing.TB, commit string, size int, args ...string
 	return startCluster(&Cluster{t: t, args: args, release: true, commit: commit}, "", size, nil)
 }
 
-func startCluster(c *Cluster, first string, size int, order []int) *Cluster {
-	t := c.t
+// NewCluster returns a cluster of size nodes, none of which has been started.
+func NewCluster(t testing.TB, size int, args ...string) *Cluster {
 	t.Helper()
+	c := &Cluster{t: t, args: args}
+	c.addFounders("", size)
+	return c
+}
+
+// addFounders adds the nodes that create the cluster. first is the data directory of n1, or "".
+func (c *Cluster) addFounders(first string, size int) {
+	t := c.t
 	var peers []string
 	rpcs, rafts := make([]string, size), make([]string, size)
 	for i := range size {
@@ -96,6 +104,12 @@ func startCluster(c *Cluster, first string, size int, order []int) *Cluster {
 		}
 		c.add(data, "--rpc", rpcs[i], "--raft", rafts[i])
 	}
+}
+
+func startCluster(c *Cluster, first string, size int, order []int) *Cluster {
+	t := c.t
+	t.Helper()
+	c.addFounders(first, size)
 	if order == nil {
 		for i := range size {
 			order = append(order, i)

@@ -92,14 +92,10 @@ func Start(t testing.TB, opts Options) *Node {
 	}
 	s3, rest := freePort(t), freePort(t)
 	n.args = slices.Concat([]string{"serve", "--data", n.Data, "--s3", s3, "--rest", rest}, n.diskFlags(), opts.Args)
-	scheme := "http"
+	n.S3, n.REST = "http://"+s3, "http://"+rest
 	if opts.TLS {
-		scheme = "https"
-		n.cert = newCertificate(t)
-		n.CA = n.cert.pool
-		n.args = append(n.args, "--tls-cert", n.cert.certFile, "--tls-key", n.cert.keyFile)
+		n.UseTLS()
 	}
-	n.S3, n.REST = scheme+"://"+s3, scheme+"://"+rest
 	n.Run()
 	t.Cleanup(func() {
 		n.Kill()
@@ -108,6 +104,14 @@ func Start(t testing.TB, opts Options) *Node {
 		}
 	})
 	return n
+}
+
+// UseTLS makes a node serve S3 and REST over TLS from its next start, with a generated certificate.
+func (n *Node) UseTLS() {
+	n.cert = newCertificate(n.t)
+	n.CA = n.cert.pool
+	n.args = append(n.args, "--tls-cert", n.cert.certFile, "--tls-key", n.cert.keyFile)
+	n.S3, n.REST = "https"+strings.TrimPrefix(n.S3, "http"), "https"+strings.TrimPrefix(n.REST, "http")
 }
 
 // Run starts the process of a stopped node and waits until it is ready.

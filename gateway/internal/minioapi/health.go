@@ -24,14 +24,15 @@ var healthPaths = map[string]bool{
 // Health returns the entry for MinIO's health checks in the S3 port's table of protocols. ready
 // returns an error while the gateway cannot serve requests. dev is true in development mode.
 func Health(ready func(context.Context) error, dev bool) s3port.Protocol {
-	return s3port.Protocol{Matches: isHealth, New: func() s3port.Handler {
+	return s3port.Protocol{Matches: IsHealth, New: func() s3port.Handler {
 		c := &healthCall{ready: ready, dev: dev}
 		c.Probe = true
 		return c
 	}}
 }
 
-func isHealth(p *s3port.Port, r *http.Request) bool {
+// IsHealth reports whether r is one of MinIO's health checks.
+func IsHealth(p *s3port.Port, r *http.Request) bool {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if !reads || !strings.HasPrefix(r.URL.Path, "/minio/health/") {
 		return false
@@ -58,7 +59,7 @@ func (c *healthCall) Handle() (err error) {
 	if c.target, err = c.Port.Target(c.HTTP); err != nil {
 		return err
 	}
-	query, _ := s3.ParseQuery(c.target.RawQuery) // isHealth has already validated the query.
+	query, _ := s3.ParseQuery(c.target.RawQuery) // IsHealth has already validated the query.
 	if _, asks := query.Lookup("maintenance"); asks {
 		return s3.Errorf(s3.CodeNotImplemented, "The maintenance check is not implemented. Use minikv status to see whether a node can be stopped.")
 	}

@@ -22,7 +22,7 @@ func Starting(started <-chan struct{}) s3port.Protocol {
 			return false
 		default:
 		}
-		if isHealth(p, r) {
+		if IsHealth(p, r) {
 			return true
 		}
 		select {
@@ -32,27 +32,38 @@ func Starting(started <-chan struct{}) s3port.Protocol {
 			return true
 		}
 	}
-	return s3port.Protocol{Matches: matches, New: func() s3port.Handler {
-		c := new(startingCall)
-		c.Probe = true
-		return c
-	}}
+	return s3port.Protocol{Matches: matches, New: newStartingCall("The server is taking over MinIO's users and buckets. Try again.")}
 }
 
-type startingCall struct{ s3port.Call }
+// WaitingForCluster is the entry that takes all requests while a node waits for its cluster. It
+// passes the liveness check, and answers everything else with 503.
+var WaitingForCluster = s3port.Protocol{New: newStartingCall("The node is starting, and waits for its cluster. Try again, or see minikv status.")}
+
+type startingCall struct {
+	s3port.Call
+	message string
+}
+
+func newStartingCall(message string) func() s3port.Handler {
+	return func() s3port.Handler {
+		c := &startingCall{message: message}
+		c.Probe = true
+		return c
+	}
+}
 
 // Handle implements request.Handler.
 func (c *startingCall) Handle() error {
 	c.Operation, c.Quiet = "Starting", true
 	asksReadiness := healthPaths[c.HTTP.URL.Path]
-	if isHealth(c.Port, c.HTTP) && !asksReadiness {
+	if IsHealth(c.Port, c.HTTP) && !asksReadiness {
 		c.SendEmpty(http.StatusOK)
 		return nil
 	}
 	return &s3.Error{
 		Status:  http.StatusServiceUnavailable,
 		Code:    minioadmin.CodeStarting,
-		Message: "The server is taking over MinIO's users and buckets. Try again.",
+		Message: c.message,
 		Header:  []s3.Field{{Name: "Retry-After", Value: "1"}},
 	}
 }

@@ -91,6 +91,10 @@ type Config struct {
 
 	Requests   *monitor.Requests // optional
 	Operations ops.Caller        // runs the operations of the admin API; optional
+
+	// Successor, which is optional, is asked for each request. If it returns a handler, that serves
+	// the request in place of the port's protocols.
+	Successor func(*http.Request) http.Handler
 }
 
 // Port serves the S3 port. Safe for concurrent use.
@@ -127,6 +131,12 @@ func New(cfg Config, protocols []Protocol) *Port {
 
 // ServeHTTP implements http.Handler.
 func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if p.Successor != nil {
+		if next := p.Successor(r); next != nil {
+			next.ServeHTTP(w, r)
+			return
+		}
+	}
 	for _, protocol := range p.protocols {
 		if protocol.Matches == nil || protocol.Matches(p, r) {
 			p.ServeProtocol(protocol, w, r)
