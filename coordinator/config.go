@@ -14,6 +14,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
+	"minikv/internal/leadership"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
@@ -142,6 +143,9 @@ type Config struct {
 	// StatusOf requests the status of another coordinator. If it is nil, a leader with a full disk or
 	// a wrong clock does not transfer leadership.
 	StatusOf func(ctx context.Context, m consensus.Member) (*coordpb.StatusReply, error)
+	// Measured returns what the nodes have measured of their links and logs, given the incarnations of
+	// the leader and the voters. If it is nil, leadership does not move for speed or reach.
+	Measured func(leader string, voters []string) leadership.Cluster
 
 	// ScrubRegularly makes the coordinator verify and repair its files in the background.
 	ScrubRegularly bool

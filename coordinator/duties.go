@@ -50,6 +50,9 @@ func (c *Coordinator) duties() []upkeep.Duty {
 		c.feedDuty(),
 		c.restoreDuty(),
 	}
+	if c.cfg.Measured != nil && c.cfg.StatusOf != nil {
+		duties = append(duties, c.bestLeaderDuty())
+	}
 	return append(duties, c.expiryDuties()...)
 }
 

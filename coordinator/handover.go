@@ -33,7 +33,7 @@ type handover struct {
 // counts and logs the attempt first, because even one that fails may end the term.
 func (c *Coordinator) handOver(id string, reason leadership.Reason) error {
 	if term, err := c.node.Ready(); err == nil && id != c.ID() {
-		c.handover.log.Add(reason)
+		c.handover.log.Add(reason, term)
 		c.cfg.Log.Info("handing over leadership", zap.String("reason", string(reason)), zap.String("to", id), zap.Uint64("term", term))
 	}
 	return c.node.TransferTo(id)
@@ -77,9 +77,19 @@ func (c *Coordinator) handOverIfFull(ctx context.Context, _ time.Time) error {
 }
 
 // successor returns the status of the best voter to take over leadership, or nil if none is
-// suitable. Among the voters that have free space, a correct clock and a nearly current log, it
-// picks the one that has applied the most.
+// fit. It picks the one that has applied the most.
 func (c *Coordinator) successor(ctx context.Context) (best *coordpb.StatusReply) {
+	for _, s := range c.fitVoters(ctx) {
+		if best == nil || s.AppliedIndex > best.AppliedIndex {
+			best = s
+		}
+	}
+	return best
+}
+
+// fitVoters returns the status of the other voters that have free space, a correct clock and a
+// nearly current log.
+func (c *Coordinator) fitVoters(ctx context.Context) (fit []*coordpb.StatusReply) {
 	members, err := c.node.Members()
 	if err != nil {
 		return nil
@@ -103,10 +113,9 @@ func (c *Coordinator) successor(ctx context.Context) (best *coordpb.StatusReply)
 		}
 		_, wrongClock := c.registry.Nodes.ClockOf(s.Node, c.cfg.Clock.Now()) // a voter with a wrong clock would hand leadership back
 		keepsUp := s.Leader == own.ID && s.KeptFrom == 0 && s.AppliedIndex+successorLagMax >= own.AppliedIndex
-		fit := !s.StorageFull && !wrongClock && keepsUp
-		if fit && (best == nil || s.AppliedIndex > best.AppliedIndex) {
-			best = s
+		if !s.StorageFull && !wrongClock && keepsUp {
+			fit = append(fit, s)
 		}
 	}
-	return best
+	return fit
 }

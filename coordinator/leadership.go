@@ -5,6 +5,7 @@ import (
 
 	"minikv/coordinator/consensus"
 	"minikv/internal/leadership"
+	"minikv/internal/links"
 	"minikv/proto/metapb"
 )
 
@@ -40,6 +41,16 @@ func (c *Coordinator) TransferTo(id string) error { return c.handOver(id, leader
 
 // Handovers returns the record of this coordinator's planned transfers of leadership.
 func (c *Coordinator) Handovers() *leadership.Handovers { return &c.handover.log }
+
+// LinkSample returns the state of this coordinator for the node's links.Monitor, which must be the
+// only caller.
+func (c *Coordinator) LinkSample() links.Sample {
+	st := c.node.Status()
+	return links.Sample{
+		MovedBytes: st.LogBytes, Coordinator: st.ID, Leads: c.node.Leads(), CommitIndex: st.CommitIndex,
+		Sync: c.node.TakeSyncTime(), Handover: c.handover.log.Latest(),
+	}
+}
 
 // AppendEmpty starts to append an empty entry to the Raft log; see consensus.Node.AppendEmpty.
 func (c *Coordinator) AppendEmpty() (index uint64, err error) { return c.node.AppendEmpty() }

@@ -74,6 +74,9 @@ type Parts struct {
 	// Dial is used to check whether a coordinator that does not respond is listening. The default is a
 	// net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Reaches, if not nil, reports whether the named coordinator is known to respond at an address,
+	// which saves a request. The name may be empty.
+	Reaches func(address, name string) bool
 	// HeartbeatEvery is the interval between heartbeats to the leader. The default is one second.
 	HeartbeatEvery time.Duration
 }

@@ -51,6 +51,9 @@ func (n *Node) watchPeers() {
 }
 
 func (n *Node) checkPeer(addr, name string) error {
+	if n.Reaches != nil && n.Reaches(addr, name) {
+		return nil
+	}
 	_, err := n.askPeer(addr, name)
 	return err
 }

@@ -240,7 +240,7 @@ func (m *Mover) volumesOf(p *plan) (out []VolumeProgress) {
 func (m *Mover) notesOf(p *plan) (notes []string) {
 	for _, v := range m.volumesOf(p) {
 		if v.Slow {
-			notes = append(notes, nameOf(v.Row)+" is slow: reads use other replicas, and writes do not wait for it once they have a quorum")
+			notes = append(notes, nameOf(v.Row)+" is slow: reads use other replicas, and writes do not wait for its replica once they have a quorum")
 		}
 		if steps := v.Row.LoadSteps; steps > 0 && v.Row.State == meta.VolumeIn {
 			notes = append(notes, fmt.Sprintf("%s gets %d %% of its share of the data, because it was overloaded", nameOf(v.Row), 100-10*steps))

@@ -1,8 +1,12 @@
 // Package leadership decides when a Raft leader should hand over to another voter, and records the
-// handovers.
+// handovers. Begin reading at [Choose], which compares the voters, and at [Watch], which keeps
+// leadership from flapping.
 package leadership
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // Reason says why a leader hands over. Its values appear in the log and as metric labels.
 type Reason string
@@ -20,21 +24,40 @@ const (
 // Reasons lists all values of Reason.
 var Reasons = []Reason{Operator, DiskFull, WrongClock, Slow, Unreachable, Witness}
 
+// Handover is an attempt to transfer leadership. The zero value stands for none.
+type Handover struct {
+	Term   uint64 // the term that it was to end
+	Reason Reason
+	At     time.Time
+}
+
+// IsRecent reports whether h may still delay another handover.
+func (h Handover) IsRecent(now time.Time) bool { return now.Sub(h.At) < pause }
+
 // Handovers records the handovers that one coordinator has begun since its start. It is safe for
 // concurrent use.
 type Handovers struct {
 	mu     sync.Mutex
 	counts map[Reason]uint64
+	latest Handover
 }
 
 // Add records a handover that begins now.
-func (h *Handovers) Add(reason Reason) {
+func (h *Handovers) Add(reason Reason, term uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.counts == nil {
 		h.counts = map[Reason]uint64{}
 	}
 	h.counts[reason]++
+	h.latest = Handover{term, reason, time.Now()}
+}
+
+// Latest returns the latest handover.
+func (h *Handovers) Latest() Handover {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.latest
 }
 
 // Count returns the number of handovers for a reason.

@@ -18,6 +18,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/disks"
 	"minikv/internal/errs"
+	"minikv/internal/links"
 	"minikv/internal/metaclient"
 	"minikv/internal/node/admin"
 	"minikv/internal/node/backups"
@@ -60,6 +61,7 @@ type backend struct {
 	coord       *coordinator.Coordinator                // nil without the coordinator role
 	openedCoord atomic.Pointer[coordinator.Coordinator] // coord, for the volumes, which start before it
 	peers       *peers
+	links       *links.Monitor // nil for a single process
 	relay       *rpc.Relay
 	badReplicas atomic.Uint64
 	hints       leaderHints
@@ -120,10 +122,11 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 	b.remote = rpc.NewCoordinatorClient(b.pool, rpc.CoordinatorConfig{ElectionTimeout: cfg.ElectionTimeout}, cfg.Coordinators()...)
 	b.leader = member.NewLeader(b.remote)
 	b.volumes = &volumes{cfg: cfg, log: b.log, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress, clients: map[uint32]cachedClient{}}
+	b.links = b.newLinkMonitor()
 	b.member = member.New(cfg, b.ports, member.Parts{
 		Leader: b.leader, Others: b.remote, Layout: b.volumes, Volumes: b.members,
 		Status: b.coordinatorReply, Info: b.heartbeatInfo, Heard: b.handleJoinReply,
-		Fatal: b.fatal, Dial: b.opt.DialNode, HeartbeatEvery: b.opt.Intervals.Heartbeat,
+		Fatal: b.fatal, Dial: b.opt.DialNode, HeartbeatEvery: b.opt.Intervals.Heartbeat, Reaches: b.links.Reaches,
 	}, &b.awaiting, b.log)
 	if err = b.openVolumes(); err != nil {
 		return err
@@ -141,7 +144,11 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 		return err
 	}
 	b.reports = metaclient.NewReports(b.leader, b.nodeLog.Named("reports"))
-	return b.serve()
+	if err = b.serve(); err != nil {
+		return err
+	}
+	b.tasks.Go(func() { b.links.Run(b.ctx) })
+	return nil
 }
 
 func (b *backend) openVolumes() error {
@@ -227,6 +234,7 @@ func (b *backend) nodeHandler() rpc.NodeHandler {
 		diskCall:    b.info.disks.serveChange,
 		diskUseCall: b.serveDiskUse,
 		eraseCall:   b.eraser().serveErase,
+		pingCall:    servePing,
 	}
 	if b.coord != nil {
 		calls[scrubCall] = b.serveScrub
@@ -253,7 +261,7 @@ func (b *backend) serve() (err error) {
 		self.Relay = b.relay
 		rpc.RegisterCoordinator(b.server, rpc.LocalCoordinator{
 			Coordinator: b.coord, Status: b.coordinatorReply, Confirm: b.coord.Confirm, Members: b.coord, Reports: b.coord, Leader: b.leaderAddress,
-			Admin: b.operations.Leading(), ConfirmedBy: b.coord.ConfirmedBy,
+			Admin: b.operations.Leading(), ConfirmedBy: b.coord.ConfirmedBy, Probe: b.answerProbe,
 		})
 	}
 	rpc.RegisterNode(b.server, self)

@@ -182,6 +182,9 @@ func (b *backend) samples() []telemetry.Sample {
 			out = append(out, collectors.Cluster(b.coord)...)
 		}
 	}
+	if !b.alone() {
+		out = append(out, collectors.Links(b.links, b.cfg.Node)...)
+	}
 	for _, v := range b.own() {
 		// With several disks, volumes that have no number yet are skipped, because they would all have
 		// the same label.

@@ -73,6 +73,7 @@ func (b *backend) openCoordinator(ctx context.Context) (err error) {
 		cc.Code = b.cfg.Disks.Code
 	}
 	cc.LevelOf, cc.StatusOf = b.member.LevelOf, b.member.StatusOf
+	cc.Measured = b.measuredCluster
 	cc.Raft.Transport = raftnet.Opener(b.ports.Raft, raftnet.Config{
 		Security: b.security, Advertise: raftnet.JoinAddresses(b.ports.RPCAddress, b.ports.RaftAddress),
 		Dial: b.opt.DialNode, Log: b.nodeLog.Named("raft"),

@@ -53,6 +53,11 @@ var (
 			"Only if they are lost or damaged, [restore the metadata](../guides/recovery.md).")
 	ProblemLeaderUnreachable = newProblem("leader-unreachable", Unavailable,
 		"The leader does not answer this node.", "Check the network between the two nodes.")
+	ProblemLinkBroken = newProblem("link-broken", Degraded,
+		"A node cannot reach another one that is running.", "Check the network and the firewalls between the nodes that the message names.")
+	ProblemGatewayCutOff = newProblem("gateway-cut-off", Unavailable,
+		"A gateway cannot reach the leader, so its requests fail.",
+		"Repair the link. If more gateways reach another voter, [leadership moves](behavior/cluster.md#choice-of-the-leader) there by itself.")
 	ProblemLeaderFull = newProblem("leader-full", Unavailable,
 		"The leader's disk is full, so writes are refused.",
 		"Free space, or lower `volume.reserve`. In a cluster in which another voter has space, the remedy is `minikv raft transfer`.")
@@ -69,7 +74,8 @@ var (
 	ProblemCoordinatorNoContact = newProblem("coordinator-no-contact", Degraded,
 		"A coordinator has not heard from the leader.", "If this lasts, check that the leader can reach its address.")
 	ProblemCoordinatorBehind = newProblem("coordinator-behind", Degraded,
-		"A coordinator is far behind in applying the Raft log.", "If this lasts, check its disk and network.")
+		"A coordinator is catching up with the Raft log, or cannot keep up with it.",
+		"Stop no other coordinator meanwhile. If this lasts, check its disk and network.")
 	ProblemCoordinatorFull = newProblem("coordinator-full", Degraded,
 		"The disk of a follower is full.", "Free space.")
 	ProblemCoordinatorLowRoom = newProblem("coordinator-low-room", Degraded,

@@ -39,6 +39,10 @@ type RaftMember struct {
 	Up          bool   `json:"up"`            // whether the coordinator is reachable
 	Applied     uint64 `json:"applied_index"` // index of the last applied log entry
 	Behind      uint64 `json:"behind"`        // number of log entries by which the coordinator lags behind
+
+	RoundTrip float64 `json:"round_trip_seconds,omitempty"` // shortest recent round-trip time to the leader; absent if it is unknown
+	Sync      float64 `json:"sync_seconds,omitempty"`       // shortest recent time to append to its Raft log and sync it; absent if it is unknown
+	Lag       float64 `json:"lag_seconds,omitempty"`        // age of the oldest committed log entry that it lacks
 }
 
 // RaftAddRequest names a running coordinator to add to the Raft group.

@@ -62,6 +62,8 @@ type StatusAnswer struct {
 	Volumes      []StatusVolume      `json:"volumes"`             // all volumes
 	Nodes        []StatusNode        `json:"nodes"`               // all nodes
 
+	Links []StatusLink `json:"links,omitempty"` // the links that the nodes probe; absent for a single process and from nodes of older versions
+
 	Disks []Disk `json:"disks,omitempty"` // the disks of all nodes; absent if there is no leader
 
 	DiskUse *StatusDiskUse `json:"disk_use,omitempty"` // the disk space of the store's files; absent if there is no leader
@@ -214,6 +216,20 @@ type StatusCoordinator struct {
 	MetadataBytes   uint64 `json:"metadata_bytes,omitempty"`   // size of its metadata; only in a cluster
 	SnapshotLacking uint64 `json:"snapshot_lacking,omitempty"` // bytes that must become free before it can receive a Raft snapshot
 	SnapshotRefused bool   `json:"snapshot_refused,omitempty"` // whether it needs a snapshot that it has refused for lack of space
+
+	Sync   float64 `json:"sync_seconds,omitempty"` // shortest recent time to append to its Raft log and sync it; absent if it is unknown
+	Lag    float64 `json:"lag_seconds,omitempty"`  // age of the oldest committed log entry that it lacks
+	Behind bool    `json:"behind,omitempty"`       // whether it is catching up with the log, or cannot keep up
+}
+
+// StatusLink is one direction between two nodes, as the first one measures it.
+type StatusLink struct {
+	From      string  `json:"from"`                         // name of the node that probes
+	To        string  `json:"to"`                           // name of the other node, or its address if the name is unknown
+	Up        bool    `json:"up"`                           // whether the other node responds
+	RoundTrip float64 `json:"round_trip_seconds,omitempty"` // shortest recent round-trip time; absent if the other node does not respond
+	Broken    bool    `json:"broken,omitempty"`             // whether the other node does not respond although it is running
+	Cause     string  `json:"cause,omitempty"`              // why the other node does not respond
 }
 
 // StatusVolume is the state of one volume.

@@ -291,6 +291,20 @@ func (c *CoordinatorClient) StatusOf(ctx context.Context, addr string) (*coordpb
 	return a, nil
 }
 
+// Probe exchanges views with the coordinator at addr. It makes one attempt, so that its duration is
+// a round trip.
+func (c *CoordinatorClient) Probe(ctx context.Context, addr string, r *coordpb.StatusRequest) (*coordpb.StatusReply, error) {
+	p, err := c.peer(addr)
+	if err != nil {
+		return nil, err
+	}
+	a := &coordpb.StatusReply{}
+	if _, _, err := p.callOnce(ctx, methodStatus, r, a); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
 // isWrongIncarnation reports whether a status reply came from a different incarnation than the one
 // that its own Raft configuration lists for addr.
 func isWrongIncarnation(a *coordpb.StatusReply, addr string) bool {

@@ -48,6 +48,8 @@ type Reports interface {
 type LocalCoordinator struct {
 	Coordinator
 	Status func() *coordpb.StatusReply
+	// Probe answers a status request that has the caller's view. If it is nil, Status does.
+	Probe func(*coordpb.StatusRequest) *coordpb.StatusReply
 	// Confirm returns nil if this coordinator has the given incarnation and its current Raft term is
 	// term.
 	Confirm func(incarnation string, term uint64) error
@@ -120,7 +122,10 @@ func (s *coordinatorServer) runStates(ctx context.Context, m *metapb.RunStatesQu
 	return s.c.RunStates(ctx, bases)
 }
 
-func (s *coordinatorServer) status(context.Context, *coordpb.StatusRequest) (*coordpb.StatusReply, error) {
+func (s *coordinatorServer) status(_ context.Context, m *coordpb.StatusRequest) (*coordpb.StatusReply, error) {
+	if m.View != nil && s.c.Probe != nil {
+		return s.c.Probe(m), nil
+	}
 	r := s.c.Status()
 	if r.LeaderAddress == "" {
 		r.LeaderAddress = s.leaderAddress()

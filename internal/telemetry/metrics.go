@@ -101,6 +101,10 @@ var (
 		"1 if the certificate of acme.domain is missing, or could not be renewed or stored.")
 	ACMEExpirySeconds = nodeMetrics.add(Gauge, "minikv_acme_expiry_seconds",
 		"Seconds until the certificate of acme.domain expires, or 0 if there is none.")
+	PeerRoundTripSeconds = nodeMetrics.add(Gauge, "minikv_peer_round_trip_seconds",
+		"Shortest recent round-trip time from this node to another.", "node")
+	PeerReachable = nodeMetrics.add(Gauge, "minikv_peer_reachable",
+		"1 if another node responds to the probes of this node, and 0 once they have failed for 3 seconds.", "node")
 	NodeClockAheadSeconds = nodeMetrics.add(Gauge, "minikv_node_clock_ahead_seconds",
 		"Clock skew in seconds: how far this node's clock is ahead of most other nodes. Negative "+
 			"if it is behind.")
@@ -138,6 +142,10 @@ var (
 		"1 if this coordinator knows the current Raft leader.")
 	RaftHandovers = raftMetrics.add(Counter, "minikv_raft_handovers_total",
 		"Transfers of leadership that this coordinator has begun, by reason: operator, disk-full, clock, slow, unreachable or witness.", "reason")
+	RaftLogSyncSeconds = raftMetrics.add(Gauge, "minikv_raft_log_sync_seconds",
+		"Shortest recent time that this coordinator took to append to its Raft log and sync it. Only in a cluster.")
+	RaftFollowerLagSeconds = raftMetrics.add(Gauge, "minikv_raft_follower_lag_seconds",
+		"Age of the oldest committed log entry that a reachable follower lacked at its latest probe."+leaderOnly, "node")
 	RaftMembers = raftMetrics.add(Gauge, "minikv_raft_members",
 		"Members of the Raft group, by kind: voter or non_voter.", "kind")
 	RaftCommitIndex = raftMetrics.add(Counter, "minikv_raft_commit_index",

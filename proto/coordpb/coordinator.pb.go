@@ -438,7 +438,11 @@ func (x *ReadSomeReply) GetAnswers() []*metapb.Answer {
 }
 
 type StatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The caller's view. It makes the request a probe, whose reply has only node, incarnation,
+	// last_index, views and transferring. Older releases ignore it, and send their whole status.
+	View          *NodeView `protobuf:"bytes,1,opt,name=view,proto3" json:"view,omitempty"`
+	Survey        bool      `protobuf:"varint,2,opt,name=survey,proto3" json:"survey,omitempty"` // the reply to the probe is to have all views that the coordinator knows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -471,6 +475,352 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_coordinator_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *StatusRequest) GetView() *NodeView {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
+func (x *StatusRequest) GetSurvey() bool {
+	if x != nil {
+		return x.Survey
+	}
+	return false
+}
+
+// NodeView is what one node has measured of its links and its Raft log.
+type NodeView struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`                 // the node's RPC address
+	AgeMs         uint32                 `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`       // time since the node produced the view; 0 unless another node passes it on
+	UptimeS       uint32                 `protobuf:"varint,4,opt,name=uptime_s,json=uptimeS,proto3" json:"uptime_s,omitempty"` // time since the node began to probe
+	Gateway       bool                   `protobuf:"varint,5,opt,name=gateway,proto3" json:"gateway,omitempty"`
+	Witness       bool                   `protobuf:"varint,6,opt,name=witness,proto3" json:"witness,omitempty"` // the node has only the coordinator role
+	Leads         bool                   `protobuf:"varint,7,opt,name=leads,proto3" json:"leads,omitempty"`
+	Transferring  bool                   `protobuf:"varint,8,opt,name=transferring,proto3" json:"transferring,omitempty"`                   // the node's volumes or log move enough data to fill a slow link
+	SyncUs        uint32                 `protobuf:"varint,9,opt,name=sync_us,json=syncUs,proto3" json:"sync_us,omitempty"`                 // the shortest recent append to the Raft log, or 0 if there was none
+	SyncSettled   bool                   `protobuf:"varint,10,opt,name=sync_settled,json=syncSettled,proto3" json:"sync_settled,omitempty"` // sync_us is the minimum of a full window
+	Links         []*Link                `protobuf:"bytes,11,rep,name=links,proto3" json:"links,omitempty"`
+	Handover      *Handover              `protobuf:"bytes,12,opt,name=handover,proto3" json:"handover,omitempty"` // the latest one that the node knows of, while it delays the next
+	Commits       []*CommitMark          `protobuf:"bytes,13,rep,name=commits,proto3" json:"commits,omitempty"`   // oldest first; only in the node's own reply to a survey
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeView) Reset() {
+	*x = NodeView{}
+	mi := &file_coordinator_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeView) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeView) ProtoMessage() {}
+
+func (x *NodeView) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeView.ProtoReflect.Descriptor instead.
+func (*NodeView) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *NodeView) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeView) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *NodeView) GetAgeMs() uint32 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *NodeView) GetUptimeS() uint32 {
+	if x != nil {
+		return x.UptimeS
+	}
+	return 0
+}
+
+func (x *NodeView) GetGateway() bool {
+	if x != nil {
+		return x.Gateway
+	}
+	return false
+}
+
+func (x *NodeView) GetWitness() bool {
+	if x != nil {
+		return x.Witness
+	}
+	return false
+}
+
+func (x *NodeView) GetLeads() bool {
+	if x != nil {
+		return x.Leads
+	}
+	return false
+}
+
+func (x *NodeView) GetTransferring() bool {
+	if x != nil {
+		return x.Transferring
+	}
+	return false
+}
+
+func (x *NodeView) GetSyncUs() uint32 {
+	if x != nil {
+		return x.SyncUs
+	}
+	return 0
+}
+
+func (x *NodeView) GetSyncSettled() bool {
+	if x != nil {
+		return x.SyncSettled
+	}
+	return false
+}
+
+func (x *NodeView) GetLinks() []*Link {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *NodeView) GetHandover() *Handover {
+	if x != nil {
+		return x.Handover
+	}
+	return nil
+}
+
+func (x *NodeView) GetCommits() []*CommitMark {
+	if x != nil {
+		return x.Commits
+	}
+	return nil
+}
+
+// Link is the result of a node's probes of one peer.
+type Link struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`                                     // the peer's name, or its address if it has never responded
+	RoundTripUs   uint32                 `protobuf:"varint,2,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"` // the shortest recent round trip, or 0 if there was none
+	FailingMs     uint32                 `protobuf:"varint,3,opt,name=failing_ms,json=failingMs,proto3" json:"failing_ms,omitempty"`         // for how long the probes have failed; 0 until that has lasted a while
+	Cause         string                 `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`                                   // why they fail
+	BehindMs      uint32                 `protobuf:"varint,5,opt,name=behind_ms,json=behindMs,proto3" json:"behind_ms,omitempty"`            // for how long the peer's Raft log has lagged too much at every probe
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Link) Reset() {
+	*x = Link{}
+	mi := &file_coordinator_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Link) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Link) ProtoMessage() {}
+
+func (x *Link) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Link.ProtoReflect.Descriptor instead.
+func (*Link) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Link) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Link) GetRoundTripUs() uint32 {
+	if x != nil {
+		return x.RoundTripUs
+	}
+	return 0
+}
+
+func (x *Link) GetFailingMs() uint32 {
+	if x != nil {
+		return x.FailingMs
+	}
+	return 0
+}
+
+func (x *Link) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Link) GetBehindMs() uint32 {
+	if x != nil {
+		return x.BehindMs
+	}
+	return 0
+}
+
+// Handover is a planned transfer of leadership.
+type Handover struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"` // the term that it was to end
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	AgeMs         uint32                 `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Handover) Reset() {
+	*x = Handover{}
+	mi := &file_coordinator_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Handover) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Handover) ProtoMessage() {}
+
+func (x *Handover) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Handover.ProtoReflect.Descriptor instead.
+func (*Handover) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Handover) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Handover) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Handover) GetAgeMs() uint32 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+// CommitMark says that the Raft log was committed up to an index some time ago.
+type CommitMark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	AgeMs         uint64                 `protobuf:"varint,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommitMark) Reset() {
+	*x = CommitMark{}
+	mi := &file_coordinator_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommitMark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommitMark) ProtoMessage() {}
+
+func (x *CommitMark) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommitMark.ProtoReflect.Descriptor instead.
+func (*CommitMark) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CommitMark) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *CommitMark) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
 }
 
 type StatusReply struct {
@@ -533,16 +883,20 @@ type StatusReply struct {
 	// The gateways that have polled this coordinator recently. Only node and silent_ms are set.
 	Relayed []*KnownNode `protobuf:"bytes,101,rep,name=relayed,proto3" json:"relayed,omitempty"`
 	// Describes, for operators, the metadata files that are still damaged after the last scrub.
-	Damage        string        `protobuf:"bytes,120,opt,name=damage,proto3" json:"damage,omitempty"`
-	RepairFailed  bool          `protobuf:"varint,121,opt,name=repair_failed,json=repairFailed,proto3" json:"repair_failed,omitempty"` // the coordinator has tried to repair the files in damage
-	SnapshotRoom  *SnapshotRoom `protobuf:"bytes,130,opt,name=snapshot_room,json=snapshotRoom,proto3" json:"snapshot_room,omitempty"`  // absent for a single process, and from older releases
+	Damage       string        `protobuf:"bytes,120,opt,name=damage,proto3" json:"damage,omitempty"`
+	RepairFailed bool          `protobuf:"varint,121,opt,name=repair_failed,json=repairFailed,proto3" json:"repair_failed,omitempty"` // the coordinator has tried to repair the files in damage
+	SnapshotRoom *SnapshotRoom `protobuf:"bytes,130,opt,name=snapshot_room,json=snapshotRoom,proto3" json:"snapshot_room,omitempty"`  // absent for a single process, and from older releases
+	// In the reply to a probe: the coordinator's own view, and then those of the nodes that cannot
+	// reach the caller.
+	Views         []*NodeView `protobuf:"bytes,140,rep,name=views,proto3" json:"views,omitempty"`
+	Transferring  bool        `protobuf:"varint,141,opt,name=transferring,proto3" json:"transferring,omitempty"` // in the reply to a probe: NodeView.transferring is set for some node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_coordinator_proto_msgTypes[9]
+	mi := &file_coordinator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +908,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[9]
+	mi := &file_coordinator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +921,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{9}
+	return file_coordinator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StatusReply) GetNode() string {
@@ -822,6 +1176,20 @@ func (x *StatusReply) GetSnapshotRoom() *SnapshotRoom {
 	return nil
 }
 
+func (x *StatusReply) GetViews() []*NodeView {
+	if x != nil {
+		return x.Views
+	}
+	return nil
+}
+
+func (x *StatusReply) GetTransferring() bool {
+	if x != nil {
+		return x.Transferring
+	}
+	return false
+}
+
 // SnapshotRoom tells whether a coordinator's disk can take a Raft snapshot from the leader.
 type SnapshotRoom struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -835,7 +1203,7 @@ type SnapshotRoom struct {
 
 func (x *SnapshotRoom) Reset() {
 	*x = SnapshotRoom{}
-	mi := &file_coordinator_proto_msgTypes[10]
+	mi := &file_coordinator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -847,7 +1215,7 @@ func (x *SnapshotRoom) String() string {
 func (*SnapshotRoom) ProtoMessage() {}
 
 func (x *SnapshotRoom) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[10]
+	mi := &file_coordinator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -860,7 +1228,7 @@ func (x *SnapshotRoom) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRoom.ProtoReflect.Descriptor instead.
 func (*SnapshotRoom) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SnapshotRoom) GetMetadataBytes() int64 {
@@ -903,7 +1271,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_coordinator_proto_msgTypes[11]
+	mi := &file_coordinator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +1283,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[11]
+	mi := &file_coordinator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +1296,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Digest) GetIndex() uint64 {
@@ -963,7 +1331,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_coordinator_proto_msgTypes[12]
+	mi := &file_coordinator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1343,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[12]
+	mi := &file_coordinator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1356,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Held) GetDeletedBytes() uint64 {
@@ -1046,7 +1414,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_coordinator_proto_msgTypes[13]
+	mi := &file_coordinator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1426,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[13]
+	mi := &file_coordinator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1439,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Server) GetIncarnation() string {
@@ -1112,7 +1480,7 @@ type ConfirmRequest struct {
 
 func (x *ConfirmRequest) Reset() {
 	*x = ConfirmRequest{}
-	mi := &file_coordinator_proto_msgTypes[14]
+	mi := &file_coordinator_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1492,7 @@ func (x *ConfirmRequest) String() string {
 func (*ConfirmRequest) ProtoMessage() {}
 
 func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[14]
+	mi := &file_coordinator_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1505,7 @@ func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ConfirmRequest) GetIncarnation() string {
@@ -1162,7 +1530,7 @@ type ConfirmReply struct {
 
 func (x *ConfirmReply) Reset() {
 	*x = ConfirmReply{}
-	mi := &file_coordinator_proto_msgTypes[15]
+	mi := &file_coordinator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1542,7 @@ func (x *ConfirmReply) String() string {
 func (*ConfirmReply) ProtoMessage() {}
 
 func (x *ConfirmReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[15]
+	mi := &file_coordinator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1555,7 @@ func (x *ConfirmReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmReply.ProtoReflect.Descriptor instead.
 func (*ConfirmReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_proto_rawDescGZIP(), []int{19}
 }
 
 // NodeVolume is the state of one volume in the heartbeat of its node.
@@ -1216,7 +1584,7 @@ type NodeVolume struct {
 
 func (x *NodeVolume) Reset() {
 	*x = NodeVolume{}
-	mi := &file_coordinator_proto_msgTypes[16]
+	mi := &file_coordinator_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1596,7 @@ func (x *NodeVolume) String() string {
 func (*NodeVolume) ProtoMessage() {}
 
 func (x *NodeVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[16]
+	mi := &file_coordinator_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1609,7 @@ func (x *NodeVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVolume.ProtoReflect.Descriptor instead.
 func (*NodeVolume) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NodeVolume) GetIncarnation() []byte {
@@ -1365,7 +1733,7 @@ type VolumeRoom struct {
 
 func (x *VolumeRoom) Reset() {
 	*x = VolumeRoom{}
-	mi := &file_coordinator_proto_msgTypes[17]
+	mi := &file_coordinator_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1745,7 @@ func (x *VolumeRoom) String() string {
 func (*VolumeRoom) ProtoMessage() {}
 
 func (x *VolumeRoom) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[17]
+	mi := &file_coordinator_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1758,7 @@ func (x *VolumeRoom) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRoom.ProtoReflect.Descriptor instead.
 func (*VolumeRoom) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VolumeRoom) GetBytes() int64 {
@@ -1457,7 +1825,7 @@ type SpaceOutlook struct {
 
 func (x *SpaceOutlook) Reset() {
 	*x = SpaceOutlook{}
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1837,7 @@ func (x *SpaceOutlook) String() string {
 func (*SpaceOutlook) ProtoMessage() {}
 
 func (x *SpaceOutlook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1850,7 @@ func (x *SpaceOutlook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceOutlook.ProtoReflect.Descriptor instead.
 func (*SpaceOutlook) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SpaceOutlook) GetFreeingBytes() uint64 {
@@ -1524,7 +1892,7 @@ type OpenReads struct {
 
 func (x *OpenReads) Reset() {
 	*x = OpenReads{}
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1904,7 @@ func (x *OpenReads) String() string {
 func (*OpenReads) ProtoMessage() {}
 
 func (x *OpenReads) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1917,7 @@ func (x *OpenReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenReads.ProtoReflect.Descriptor instead.
 func (*OpenReads) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OpenReads) GetUnread() uint64 {
@@ -1586,7 +1954,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1966,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1979,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JoinRequest) GetNode() string {
@@ -1725,7 +2093,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1737,7 +2105,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1750,7 +2118,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeInfo) GetId() []byte {
@@ -1932,7 +2300,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2312,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2325,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeDisk) GetId() string {
@@ -2049,7 +2417,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2429,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2442,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Certificate) GetFile() string {
@@ -2110,7 +2478,7 @@ type Fingerprint struct {
 
 func (x *Fingerprint) Reset() {
 	*x = Fingerprint{}
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2490,7 @@ func (x *Fingerprint) String() string {
 func (*Fingerprint) ProtoMessage() {}
 
 func (x *Fingerprint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2503,7 @@ func (x *Fingerprint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fingerprint.ProtoReflect.Descriptor instead.
 func (*Fingerprint) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Fingerprint) GetSetting() string {
@@ -2163,7 +2531,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2175,7 +2543,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2188,7 +2556,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Difference) GetSetting() string {
@@ -2214,7 +2582,7 @@ type NodeGroup struct {
 
 func (x *NodeGroup) Reset() {
 	*x = NodeGroup{}
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2226,7 +2594,7 @@ func (x *NodeGroup) String() string {
 func (*NodeGroup) ProtoMessage() {}
 
 func (x *NodeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2239,7 +2607,7 @@ func (x *NodeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeGroup.ProtoReflect.Descriptor instead.
 func (*NodeGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NodeGroup) GetNodes() []string {
@@ -2257,7 +2625,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2269,7 +2637,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2282,7 +2650,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_proto_rawDescGZIP(), []int{31}
 }
 
 type NodesReply struct {
@@ -2296,7 +2664,7 @@ type NodesReply struct {
 
 func (x *NodesReply) Reset() {
 	*x = NodesReply{}
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2676,7 @@ func (x *NodesReply) String() string {
 func (*NodesReply) ProtoMessage() {}
 
 func (x *NodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2689,7 @@ func (x *NodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesReply.ProtoReflect.Descriptor instead.
 func (*NodesReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *NodesReply) GetNodes() []*KnownNode {
@@ -2365,7 +2733,7 @@ type KnownNode struct {
 
 func (x *KnownNode) Reset() {
 	*x = KnownNode{}
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2745,7 @@ func (x *KnownNode) String() string {
 func (*KnownNode) ProtoMessage() {}
 
 func (x *KnownNode) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2758,7 @@ func (x *KnownNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownNode.ProtoReflect.Descriptor instead.
 func (*KnownNode) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KnownNode) GetNode() string {
@@ -2468,7 +2836,7 @@ type Copies struct {
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2480,7 +2848,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2493,7 +2861,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Copies) GetFirst() string {
@@ -2548,7 +2916,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_coordinator_proto_msgTypes[31]
+	mi := &file_coordinator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2560,7 +2928,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[31]
+	mi := &file_coordinator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2573,7 +2941,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *JoinReply) GetCluster() string {
@@ -2723,7 +3091,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_coordinator_proto_msgTypes[32]
+	mi := &file_coordinator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +3103,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[32]
+	mi := &file_coordinator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +3116,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Reader) GetNode() string {
@@ -2796,7 +3164,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_coordinator_proto_msgTypes[33]
+	mi := &file_coordinator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2808,7 +3176,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[33]
+	mi := &file_coordinator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2821,7 +3189,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HeartbeatRequest) GetNode() string {
@@ -2850,7 +3218,7 @@ type HeartbeatReply struct {
 
 func (x *HeartbeatReply) Reset() {
 	*x = HeartbeatReply{}
-	mi := &file_coordinator_proto_msgTypes[34]
+	mi := &file_coordinator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2862,7 +3230,7 @@ func (x *HeartbeatReply) String() string {
 func (*HeartbeatReply) ProtoMessage() {}
 
 func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[34]
+	mi := &file_coordinator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2875,7 +3243,7 @@ func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatReply.ProtoReflect.Descriptor instead.
 func (*HeartbeatReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HeartbeatReply) GetEpoch() uint64 {
@@ -2922,7 +3290,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_coordinator_proto_msgTypes[35]
+	mi := &file_coordinator_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3302,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[35]
+	mi := &file_coordinator_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3315,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReportRequest) GetSuspects() []*Suspect {
@@ -2990,7 +3358,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_coordinator_proto_msgTypes[36]
+	mi := &file_coordinator_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3002,7 +3370,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[36]
+	mi := &file_coordinator_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3015,7 +3383,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Suspect) GetBlob() []byte {
@@ -3048,7 +3416,7 @@ type ReportReply struct {
 
 func (x *ReportReply) Reset() {
 	*x = ReportReply{}
-	mi := &file_coordinator_proto_msgTypes[37]
+	mi := &file_coordinator_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3060,7 +3428,7 @@ func (x *ReportReply) String() string {
 func (*ReportReply) ProtoMessage() {}
 
 func (x *ReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[37]
+	mi := &file_coordinator_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3073,7 +3441,7 @@ func (x *ReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReply.ProtoReflect.Descriptor instead.
 func (*ReportReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReportReply) GetTaken() uint32 {
@@ -3093,7 +3461,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_coordinator_proto_msgTypes[38]
+	mi := &file_coordinator_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3105,7 +3473,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[38]
+	mi := &file_coordinator_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3118,7 +3486,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AdminRequest) GetOperation() string {
@@ -3151,7 +3519,7 @@ type AdminReply struct {
 
 func (x *AdminReply) Reset() {
 	*x = AdminReply{}
-	mi := &file_coordinator_proto_msgTypes[39]
+	mi := &file_coordinator_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3531,7 @@ func (x *AdminReply) String() string {
 func (*AdminReply) ProtoMessage() {}
 
 func (x *AdminReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[39]
+	mi := &file_coordinator_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3544,7 @@ func (x *AdminReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminReply.ProtoReflect.Descriptor instead.
 func (*AdminReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AdminReply) GetStep() isAdminReply_Step {
@@ -3265,8 +3633,41 @@ const file_coordinator_proto_rawDesc = "" +
 	"\aqueries\x18\x01 \x03(\v2\x15.minikv.meta.v1.QueryR\aqueries\x12\x16\n" +
 	"\x06traces\x18n \x01(\fR\x06traces\"A\n" +
 	"\rReadSomeReply\x120\n" +
-	"\aanswers\x18\x01 \x03(\v2\x16.minikv.meta.v1.AnswerR\aanswers\"\x0f\n" +
-	"\rStatusRequest\"\xff\t\n" +
+	"\aanswers\x18\x01 \x03(\v2\x16.minikv.meta.v1.AnswerR\aanswers\"\\\n" +
+	"\rStatusRequest\x123\n" +
+	"\x04view\x18\x01 \x01(\v2\x1f.minikv.coordinator.v1.NodeViewR\x04view\x12\x16\n" +
+	"\x06survey\x18\x02 \x01(\bR\x06survey\"\xc1\x03\n" +
+	"\bNodeView\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x15\n" +
+	"\x06age_ms\x18\x03 \x01(\rR\x05ageMs\x12\x19\n" +
+	"\buptime_s\x18\x04 \x01(\rR\auptimeS\x12\x18\n" +
+	"\agateway\x18\x05 \x01(\bR\agateway\x12\x18\n" +
+	"\awitness\x18\x06 \x01(\bR\awitness\x12\x14\n" +
+	"\x05leads\x18\a \x01(\bR\x05leads\x12\"\n" +
+	"\ftransferring\x18\b \x01(\bR\ftransferring\x12\x17\n" +
+	"\async_us\x18\t \x01(\rR\x06syncUs\x12!\n" +
+	"\fsync_settled\x18\n" +
+	" \x01(\bR\vsyncSettled\x121\n" +
+	"\x05links\x18\v \x03(\v2\x1b.minikv.coordinator.v1.LinkR\x05links\x12;\n" +
+	"\bhandover\x18\f \x01(\v2\x1f.minikv.coordinator.v1.HandoverR\bhandover\x12;\n" +
+	"\acommits\x18\r \x03(\v2!.minikv.coordinator.v1.CommitMarkR\acommits\"\x90\x01\n" +
+	"\x04Link\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\"\n" +
+	"\rround_trip_us\x18\x02 \x01(\rR\vroundTripUs\x12\x1d\n" +
+	"\n" +
+	"failing_ms\x18\x03 \x01(\rR\tfailingMs\x12\x14\n" +
+	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1b\n" +
+	"\tbehind_ms\x18\x05 \x01(\rR\bbehindMs\"M\n" +
+	"\bHandover\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x15\n" +
+	"\x06age_ms\x18\x03 \x01(\rR\x05ageMs\"9\n" +
+	"\n" +
+	"CommitMark\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x15\n" +
+	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"\xdc\n" +
+	"\n" +
 	"\vStatusReply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x14\n" +
@@ -3305,7 +3706,9 @@ const file_coordinator_proto_rawDesc = "" +
 	"\arelayed\x18e \x03(\v2 .minikv.coordinator.v1.KnownNodeR\arelayed\x12\x16\n" +
 	"\x06damage\x18x \x01(\tR\x06damage\x12#\n" +
 	"\rrepair_failed\x18y \x01(\bR\frepairFailed\x12I\n" +
-	"\rsnapshot_room\x18\x82\x01 \x01(\v2#.minikv.coordinator.v1.SnapshotRoomR\fsnapshotRoom\"\x9e\x01\n" +
+	"\rsnapshot_room\x18\x82\x01 \x01(\v2#.minikv.coordinator.v1.SnapshotRoomR\fsnapshotRoom\x126\n" +
+	"\x05views\x18\x8c\x01 \x03(\v2\x1f.minikv.coordinator.v1.NodeViewR\x05views\x12#\n" +
+	"\ftransferring\x18\x8d\x01 \x01(\bR\ftransferring\"\x9e\x01\n" +
 	"\fSnapshotRoom\x12%\n" +
 	"\x0emetadata_bytes\x18\x01 \x01(\x03R\rmetadataBytes\x12\x1d\n" +
 	"\n" +
@@ -3538,7 +3941,7 @@ func file_coordinator_proto_rawDescGZIP() []byte {
 	return file_coordinator_proto_rawDescData
 }
 
-var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_coordinator_proto_goTypes = []any{
 	(*NodeCall)(nil),               // 0: minikv.coordinator.v1.NodeCall
 	(*NodeAnswer)(nil),             // 1: minikv.coordinator.v1.NodeAnswer
@@ -3549,109 +3952,118 @@ var file_coordinator_proto_goTypes = []any{
 	(*ReadSomeRequest)(nil),        // 6: minikv.coordinator.v1.ReadSomeRequest
 	(*ReadSomeReply)(nil),          // 7: minikv.coordinator.v1.ReadSomeReply
 	(*StatusRequest)(nil),          // 8: minikv.coordinator.v1.StatusRequest
-	(*StatusReply)(nil),            // 9: minikv.coordinator.v1.StatusReply
-	(*SnapshotRoom)(nil),           // 10: minikv.coordinator.v1.SnapshotRoom
-	(*Digest)(nil),                 // 11: minikv.coordinator.v1.Digest
-	(*Held)(nil),                   // 12: minikv.coordinator.v1.Held
-	(*Server)(nil),                 // 13: minikv.coordinator.v1.Server
-	(*ConfirmRequest)(nil),         // 14: minikv.coordinator.v1.ConfirmRequest
-	(*ConfirmReply)(nil),           // 15: minikv.coordinator.v1.ConfirmReply
-	(*NodeVolume)(nil),             // 16: minikv.coordinator.v1.NodeVolume
-	(*VolumeRoom)(nil),             // 17: minikv.coordinator.v1.VolumeRoom
-	(*SpaceOutlook)(nil),           // 18: minikv.coordinator.v1.SpaceOutlook
-	(*OpenReads)(nil),              // 19: minikv.coordinator.v1.OpenReads
-	(*JoinRequest)(nil),            // 20: minikv.coordinator.v1.JoinRequest
-	(*NodeInfo)(nil),               // 21: minikv.coordinator.v1.NodeInfo
-	(*NodeDisk)(nil),               // 22: minikv.coordinator.v1.NodeDisk
-	(*Certificate)(nil),            // 23: minikv.coordinator.v1.Certificate
-	(*Fingerprint)(nil),            // 24: minikv.coordinator.v1.Fingerprint
-	(*Difference)(nil),             // 25: minikv.coordinator.v1.Difference
-	(*NodeGroup)(nil),              // 26: minikv.coordinator.v1.NodeGroup
-	(*NodesRequest)(nil),           // 27: minikv.coordinator.v1.NodesRequest
-	(*NodesReply)(nil),             // 28: minikv.coordinator.v1.NodesReply
-	(*KnownNode)(nil),              // 29: minikv.coordinator.v1.KnownNode
-	(*Copies)(nil),                 // 30: minikv.coordinator.v1.Copies
-	(*JoinReply)(nil),              // 31: minikv.coordinator.v1.JoinReply
-	(*Reader)(nil),                 // 32: minikv.coordinator.v1.Reader
-	(*HeartbeatRequest)(nil),       // 33: minikv.coordinator.v1.HeartbeatRequest
-	(*HeartbeatReply)(nil),         // 34: minikv.coordinator.v1.HeartbeatReply
-	(*ReportRequest)(nil),          // 35: minikv.coordinator.v1.ReportRequest
-	(*Suspect)(nil),                // 36: minikv.coordinator.v1.Suspect
-	(*ReportReply)(nil),            // 37: minikv.coordinator.v1.ReportReply
-	(*AdminRequest)(nil),           // 38: minikv.coordinator.v1.AdminRequest
-	(*AdminReply)(nil),             // 39: minikv.coordinator.v1.AdminReply
-	(*metapb.Command)(nil),         // 40: minikv.meta.v1.Command
-	(*metapb.Result)(nil),          // 41: minikv.meta.v1.Result
-	(*metapb.Query)(nil),           // 42: minikv.meta.v1.Query
-	(*metapb.Answer)(nil),          // 43: minikv.meta.v1.Answer
-	(*metapb.RunStatesQuery)(nil),  // 44: minikv.meta.v1.RunStatesQuery
-	(*metapb.RunStatesAnswer)(nil), // 45: minikv.meta.v1.RunStatesAnswer
+	(*NodeView)(nil),               // 9: minikv.coordinator.v1.NodeView
+	(*Link)(nil),                   // 10: minikv.coordinator.v1.Link
+	(*Handover)(nil),               // 11: minikv.coordinator.v1.Handover
+	(*CommitMark)(nil),             // 12: minikv.coordinator.v1.CommitMark
+	(*StatusReply)(nil),            // 13: minikv.coordinator.v1.StatusReply
+	(*SnapshotRoom)(nil),           // 14: minikv.coordinator.v1.SnapshotRoom
+	(*Digest)(nil),                 // 15: minikv.coordinator.v1.Digest
+	(*Held)(nil),                   // 16: minikv.coordinator.v1.Held
+	(*Server)(nil),                 // 17: minikv.coordinator.v1.Server
+	(*ConfirmRequest)(nil),         // 18: minikv.coordinator.v1.ConfirmRequest
+	(*ConfirmReply)(nil),           // 19: minikv.coordinator.v1.ConfirmReply
+	(*NodeVolume)(nil),             // 20: minikv.coordinator.v1.NodeVolume
+	(*VolumeRoom)(nil),             // 21: minikv.coordinator.v1.VolumeRoom
+	(*SpaceOutlook)(nil),           // 22: minikv.coordinator.v1.SpaceOutlook
+	(*OpenReads)(nil),              // 23: minikv.coordinator.v1.OpenReads
+	(*JoinRequest)(nil),            // 24: minikv.coordinator.v1.JoinRequest
+	(*NodeInfo)(nil),               // 25: minikv.coordinator.v1.NodeInfo
+	(*NodeDisk)(nil),               // 26: minikv.coordinator.v1.NodeDisk
+	(*Certificate)(nil),            // 27: minikv.coordinator.v1.Certificate
+	(*Fingerprint)(nil),            // 28: minikv.coordinator.v1.Fingerprint
+	(*Difference)(nil),             // 29: minikv.coordinator.v1.Difference
+	(*NodeGroup)(nil),              // 30: minikv.coordinator.v1.NodeGroup
+	(*NodesRequest)(nil),           // 31: minikv.coordinator.v1.NodesRequest
+	(*NodesReply)(nil),             // 32: minikv.coordinator.v1.NodesReply
+	(*KnownNode)(nil),              // 33: minikv.coordinator.v1.KnownNode
+	(*Copies)(nil),                 // 34: minikv.coordinator.v1.Copies
+	(*JoinReply)(nil),              // 35: minikv.coordinator.v1.JoinReply
+	(*Reader)(nil),                 // 36: minikv.coordinator.v1.Reader
+	(*HeartbeatRequest)(nil),       // 37: minikv.coordinator.v1.HeartbeatRequest
+	(*HeartbeatReply)(nil),         // 38: minikv.coordinator.v1.HeartbeatReply
+	(*ReportRequest)(nil),          // 39: minikv.coordinator.v1.ReportRequest
+	(*Suspect)(nil),                // 40: minikv.coordinator.v1.Suspect
+	(*ReportReply)(nil),            // 41: minikv.coordinator.v1.ReportReply
+	(*AdminRequest)(nil),           // 42: minikv.coordinator.v1.AdminRequest
+	(*AdminReply)(nil),             // 43: minikv.coordinator.v1.AdminReply
+	(*metapb.Command)(nil),         // 44: minikv.meta.v1.Command
+	(*metapb.Result)(nil),          // 45: minikv.meta.v1.Result
+	(*metapb.Query)(nil),           // 46: minikv.meta.v1.Query
+	(*metapb.Answer)(nil),          // 47: minikv.meta.v1.Answer
+	(*metapb.RunStatesQuery)(nil),  // 48: minikv.meta.v1.RunStatesQuery
+	(*metapb.RunStatesAnswer)(nil), // 49: minikv.meta.v1.RunStatesAnswer
 }
 var file_coordinator_proto_depIdxs = []int32{
-	40, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
-	41, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
-	42, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
-	43, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
-	13, // 4: minikv.coordinator.v1.StatusReply.servers:type_name -> minikv.coordinator.v1.Server
-	11, // 5: minikv.coordinator.v1.StatusReply.digests:type_name -> minikv.coordinator.v1.Digest
-	12, // 6: minikv.coordinator.v1.StatusReply.held:type_name -> minikv.coordinator.v1.Held
-	29, // 7: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
-	10, // 8: minikv.coordinator.v1.StatusReply.snapshot_room:type_name -> minikv.coordinator.v1.SnapshotRoom
-	17, // 9: minikv.coordinator.v1.NodeVolume.room:type_name -> minikv.coordinator.v1.VolumeRoom
-	16, // 10: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	21, // 11: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
-	24, // 12: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
-	19, // 13: minikv.coordinator.v1.NodeInfo.reads:type_name -> minikv.coordinator.v1.OpenReads
-	23, // 14: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
-	22, // 15: minikv.coordinator.v1.NodeInfo.disks:type_name -> minikv.coordinator.v1.NodeDisk
-	26, // 16: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
-	29, // 17: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
-	25, // 18: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
-	30, // 19: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
-	21, // 20: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
-	16, // 21: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	25, // 22: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
-	12, // 23: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
-	32, // 24: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
-	18, // 25: minikv.coordinator.v1.JoinReply.outlook:type_name -> minikv.coordinator.v1.SpaceOutlook
-	19, // 26: minikv.coordinator.v1.Reader.reads:type_name -> minikv.coordinator.v1.OpenReads
-	16, // 27: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	36, // 28: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
-	40, // 29: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
-	4,  // 30: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
-	42, // 31: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
-	6,  // 32: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
-	44, // 33: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
-	8,  // 34: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
-	14, // 35: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
-	20, // 36: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
-	33, // 37: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
-	27, // 38: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
-	35, // 39: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
-	38, // 40: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
-	0,  // 41: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
-	2,  // 42: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
-	1,  // 43: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
-	41, // 44: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
-	5,  // 45: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
-	43, // 46: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
-	7,  // 47: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
-	45, // 48: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
-	9,  // 49: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
-	15, // 50: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
-	31, // 51: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
-	34, // 52: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
-	28, // 53: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
-	37, // 54: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
-	39, // 55: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
-	1,  // 56: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
-	0,  // 57: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
-	3,  // 58: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
-	44, // [44:59] is the sub-list for method output_type
-	29, // [29:44] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	44, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
+	45, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
+	46, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
+	47, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
+	9,  // 4: minikv.coordinator.v1.StatusRequest.view:type_name -> minikv.coordinator.v1.NodeView
+	10, // 5: minikv.coordinator.v1.NodeView.links:type_name -> minikv.coordinator.v1.Link
+	11, // 6: minikv.coordinator.v1.NodeView.handover:type_name -> minikv.coordinator.v1.Handover
+	12, // 7: minikv.coordinator.v1.NodeView.commits:type_name -> minikv.coordinator.v1.CommitMark
+	17, // 8: minikv.coordinator.v1.StatusReply.servers:type_name -> minikv.coordinator.v1.Server
+	15, // 9: minikv.coordinator.v1.StatusReply.digests:type_name -> minikv.coordinator.v1.Digest
+	16, // 10: minikv.coordinator.v1.StatusReply.held:type_name -> minikv.coordinator.v1.Held
+	33, // 11: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
+	14, // 12: minikv.coordinator.v1.StatusReply.snapshot_room:type_name -> minikv.coordinator.v1.SnapshotRoom
+	9,  // 13: minikv.coordinator.v1.StatusReply.views:type_name -> minikv.coordinator.v1.NodeView
+	21, // 14: minikv.coordinator.v1.NodeVolume.room:type_name -> minikv.coordinator.v1.VolumeRoom
+	20, // 15: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	25, // 16: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
+	28, // 17: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
+	23, // 18: minikv.coordinator.v1.NodeInfo.reads:type_name -> minikv.coordinator.v1.OpenReads
+	27, // 19: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
+	26, // 20: minikv.coordinator.v1.NodeInfo.disks:type_name -> minikv.coordinator.v1.NodeDisk
+	30, // 21: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
+	33, // 22: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
+	29, // 23: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
+	34, // 24: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
+	25, // 25: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
+	20, // 26: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	29, // 27: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
+	16, // 28: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
+	36, // 29: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
+	22, // 30: minikv.coordinator.v1.JoinReply.outlook:type_name -> minikv.coordinator.v1.SpaceOutlook
+	23, // 31: minikv.coordinator.v1.Reader.reads:type_name -> minikv.coordinator.v1.OpenReads
+	20, // 32: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	40, // 33: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
+	44, // 34: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
+	4,  // 35: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
+	46, // 36: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
+	6,  // 37: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
+	48, // 38: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
+	8,  // 39: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
+	18, // 40: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
+	24, // 41: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
+	37, // 42: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
+	31, // 43: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
+	39, // 44: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
+	42, // 45: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
+	0,  // 46: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
+	2,  // 47: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
+	1,  // 48: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
+	45, // 49: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
+	5,  // 50: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
+	47, // 51: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
+	7,  // 52: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
+	49, // 53: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
+	13, // 54: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
+	19, // 55: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
+	35, // 56: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
+	38, // 57: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
+	32, // 58: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
+	41, // 59: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
+	43, // 60: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
+	1,  // 61: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
+	0,  // 62: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
+	3,  // 63: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
+	49, // [49:64] is the sub-list for method output_type
+	34, // [34:49] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_proto_init() }
@@ -3659,9 +4071,9 @@ func file_coordinator_proto_init() {
 	if File_coordinator_proto != nil {
 		return
 	}
-	file_coordinator_proto_msgTypes[16].OneofWrappers = []any{}
-	file_coordinator_proto_msgTypes[18].OneofWrappers = []any{}
-	file_coordinator_proto_msgTypes[39].OneofWrappers = []any{
+	file_coordinator_proto_msgTypes[20].OneofWrappers = []any{}
+	file_coordinator_proto_msgTypes[22].OneofWrappers = []any{}
+	file_coordinator_proto_msgTypes[43].OneofWrappers = []any{
 		(*AdminReply_Event)(nil),
 		(*AdminReply_Chunk)(nil),
 		(*AdminReply_Result)(nil),
@@ -3672,7 +4084,7 @@ func file_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_proto_rawDesc), len(file_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

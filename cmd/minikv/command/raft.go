@@ -65,6 +65,10 @@ func printMembers(e *env, m *ops.RaftMembers) error {
 		case r.Voter:
 			role = "voter"
 		}
+		lag := "-"
+		if r.Up {
+			lag = lagText(r.Lag)
+		}
 		rows = append(rows, []string{
 			r.Node,
 			role,
@@ -74,9 +78,12 @@ func printMembers(e *env, m *ops.RaftMembers) error {
 			orDash(r.Address),
 			orDash(r.RaftAddress),
 			r.Incarnation,
+			lag,
+			delayText(r.RoundTrip),
+			delayText(r.Sync),
 		})
 	}
-	return table(e.out, "NODE ROLE STATE APPLIED BEHIND ADDRESS RAFT INCARNATION", rows)
+	return table(e.out, "NODE ROLE STATE APPLIED BEHIND ADDRESS RAFT INCARNATION LAG ROUND-TRIP LOG-SYNC", rows)
 }
 
 func newRaftAdd(e *env) *cobra.Command {

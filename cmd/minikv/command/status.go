@@ -126,6 +126,9 @@ func printStatus(w io.Writer, st *ops.StatusAnswer, verbose bool) error {
 		return err
 	}
 	fmt.Fprintln(w)
+	if err := printLinkTable(w, st); err != nil {
+		return err
+	}
 	if verbose {
 		if err := printCoordinatorTable(w, st.Coordinators); err != nil {
 			return err

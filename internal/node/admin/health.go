@@ -17,7 +17,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// lagMax is how many log entries a coordinator may be behind before the status reports it.
+// lagMax is how many committed entries a coordinator may have left to apply before the status
+// reports it.
 const lagMax = 8192
 
 // report collects the problems of a status.
@@ -64,6 +65,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 		r.add(ops.ProblemRestoreUnfinished, "the restore of a backup is not finished: nothing can be read or written")
 	}
 	judgeCoordinators(a, r)
+	judgeLinks(a, r)
 	judgeSnapshotRoom(a, r)
 	judgeMetadataConsistency(a, r)
 	judgeMetadata(a, r)
@@ -123,6 +125,22 @@ func judgeSpace(a *ops.StatusAnswer, r *report) {
 	}
 }
 
+// judgeLeader reports why the answering node cannot read the metadata, if it cannot.
+func judgeLeader(a *ops.StatusAnswer, r *report) {
+	responds := slices.ContainsFunc(a.Coordinators, func(c ops.StatusCoordinator) bool { return c.Node == a.Leader && c.Up })
+	switch {
+	case a.Leader == "":
+		r.add(ops.ProblemNoLeader, "the cluster has no leader: nothing can be read or written%s", lostMajorityAdvice(a))
+	case a.Counts != nil:
+	case !responds:
+		r.add(ops.ProblemLeaderUnreachable, "the leader %s is unreachable", a.Leader)
+	case a.Leader == a.Node:
+		r.add(ops.ProblemNoLeader, "a majority of the voters has not confirmed the leader %s in time: nothing can be read or written", a.Leader)
+	default:
+		r.add(ops.ProblemLeaderUnreachable, "the leader %s responds, but has not answered a read in time: it may have lost its quorum", a.Leader)
+	}
+}
+
 func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 	var commit uint64
 	for _, c := range a.Coordinators {
@@ -130,17 +148,13 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 			commit = max(commit, c.CommitIndex)
 		}
 	}
-	switch {
-	case a.Leader == "":
-		r.add(ops.ProblemNoLeader, "the cluster has no leader: nothing can be read or written%s", lostMajorityAdvice(a))
-	case a.Counts == nil:
-		r.add(ops.ProblemLeaderUnreachable, "the leader %s is unreachable", a.Leader)
-	}
+	judgeLeader(a, r)
 	mixed := judgeMixedClusters(a, r)
 	for _, c := range a.Coordinators {
 		noContact := c.State == "candidate" || (c.CommitIndex == 0 && commit > 0)
 		switch {
 		case mixed && c.Up: // Roles and log positions in different clusters cannot be compared.
+		case !c.Up && isBeyondBrokenLink(a, c.Node):
 		case !c.Up && slices.ContainsFunc(a.Coordinators, func(old ops.StatusCoordinator) bool { return hasReplaced(a, c, old) }):
 		case slices.ContainsFunc(a.Coordinators, func(member ops.StatusCoordinator) bool { return hasReplaced(a, member, c) }):
 			r.add(ops.ProblemCoordinatorOutdated, "coordinator %s runs with an old directory, which a newer one has replaced in the Raft group: "+
@@ -158,6 +172,8 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 			// The node may have restarted at another address. This counts as a problem because stopping one
 			// more coordinator could then stop the cluster.
 			r.add(ops.ProblemCoordinatorNoContact, "coordinator %s has no contact with the leader %s yet", c.Node, a.Leader)
+		case c.Behind:
+			r.add(ops.ProblemCoordinatorBehind, "coordinator %s is catching up: its Raft log is %.1f s behind", c.Node, c.Lag)
 		case commit > c.AppliedIndex+lagMax:
 			r.add(ops.ProblemCoordinatorBehind, "coordinator %s is %d entries behind", c.Node, commit-c.AppliedIndex)
 		}
@@ -233,7 +249,7 @@ func lostMajorityAdvice(a *ops.StatusAnswer) string {
 	for _, c := range a.Coordinators {
 		if c.Voter {
 			voters++
-			if c.Up {
+			if c.Up || isBeyondBrokenLink(a, c.Node) {
 				up++
 			} else if rpc.IsDamaged(c.Cause) {
 				damaged++
@@ -337,6 +353,7 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	for _, v := range a.Volumes {
 		switch {
 		case reportedByDisk(a, v.Number):
+		case !v.Up && isBeyondBrokenLink(a, v.Node):
 		case !v.Up:
 			judgeUnreachable(a, l, &v, r)
 		case v.Full:
@@ -410,6 +427,8 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	advice := ""
 	switch {
 	case noQuorum <= unreadable:
+	case awaited > 0 && a.Counts == nil: // the other remedies need a leader
+		advice = ". Bring those volumes back"
 	case awaited > 0:
 		advice = ". Bring those volumes back. If they are permanently lost, replace their disks with minikv disk add --replace, or remove them with " +
 			"minikv node remove --force: the shards are then rebuilt from their last replicas"

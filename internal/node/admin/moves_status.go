@@ -92,7 +92,7 @@ func volumeArgument(a *ops.StatusAnswer, volume uint32) string {
 func giveUpCommand(a *ops.StatusAnswer, l *metapb.Layout, volume uint32) string {
 	up := reachable(a, l)
 	unreadable := func(p *metapb.PoolRow) bool { return layout.HealthOf(l, p.Pool, up, nil).Unreadable > 0 }
-	if a.Leader == "" || slices.ContainsFunc(l.GetPools(), unreadable) {
+	if a.Leader == "" || a.Counts == nil || slices.ContainsFunc(l.GetPools(), unreadable) {
 		return ""
 	}
 	return removeCommand(a, volume) + " --force"

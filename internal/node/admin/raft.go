@@ -12,6 +12,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/election"
 	"minikv/internal/errs"
+	"minikv/internal/links"
 	"minikv/internal/ops"
 	"minikv/internal/rpc/raftnet"
 	"minikv/proto/coordpb"
@@ -22,6 +23,7 @@ type raftGroup struct {
 	election election.Timeout
 	coord    *coordinator.Coordinator
 	cfg      *config.Config
+	view     View
 	// statusOf requests the status of the coordinator at an RPC address. It is nil for a single
 	// process.
 	statusOf func(ctx context.Context, addr string) (*coordpb.StatusReply, error)
@@ -32,7 +34,9 @@ type raftGroup struct {
 
 func (g raftGroup) handlers() []ops.Handler {
 	return []ops.Handler{
-		ops.RaftList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.RaftMembers, error) { return g.list(ctx) }),
+		ops.RaftList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.RaftMembers, error) {
+			return g.listWithTimes(ctx)
+		}),
 		ops.RaftAdd.Handle(func(ctx context.Context, q *ops.RaftAddRequest, _ ops.Progress) (*ops.RaftMembers, error) {
 			return g.listAfter(ctx, g.add(ctx, q.Address))
 		}),
@@ -60,7 +64,26 @@ func (g raftGroup) listAfter(ctx context.Context, err error) (*ops.RaftMembers, 
 	if err != nil {
 		return nil, retryAtLeader(err)
 	}
-	return g.list(ctx)
+	return g.listWithTimes(ctx)
+}
+
+// listWithTimes is like list, and adds what the members have measured.
+func (g raftGroup) listWithTimes(ctx context.Context) (*ops.RaftMembers, error) {
+	surveyed := make(chan *links.Picture, 1)
+	go func() { surveyed <- survey(ctx, g.view, g.election) }()
+	list, err := g.list(ctx)
+	p := <-surveyed
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Members {
+		if m := &list.Members[i]; m.Up {
+			lag, _ := p.Lag(m.Incarnation)
+			m.Lag, m.Sync = lagSeconds(lag), p.Sync(m.Node).Seconds()
+			m.RoundTrip = p.RoundTrip(g.cfg.Node, m.Node).Seconds()
+		}
+	}
+	return list, nil
 }
 
 // list returns the members with their status, which it requests from all of them in parallel.

@@ -14,6 +14,7 @@ import (
 	"minikv/internal/buildinfo"
 	"minikv/internal/config"
 	"minikv/internal/layout"
+	"minikv/internal/links"
 	"minikv/internal/ops"
 	"minikv/internal/rpc"
 	"minikv/proto/coordpb"
@@ -81,9 +82,13 @@ func statusLayout(ctx context.Context, v View, cfg *config.Config) *metapb.Layou
 // replies. One that does not respond in time is shown as down.
 func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
 	request := ctx
-	ctx, cancel := context.WithTimeout(ctx, cfg.ElectionTimeout.ScaleStatus(2*statusMax))
-	defer cancel()
+	began := time.Now()
 	layout := statusLayout(ctx, v, cfg)
+	// Without a leader, the layout uses up its time. The nodes must still get theirs, or all of them
+	// would be shown as down.
+	left := max(cfg.ElectionTimeout.ScaleStatus(2*statusMax)-time.Since(began), cfg.ElectionTimeout.ScaleStatus(statusMax))
+	ctx, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
 	a := &ops.StatusAnswer{Fsync: cfg.Fsync, Coordinators: []ops.StatusCoordinator{}, Nodes: []ops.StatusNode{}}
 	a.Version, _ = buildinfo.Get()
 	a.Node, _ = v.Self()
@@ -109,6 +114,8 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 		a.Coordinators = statusCoordinators(replies, cfg)
 	})
 	wg.Go(func() { a.Volumes = statusVolumes(ctx, v, layout) })
+	var picture *links.Picture
+	wg.Go(func() { picture = survey(ctx, v, cfg.ElectionTimeout) })
 	var ldapRound ldapResult
 	wg.Go(func() { ldapRound = lastLDAPRound(ctx, v, layout) })
 	var moves *ops.RebalanceAnswer
@@ -127,6 +134,7 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 			a.Leader, a.Term = c.Node, c.Term
 		}
 	}
+	describeLinks(a, picture)
 	a.Nodes = statusNodes(a, v, known)
 	if i := slices.IndexFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == a.Node }); i >= 0 && ownRing != "" {
 		a.Nodes[i].Keyring = ownRing
@@ -165,6 +173,7 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 	describeDamage(ctx, a, v, replies)
 	describeDiskUse(request, a, v, cfg, layout, stats) // a hung node may have used up ctx
 	noteWeakReplicas(a, layout)
+	noteSlowLeader(a)
 	judge(a, layout)
 	describeACME(a, v)
 	describeLDAP(a, ldapRound, cfg.LDAP.Enabled())

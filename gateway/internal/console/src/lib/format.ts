@@ -37,6 +37,13 @@ export function duration(seconds: number): string {
   return `${count(Math.round(minutes / 1440))} days`;
 }
 
+/** Formats a short time, such as a round trip, in milliseconds. */
+export function delay(seconds: number): string {
+  const ms = 1000 * seconds;
+  if (ms >= 10) return `${count(Math.round(ms))} ms`;
+  return `${ms.toFixed(ms < 1 ? 2 : 1)} ms`;
+}
+
 export type When = Date | string | number;
 
 const relative = new Intl.RelativeTimeFormat("en");

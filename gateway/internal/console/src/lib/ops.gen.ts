@@ -844,6 +844,9 @@ export type RaftMember = {
   up: boolean;
   applied_index: number;
   behind: number;
+  round_trip_seconds?: number;
+  sync_seconds?: number;
+  lag_seconds?: number;
 };
 
 export type RaftMembers = {
@@ -1482,6 +1485,7 @@ export type StatusAnswer = {
   coordinators: Array<StatusCoordinator>;
   volumes: Array<StatusVolume>;
   nodes: Array<StatusNode>;
+  links?: Array<StatusLink>;
   disks?: Array<Disk>;
   disk_use?: StatusDiskUse;
   rebalance?: RebalanceAnswer;
@@ -1526,6 +1530,9 @@ export type StatusCoordinator = {
   metadata_bytes?: number;
   snapshot_lacking?: number;
   snapshot_refused?: boolean;
+  sync_seconds?: number;
+  lag_seconds?: number;
+  behind?: boolean;
 };
 
 export type StatusCopies = {
@@ -1606,6 +1613,15 @@ export type StatusLifecycle = {
   ended_ms?: number;
   run: StatusExpired;
   all: StatusExpired;
+};
+
+export type StatusLink = {
+  from: string;
+  to: string;
+  up: boolean;
+  round_trip_seconds?: number;
+  broken?: boolean;
+  cause?: string;
 };
 
 export type StatusNode = {

@@ -1,7 +1,7 @@
 import { ArrowDownToLine, Crown, Plus, RotateCcw, Trash2, Weight as WeightIcon } from "lucide";
 import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
-import { count, duration, plural } from "../../lib/format";
+import { count, delay, duration, plural } from "../../lib/format";
 import { isCluster, useStatus } from "../../lib/health";
 import type { NodeVolume, StatusAnswer, StatusCoordinator, StatusNode } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
@@ -16,6 +16,7 @@ import { Table } from "../../ui/Table";
 import { runAction } from "../../ui/Toast";
 import { Badge, Status, Time } from "../../ui/Values";
 import { Health } from "./Health";
+import { Links } from "./Links";
 import { AddCoordinator, AddNode, Drain, Remove, RemoveCoordinator, Weight } from "./NodeActions";
 import "./cluster.css";
 
@@ -145,6 +146,10 @@ function NodeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolum
 
 function RaftTable({ status }: { status: StatusAnswer }) {
   const commit = Math.max(...status.coordinators.map((c) => c.commit_index));
+  const lag = ({ lag_seconds: seconds = 0, applied_index, behind }: StatusCoordinator) => {
+    const text = `${seconds.toFixed(1)} s, ${plural(Math.max(0, commit - applied_index), "entry", "entries")}`;
+    return behind ? <Status tone="warn">{text}</Status> : text;
+  };
   const role = (c: StatusCoordinator) => {
     if (!c.up) return <Status tone="bad">Down</Status>;
     if (c.state === "leader")
@@ -196,8 +201,9 @@ function RaftTable({ status }: { status: StatusAnswer }) {
         {
           title: "Lag",
           numeric: true,
-          cell: (c) => c.up && plural(Math.max(0, commit - c.applied_index), "entry", "entries"),
+          cell: (c) => c.up && lag(c),
         },
+        { title: "Log sync", numeric: true, cell: (c) => (c.up && c.sync_seconds ? delay(c.sync_seconds) : undefined) },
         { title: "", cell: menu },
       ]}
     />
@@ -274,6 +280,7 @@ export function Nodes() {
             ) : (
               <HowToGrow />
             )}
+            {s.links && <Links links={s.links} />}
           </>
         )}
       </Loaded>

@@ -1,1 +1,0 @@
-import{a}from"./chunk-A5ACCZBD.js";import"./chunk-DHSAZVTN.js";import"./chunk-YIAG22FA.js";import"./chunk-TLFWVFJF.js";import"./chunk-QGUMS55T.js";import"./chunk-O23X6MTC.js";import"./chunk-DDD77RJS.js";import"./chunk-TORL6B3K.js";import"./chunk-Q3WFJ6MP.js";import"./chunk-AQ2QBO5A.js";import"./chunk-YUSOADPC.js";export{a as createBucket};

@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-OZRFH4YQ.js";import"./chunk-5U4MOYFQ.js";import"./chunk-2UTBTGR4.js";import"./chunk-EXNRXWVR.js";import"./chunk-QXHBFPUG.js";import"./chunk-VIE4CUC7.js";import"./chunk-O23X6MTC.js";import"./chunk-Z3AWEYWC.js";import"./chunk-DDD77RJS.js";import"./chunk-TORL6B3K.js";import"./chunk-AQ2QBO5A.js";import"./chunk-YUSOADPC.js";export{a as HowToGrow,b as Nodes};

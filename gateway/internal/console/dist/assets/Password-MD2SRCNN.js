@@ -1,1 +1,0 @@
-import{a,b,c}from"./chunk-FVTR34IR.js";import"./chunk-E45JYRGO.js";import"./chunk-O23X6MTC.js";import"./chunk-YVKDUP2Y.js";import"./chunk-Z3AWEYWC.js";import"./chunk-DDD77RJS.js";import"./chunk-TORL6B3K.js";import"./chunk-AQ2QBO5A.js";import"./chunk-YUSOADPC.js";export{c as PasswordCard,b as changePassword,a as useLoginProfile};
