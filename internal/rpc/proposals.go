@@ -87,7 +87,7 @@ func (c *CoordinatorClient) awaitProposal(ctx context.Context, p *sharedProposal
 // leadProposals makes a call for p and for as many waiting commands as fit.
 func (c *CoordinatorClient) leadProposals(ctx context.Context, p *sharedProposal) (*metapb.Result, error) {
 	if err := ctx.Err(); err != nil { // ctx ended just as p got its turn
-		c.proposals.Ended()
+		c.proposals.Ended(&p.Waiter, err)
 		return nil, errs.WrapKind(opOf(methodPropSome), errs.NotProposed, err)
 	}
 	bytes := p.bytes
@@ -99,8 +99,9 @@ func (c *CoordinatorClient) leadProposals(ctx context.Context, p *sharedProposal
 		return true
 	})
 	if len(others) == 0 {
-		defer c.proposals.Ended()
-		return c.proposeAlone(ctx, p.cmd)
+		result, err := c.proposeAlone(ctx, p.cmd)
+		c.proposals.Ended(&p.Waiter, err)
+		return result, err
 	}
 	call, end := p.Begin(tracing.Detach(ctx))
 	go c.callProposals(call, end, append([]*sharedProposal{p}, others...))
@@ -112,7 +113,7 @@ func (c *CoordinatorClient) leadProposals(ctx context.Context, p *sharedProposal
 func (c *CoordinatorClient) callProposals(ctx context.Context, end context.CancelFunc, all []*sharedProposal) {
 	results, w, err := c.proposeSome(ctx, all)
 	end()
-	c.proposals.Ended()
+	c.proposals.Ended(&all[0].Waiter, err)
 	for i, o := range all {
 		word := w
 		o.err = err

@@ -75,13 +75,14 @@ func (c *CoordinatorClient) awaitRead(ctx context.Context, r *sharedRead) (*meta
 // leadReads makes a call for r and for as many waiting queries as fit.
 func (c *CoordinatorClient) leadReads(ctx context.Context, r *sharedRead) (*metapb.Answer, error) {
 	if err := ctx.Err(); err != nil { // ctx ended just as r got its turn
-		c.reads.Ended()
+		c.reads.Ended(&r.Waiter, err)
 		return nil, errs.Wrap(opOf(methodReadSome), err)
 	}
 	others := c.reads.Take(&r.Waiter, readsMax-1, func(*sharedRead) bool { return true })
 	if len(others) == 0 {
-		defer c.reads.Ended()
-		return c.readAlone(ctx, r.q)
+		answer, err := c.readAlone(ctx, r.q)
+		c.reads.Ended(&r.Waiter, err)
+		return answer, err
 	}
 	call, end := r.Begin(tracing.Detach(ctx))
 	go c.callReads(call, end, append([]*sharedRead{r}, others...))
@@ -93,7 +94,7 @@ func (c *CoordinatorClient) leadReads(ctx context.Context, r *sharedRead) (*meta
 func (c *CoordinatorClient) callReads(ctx context.Context, end context.CancelFunc, all []*sharedRead) {
 	answers, err := c.readSome(ctx, all)
 	end()
-	c.reads.Ended()
+	c.reads.Ended(&all[0].Waiter, err)
 	for i, o := range all {
 		if err != nil {
 			o.Tell(wordReadAlone)

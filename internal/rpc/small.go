@@ -72,7 +72,7 @@ func (c *VolumeClient) awaitSmall(ctx context.Context, b *smallBlob) (bool, erro
 // leadSmall makes a call for b and for as many waiting blobs as fit.
 func (c *VolumeClient) leadSmall(ctx context.Context, b *smallBlob) (bool, error) {
 	if err := ctx.Err(); err != nil { // ctx ended just as b got its turn
-		c.small.Ended()
+		c.small.Ended(&b.Waiter, err)
 		return false, errs.Wrap(opOf(methodSmall)+" "+c.peer.addr, err)
 	}
 	bytes := int(b.h.total) + frameHeaderLen
@@ -86,8 +86,9 @@ func (c *VolumeClient) leadSmall(ctx context.Context, b *smallBlob) (bool, error
 		return true
 	})
 	if len(others) == 0 {
-		defer c.small.Ended()
-		return c.prepareAlone(ctx, b.h, b.data)
+		durable, err := c.prepareAlone(ctx, b.h, b.data)
+		c.small.Ended(&b.Waiter, err)
+		return durable, err
 	}
 	all := append([]*smallBlob{b}, others...)
 	f := outFrame{buffers.Get(bytes)}
@@ -109,7 +110,7 @@ func (c *VolumeClient) leadSmall(ctx context.Context, b *smallBlob) (bool, error
 func (c *VolumeClient) callSmall(ctx context.Context, end context.CancelFunc, all []*smallBlob, f outFrame) {
 	durable, err := c.prepareSmall(ctx, f)
 	end()
-	c.small.Ended()
+	c.small.Ended(&all[0].Waiter, err)
 	w := wordWritten
 	switch {
 	case err != nil:

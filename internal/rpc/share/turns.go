@@ -1,7 +1,11 @@
-// Package share batches concurrent small requests to one peer into a single call, without a timer.
-// A request that arrives while fewer than Max calls are in flight makes a call immediately. Other
-// requests are queued. When a call ends, the first queued request leads the next call, and includes
-// as many of the others as fit.
+// Package share batches concurrent small requests to one peer into a single call. A request that
+// arrives while fewer than Max calls are in flight makes a call immediately. Other requests are
+// queued. When a call ends, the first queued request leads the next call, and includes as many of
+// the others as fit.
+//
+// If no recent call was quick, waiting for the end of a call would add up to a round trip to each
+// request. Further calls then start at the intervals that pace.Latency allows. A quick peer needs
+// no timer.
 //
 // A canceled request neither ends the shared call nor waits for it, even if it is the leading
 // request. For that, a shared call runs in its own goroutine, with a context that ends only when
@@ -15,9 +19,12 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"minikv/internal/pace"
 )
 
-// Max is the number of shareable calls that may be in flight to one peer. Further requests are
+// Max is the number of shareable calls that may be in flight to a quick peer. Further requests are
 // queued. A limit of one produces larger batches than two, which uses less CPU time and gives more
 // operations per second.
 const Max = 1
@@ -25,15 +32,20 @@ const Max = 1
 // Turns queues the requests of one kind to one peer, and decides which request makes the next call.
 // T must embed Waiter. The zero value is ready to use.
 type Turns[T interface{ waiting() *Waiter }] struct {
-	mu    sync.Mutex
-	calls int
-	queue []T
+	latency pace.Latency
+
+	mu      sync.Mutex
+	calls   int
+	queue   []T
+	started time.Time // when the latest call got its turn
+	timed   bool      // a timer will call advance
 }
 
 // Waiter holds the state with which a request waits in Turns.
 type Waiter struct {
 	word  chan Word // created for each wait, and receives exactly one value
 	batch *batch    // set when Take adds the request to a shared call
+	began time.Time // when the request got the turn to make a call
 }
 
 func (w *Waiter) waiting() *Waiter { return w }
@@ -63,13 +75,55 @@ const Lead Word = 0
 func (s *Turns[T]) Enter(x T) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.calls < Max {
-		s.calls++
+	if len(s.queue) == 0 && s.mayStart() {
+		s.start(x)
 		return true
 	}
 	x.waiting().word = make(chan Word, 1)
 	s.queue = append(s.queue, x)
 	return false
+}
+
+// mayStart reports whether a call may start now. If one may start later, beside those in flight,
+// it sets the timer. The caller must hold s.mu.
+func (s *Turns[T]) mayStart() bool {
+	if s.calls < Max {
+		return true
+	}
+	gap, ok := s.latency.Overlap(s.calls)
+	if !ok || s.timed {
+		return false
+	}
+	wait := gap - time.Since(s.started)
+	if wait <= 0 {
+		return true
+	}
+	s.timed = true
+	time.AfterFunc(wait, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.timed = false
+		s.advance()
+	})
+	return false
+}
+
+// start gives x the turn to make a call. The caller must hold s.mu.
+func (s *Turns[T]) start(x T) {
+	s.calls++
+	s.started = time.Now()
+	x.waiting().began = s.started
+}
+
+// advance sends Lead to the first queued request if a call may start. It then sets the timer for
+// the requests that the call may leave in the queue. The caller must hold s.mu.
+func (s *Turns[T]) advance() {
+	for len(s.queue) > 0 && s.mayStart() {
+		next := s.queue[0]
+		s.drop(1)
+		s.start(next)
+		next.waiting().word <- Lead
+	}
 }
 
 // Take removes up to max requests from the front of the queue, for as long as fits returns true,
@@ -103,17 +157,16 @@ func (s *Turns[T]) drop(n int) {
 	s.queue = s.queue[:rest]
 }
 
-// Ended records the end of a call, and sends Lead to the first queued request, if there is one.
-func (s *Turns[T]) Ended() {
+// Ended records the end of the call that leader has made, with its error, or the reason why it has
+// made none. The first queued request may then get Lead.
+func (s *Turns[T]) Ended(leader *Waiter, err error) {
+	if err == nil {
+		s.latency.Observe(time.Since(leader.began))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.queue) == 0 {
-		s.calls--
-		return
-	}
-	next := s.queue[0]
-	s.drop(1)
-	next.waiting().word <- Lead
+	s.calls--
+	s.advance()
 }
 
 // Leave withdraws a waiting request. It returns true if x was certainly not sent, and false if x is
@@ -131,7 +184,7 @@ func (s *Turns[T]) Leave(x T) bool {
 	select {
 	case w := <-x.waiting().word:
 		if w == Lead {
-			s.Ended()
+			s.Ended(x.waiting(), context.Canceled)
 			return true
 		}
 	default:

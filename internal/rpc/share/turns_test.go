@@ -2,7 +2,12 @@ package share
 
 import (
 	"context"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"minikv/internal/pace"
 )
 
 type call struct {
@@ -23,7 +28,7 @@ func TestFirstWaiterLeadsNextBatch(t *testing.T) {
 			t.Fatalf("%d does not wait", c.n)
 		}
 	}
-	turns.Ended()
+	turns.Ended(nil, context.Canceled)
 	if w := <-all[0].Told(); w != Lead {
 		t.Fatal("the first who waits does not lead")
 	}
@@ -44,11 +49,48 @@ func TestFirstWaiterLeadsNextBatch(t *testing.T) {
 	if ctx.Err() != context.Canceled {
 		t.Fatal("nobody waits for it any more, and it goes on")
 	}
-	turns.Ended()
+	turns.Ended(nil, context.Canceled)
 	if !turns.Leave(all[3]) { // all[3] was sent Lead, but leaves without making a call
 		t.Fatal("it was on its way")
 	}
 	if waiting, calls := turns.Count(); waiting != 0 || calls != 0 {
 		t.Fatalf("%d wait, %d calls", waiting, calls)
+	}
+}
+
+// Requests to a slow peer wait for a small part of a call, and still share calls. Those to a quick
+// peer wait for the end of the running call.
+func TestCallsOverlapOnlyToASlowPeer(t *testing.T) {
+	for latency, want := range map[time.Duration]struct {
+		wait  time.Duration
+		calls int
+	}{
+		4 * time.Millisecond:   {4 * time.Millisecond, Max},
+		100 * time.Millisecond: {pace.OverlapGap, 21},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var turns Turns[*call]
+			request := func(measured bool) {
+				c, arrived := new(call), time.Now()
+				if turns.Enter(c) || <-c.Told() == Lead {
+					others := turns.Take(&c.Waiter, 1000, func(*call) bool { return true })
+					time.Sleep(latency)
+					turns.Ended(&c.Waiter, nil)
+					for _, o := range others {
+						o.Tell(Lead + 1)
+					}
+				}
+				_, calls := turns.Count()
+				if wait := time.Since(arrived) - latency; measured && (wait > want.wait || calls > want.calls) {
+					t.Errorf("a latency of %v: waited for %v, with %d calls in flight", latency, wait, calls)
+				}
+			}
+			var wg sync.WaitGroup
+			for ms := range 2000 {
+				wg.Go(func() { request(ms > 1500) })
+				time.Sleep(time.Millisecond)
+			}
+			wg.Wait()
+		})
 	}
 }
