@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"slices"
 
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
@@ -33,6 +34,12 @@ func (o *Objects) Delete(ctx context.Context, p Permit, keys []*metapb.DeleteKey
 	})
 	if err != nil {
 		return nil, err
+	}
+	// No command carries a refused key, so the coordinator cannot notice that a refusal is stale.
+	if slices.ContainsFunc(results, (*metapb.DeleteResult).GetFailed) {
+		if err := o.Renew(ctx, &p); err != nil {
+			return nil, err
+		}
 	}
 	res, _, err := o.propose(ctx, op, func() *metapb.Command {
 		allowed := make([]*metapb.DeleteKey, 0, len(keys))

@@ -17,7 +17,7 @@ import (
 // A write is authorized in these steps, for which Put is the model:
 //
 //  1. Before the body is read, the handler calls Allow, which checks the main action and returns a
-//     Permit. For a PUT, the bucket's row may come from a cache and be up to a second old.
+//     Permit. For a PUT or DELETE, the bucket's row may come from a cache and be up to a second old.
 //  2. The operation calls requireAction to verify that the permit is for its action.
 //  3. authorizeExtras checks the permissions for the request's ACL, tags, lock and preconditions,
 //     and stores these checks in the permit as its rule. A refusal that is based on a cached row is
@@ -230,8 +230,8 @@ func grant(b bucketAccess, ask Ask) (Permit, error) {
 func (o *Objects) Allow(ctx context.Context, ask Ask) (_ Permit, err error) {
 	ctx, span := tracing.Start(ctx, "authorize")
 	defer func() { span.Text("minikv.action", string(ask.Action)).End(err) }()
-	if ask.Action == iam.PutObject || ask.Action == iam.ReplicateObject { // the bucket cache saves the most frequent writes a metadata read
-		if row := o.buckets.get(ask.Bucket); row != nil {
+	if ask.usesBucketCache() {
+		if row := o.cachedBucket(ask.Bucket); row != nil {
 			if b, err := o.loadAccess(ctx, row); err == nil {
 				if p, err := grant(b, ask); err == nil { // a refusal may be stale, so it is checked below with a fresh row
 					p.cached = true
@@ -245,6 +245,14 @@ func (o *Objects) Allow(ctx context.Context, ask Ask) (_ Permit, err error) {
 		return Permit{}, err
 	}
 	return grant(b, ask)
+}
+
+// usesBucketCache reports whether the request is one of the frequent writes that the bucket cache
+// saves a metadata read. The deletion of a version is not, because its response depends on the
+// bucket's row.
+func (a *Ask) usesBucketCache() bool {
+	deletesKey := a.Action == iam.DeleteObject && a.Key != "" && a.Version == ""
+	return deletesKey || a.Action == iam.PutObject || a.Action == iam.ReplicateObject
 }
 
 // Key returns the object key that the permit is for.

@@ -122,6 +122,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 // must have returned, all Readers must be closed, and the volumes must still be open.
 func (o *Objects) Close() {
 	o.inline.raising.Wait()
+	o.buckets.refreshing.Wait()
 	o.store.Close()
 }
 
