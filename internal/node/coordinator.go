@@ -76,7 +76,7 @@ func (b *backend) openCoordinator(ctx context.Context) (err error) {
 	cc.Measured = b.measuredCluster
 	cc.Raft.Transport = raftnet.Opener(b.ports.Raft, raftnet.Config{
 		Security: b.security, Advertise: raftnet.JoinAddresses(b.ports.RPCAddress, b.ports.RaftAddress),
-		Dial: b.opt.DialNode, Log: b.nodeLog.Named("raft"),
+		Dial: b.opt.DialNode, Log: b.nodeLog.Named("raft"), ElectionTimeout: b.cfg.ElectionTimeout,
 	})
 	cc.Raft.Confirmer = raftnet.Confirmer{Client: b.remote, Address: raftnet.RPCAddress}
 	cc.BackupOfLeader = b.backupOfLeader

@@ -15,4 +15,5 @@
 //	N4 Close closes every connection, dialed or accepted, and waits for this package's goroutines.
 //	N5 A request that stalls partway closes its connection, because Raft's main loop reads snapshots
 //	   directly from the connection.
+//	N6 A call fails when it makes no progress for its timeout, however long it takes as a whole.
 package raftnet

@@ -16,7 +16,7 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// Limits and timeouts of the stream layer.
+// Limits and timeouts of the stream layer. The timeouts scale with the election timeout.
 const (
 	handshakesMax = 64 // concurrent handshakes; a further one evicts the oldest
 	handshakeMax  = 5 * time.Second
@@ -33,6 +33,7 @@ type streamLayer struct {
 	cfg          Config
 	advertise    raft.ServerAddress
 	stallTimeout time.Duration // how long an incoming request may stall partway (N5)
+	handshakeMax time.Duration
 	door         *secure.Door
 	refusals     *rpc.Refusals
 
@@ -51,9 +52,10 @@ var _ raft.StreamLayer = (*streamLayer)(nil)
 func newLayer(l net.Listener, cfg Config) *streamLayer {
 	s := &streamLayer{
 		Listener: l, cfg: cfg, refusals: rpc.NewRefusals(cfg.Log),
-		door: secure.NewDoor(handshakesMax, handshakeMax), stallTimeout: stallTimeout,
+		handshakeMax: cfg.ElectionTimeout.Scale(handshakeMax), stallTimeout: cfg.ElectionTimeout.Scale(stallTimeout),
 		ready: make(chan net.Conn), conns: map[net.Conn]struct{}{},
 	}
+	s.door = secure.NewDoor(handshakesMax, s.handshakeMax)
 	s.advertise = raft.ServerAddress(cfg.Advertise)
 	if s.advertise == "" {
 		s.advertise = raft.ServerAddress(l.Addr().String())
@@ -98,7 +100,7 @@ func (s *streamLayer) handshake(conn net.Conn) {
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, handshakeMax)
+	ctx, cancel := context.WithTimeout(s.ctx, s.handshakeMax)
 	defer cancel()
 	out, session, err := s.cfg.Security.Server(ctx, t, secure.Raft, secure.Accept{
 		Roles: certs.Roles(certs.Coordinator), Incarnation: string(s.cfg.Incarnation), NeedTarget: true,
@@ -140,8 +142,8 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	if !ok || incarnation == "" {
 		return nil, errs.E(op, errs.Invalid, "%s names no incarnation", target)
 	}
-	if timeout <= 0 || timeout > handshakeMax {
-		timeout = handshakeMax
+	if timeout <= 0 || timeout > s.handshakeMax {
+		timeout = s.handshakeMax
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
@@ -166,7 +168,7 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	return out, nil
+	return &progressConn{Conn: out, writeMax: writeStallTimeouts * s.cfg.Timeout}, nil
 }
 
 // track registers conn so that Close can close it. If the layer is already closed, track closes

@@ -15,7 +15,9 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"minikv/internal/election"
 	"minikv/internal/errs"
+	"minikv/internal/pace"
 	"minikv/internal/rpc"
 	"minikv/internal/rpc/secure"
 )
@@ -24,7 +26,7 @@ import (
 const (
 	// poolMax is the number of idle connections that are kept for each peer.
 	poolMax    = 3
-	rpcTimeout = 10 * time.Second // for one request, or for each 256 KiB of a snapshot
+	rpcTimeout = 10 * time.Second // for a request without progress; see progressConn
 )
 
 // Config configures a Transport. Security and Incarnation must be set.
@@ -39,7 +41,9 @@ type Config struct {
 	// Dial connects to other coordinators. If it is nil, a net.Dialer is used.
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
 	Log     *zap.Logger
-	Timeout time.Duration // for one request; 10 s if zero
+	Timeout time.Duration // for a request without progress; 10 election timeouts if zero
+	// ElectionTimeout scales the time limits of the transport.
+	ElectionTimeout election.Timeout
 }
 
 // Transport is the raft.Transport between coordinators. It embeds the concrete
@@ -72,11 +76,12 @@ func New(l net.Listener, cfg Config) (*Transport, error) {
 		cfg.Log = zap.NewNop()
 	}
 	if cfg.Timeout == 0 {
-		cfg.Timeout = rpcTimeout
+		cfg.Timeout = cfg.ElectionTimeout.Scale(rpcTimeout)
 	}
 	s := newLayer(l, cfg)
 	n := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: poolMax, Timeout: cfg.Timeout, MsgpackUseNewTimeFormat: true, Logger: newLogger(cfg.Log),
+		MaxRPCsInFlight: pace.OverlapMax, // package consensus keeps a smaller window where that is enough
 	})
 	return &Transport{NetworkTransport: n, layer: s}, nil
 }
