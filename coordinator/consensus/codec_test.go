@@ -99,7 +99,7 @@ func FuzzEntryDecode(f *testing.F) {
 	defer p.close(0)
 	raw, _, err := encodeCommand(sizedCommand("key", 10))
 	must(f, err)
-	f.Add(p.encodeEntry([]*proposal{{raw: raw}}))
+	f.Add(p.encodeEntry([]*proposal{{raw: raw}}, 1))
 	f.Add([]byte{0x08, 0x01})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := meta.DecodeEntry(b)

@@ -71,9 +71,12 @@
 //   - Committed entries at the end of the log are never truncated. Otherwise writes that only this
 //     coordinator still has disappear unnoticed. TestCommittedEntriesLostByOthersAreKept,
 //     TestCommittedEntriesAfterASnapshotAreKept
-//   - An append that fails or takes 5 s (1 minute for a single voter) ends the process. Otherwise a
-//     node with a stalled disk remains the leader. TestAFailedAppendIsFatal, TestHungAppendIsFatal,
-//     TestASingleVoterWaitsForItsDisk
+//   - An entry states how many entries are undecided, if that is more than two. Otherwise those of
+//     a deposed leader are taken for lost writes. TestCertainCommitFollowsWhatEntriesState,
+//     TestEntriesStateHowManyAreUndecided, TestOverlappingEntriesOfADeposedLeaderAreReplaced
+//   - An append that fails or takes 5 election timeouts (1 minute for a single voter) ends the
+//     process. Otherwise a node with a stalled disk remains the leader. TestAFailedAppendIsFatal,
+//     TestHungAppendIsFatal, TestASingleVoterWaitsForItsDisk
 //
 // Commands:
 //
@@ -103,6 +106,9 @@
 //     received, has a commit index above its own last entry. Otherwise a former leader that rejoins
 //     applies entries that were never committed. TestReturningLeaderDoesNotApplyUncommittedEntries,
 //     TestFollowerClampsCommitIndexOfOlderLeader
+//   - The transport resizes appends, but Raft counts only entries that were sent, and a deposed
+//     leader adds none. Otherwise an entry commits without a majority. TestOnlySentEntriesCount,
+//     TestDeposedLeaderExtendsNoRequest
 //   - In each term, a coordinator votes for one candidate, whose log is not older than its own.
 //     Storing a vote takes two writes, and the first write clears the candidate of the earlier
 //     term. Otherwise a half-written vote counts for the wrong candidate.

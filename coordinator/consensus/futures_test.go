@@ -39,7 +39,7 @@ func TestCloseEndsFuturesThatRaftAbandons(t *testing.T) {
 			foundCluster(t, n)
 
 			w.stalled.Store(true)
-			n.raft.Apply(n.props.encodeEntry([]*proposal{encodedProposal(t)}), 0)
+			n.raft.Apply(n.props.encodeEntry([]*proposal{encodedProposal(t)}, 1), 0)
 			synctest.Wait()
 			go func() { _, _ = n.Propose(t.Context(), sizedCommand("key", 1)) }()
 			synctest.Wait()

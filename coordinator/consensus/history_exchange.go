@@ -26,7 +26,7 @@ func snapshotAsEntry(m *raft.InstallSnapshotRequest) *raft.AppendEntriesRequest 
 // attachHistory returns a copy of the leader's request that carries the history of its log. A
 // heartbeat is returned unchanged.
 func (g messageGuard) attachHistory(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	if a.PrevLogEntry == 0 && len(a.Entries) == 0 {
+	if isHeartbeat(a) {
 		return a // heartbeats carry no history
 	}
 	b, h := *a, g.log.history.Load()

@@ -3,6 +3,7 @@ package consensus
 import (
 	"cmp"
 	"encoding/binary"
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,15 +19,15 @@ import (
 // the leader, and logs an error.
 
 // lastCertainCommit returns the highest index from low to high that was certainly committed, or 0
-// if there is none. An entry is certainly committed if it was applied from this log. Also, a leader
-// proposes no further group of commands while groupsInFlight groups are undecided, so all but the
-// last groupsInFlight command entries of a term are committed.
+// if there is none. An entry is certainly committed if it was applied from this log. Also, each
+// command entry shows how many were undecided when it was proposed (undecidedAt). Entries commit in
+// order, so the command entries of its term before those are committed.
 func (s *logStore) lastCertainCommit(low, high uint64) (uint64, error) {
 	if at := s.applied(); low <= at {
 		return min(high, at), nil
 	}
 	var term uint64
-	groups := 0
+	var doubtful uint64 // how many more command entries of the term may be undecided
 	for i := high; i >= low && i > 0; i-- {
 		var l raft.Log
 		if err := s.GetLog(i, &l); err != nil {
@@ -36,11 +37,12 @@ func (s *logStore) lastCertainCommit(low, high uint64) (uint64, error) {
 			continue
 		}
 		if l.Term != term {
-			term, groups = l.Term, 0
+			term, doubtful = l.Term, math.MaxUint64
 		}
-		if groups++; groups > groupsInFlight {
+		if doubtful == 0 {
 			return i, nil
 		}
+		doubtful = min(doubtful, undecidedAt(l.Data)) - 1
 	}
 	return 0, nil
 }

@@ -110,6 +110,7 @@ func (n *Node) TransferTo(id string) error {
 	} else if voters(servers) < 2 {
 		return errs.E(op, errs.Conflict, "there is no other voter")
 	}
+	n.transferredIn.Store(n.raft.CurrentTerm())
 	return classifyChangeError(op, n.waitFuture(n.electionTimeout().Scale(transferTimeout), transfer))
 }
 

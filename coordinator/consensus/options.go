@@ -56,7 +56,7 @@ type Options struct {
 	SnapshotEveryBytes uint64           // log bytes between snapshots; by default 1.5 to 64 MiB
 	SegmentBytes       int              // size of a log segment; by default 1 to 16 MiB
 	LogCacheBytes      int              // default 8 MiB
-	AppendHangMax      time.Duration    // default 5 s, or 1 min for a single voter
+	AppendHangMax      time.Duration    // default 5 election timeouts, or 1 min for a single voter
 	ElectionTimeout    time.Duration    // default 1 s; a longer one also lengthens the leader's lease
 	// TrailingEntries is the number of entries that stay in the log after a snapshot. By default,
 	// 1.5 to 64 MiB of entries stay. These defaults grow with the store and its disk.
@@ -82,7 +82,7 @@ func (o *Options) setDefaults() error {
 	}
 	setDefault(&o.ElectionTimeout, election.DefaultTimeout)
 	setDefault(&o.LogCacheBytes, logCacheBytesMax)
-	setDefault(&o.AppendHangMax, appendHangMax)
+	setDefault(&o.AppendHangMax, election.Timeout(o.ElectionTimeout).Scale(appendHangMax))
 	return nil
 }
 

@@ -39,7 +39,7 @@ func TestPipelineFailsAppendsAfterAFailure(t *testing.T) {
 			}()
 			inner, err := leader.AppendEntriesPipeline("follower", follower.LocalAddr())
 			require.NoError(t, err)
-			p := newPipeline(inner, messageGuard{}, new(pacing))
+			p := newPipeline(inner, new(safeTransport), "follower")
 			defer p.Close()
 			send := func() error {
 				_, err := p.AppendPipeline.AppendEntries(&raft.AppendEntriesRequest{Term: 1}, new(raft.AppendEntriesResponse))

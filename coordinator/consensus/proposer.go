@@ -15,6 +15,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
@@ -26,11 +27,8 @@ const (
 	groupBytesMax    = 256 << 10
 	groupWeightMax   = 2048 // see meta.Weight
 	commandBytesMax  = 2 << 20
-	// groupsInFlight is the maximum number of undecided groups in a term. logStore.lastCertainCommit
-	// relies on it, so it must never be exceeded.
-	groupsInFlight = 2
-	proposalsMax   = 4096 // the maximum number of commands that wait to be grouped
-	enqueueTimeout = 5 * time.Second
+	proposalsMax     = 4096 // the maximum number of commands that wait to be grouped
+	enqueueTimeout   = 5 * time.Second
 )
 
 // stampLeadMax is how far the timestamps of commands may be ahead of the clock, so that a small
@@ -63,10 +61,11 @@ const (
 	proposalWithdrawn = 2
 )
 
-// proposer batches commands into log entries. While groupsInFlight entries are in flight, the next
-// group accumulates. There is no timer, because even a wait of 100 to 400 µs for larger groups,
-// here or in the volume's log, lowers the throughput of small PUTs. So does letting only one of the
-// two logs sync at a time, since syncs are not the bottleneck.
+// proposer batches commands into log entries. While no further entry may be in flight (see
+// undecided.awaitTurn), the next group accumulates. No timer holds a group back, because even a
+// wait of 100 to 400 µs for larger groups, here or in the volume's log, lowers the throughput of
+// small PUTs. So does letting only one of the two logs sync at a time, since syncs are not the
+// bottleneck.
 //
 // A coordinator that is the only member of its Raft group has just one entry in flight. Storing one
 // entry while another is applied gains nothing there, because both keep the same cores busy, and
@@ -80,8 +79,9 @@ type proposer struct {
 	alone   func() bool
 	appends *appendTimes // for spans; may be nil
 
+	undecided undecided
+
 	queue  chan *proposal
-	slots  chan struct{}
 	stop   chan struct{} // closed when no more proposals are accepted
 	killed chan struct{} // closed when callers must stop waiting for results
 	loop   sync.WaitGroup
@@ -105,7 +105,7 @@ type applyFuture interface {
 func newProposer(apply func([]byte) applyFuture, isLeader func() bool, now func() time.Time, alone func() bool) *proposer {
 	p := &proposer{
 		apply: apply, isLeader: isLeader, now: now, alone: alone,
-		queue: make(chan *proposal, proposalsMax), slots: make(chan struct{}, groupsInFlight),
+		queue: make(chan *proposal, proposalsMax), undecided: undecided{backlog: newBacklog()},
 		stop: make(chan struct{}), killed: make(chan struct{}),
 	}
 	p.loop.Go(p.run)
@@ -209,13 +209,14 @@ func (p *proposer) wait(ctx context.Context, q *proposal) (*metapb.Result, error
 // These are the protobuf field numbers of Command and Entry that are encoded by hand, and the sizes
 // of the added fields.
 const (
-	fieldCommandLevel  = 1
-	fieldCommandTime   = 5
-	fieldCommandSeed   = 6
-	fieldEntryLevel    = 1
-	fieldEntryCommands = 2
-	stampBytesMax      = 16
-	seedBytes          = 16
+	fieldCommandLevel   = 1
+	fieldCommandTime    = 5
+	fieldCommandSeed    = 6
+	fieldEntryLevel     = 1
+	fieldEntryCommands  = 2
+	fieldEntryUndecided = 3
+	stampBytesMax       = 16
+	seedBytes           = 16
 )
 
 // encodeCommand encodes c with spare capacity for the timestamp, and adds a format level and a seed
@@ -280,42 +281,17 @@ func (p *proposer) run() {
 				return
 			}
 		}
-		slots := 1
-		if p.alone != nil && p.alone() {
-			slots = groupsInFlight
-		}
-		if !p.acquire(slots) {
+		alone := p.alone != nil && p.alone()
+		if !p.undecided.awaitTurn(alone, p.stop) {
 			p.refuse(first)
 			p.refuseQueued()
 			return
 		}
 		var group []*proposal
 		group, carried = p.gather(first)
-		if len(group) == 0 {
-			p.release(slots)
-			continue
+		if len(group) > 0 {
+			p.send(group)
 		}
-		p.send(group, slots)
-	}
-}
-
-// acquire takes n slots for entries in flight, and returns false if the proposer stops first. Only
-// run calls it.
-func (p *proposer) acquire(n int) bool {
-	for i := range n {
-		select {
-		case p.slots <- struct{}{}:
-		case <-p.stop:
-			p.release(i)
-			return false
-		}
-	}
-	return true
-}
-
-func (p *proposer) release(n int) {
-	for range n {
-		<-p.slots
 	}
 }
 
@@ -344,15 +320,22 @@ func (p *proposer) gather(first *proposal) (group []*proposal, carried *proposal
 
 // send proposes a group as one entry, and starts a goroutine that waits for the entry and delivers
 // the results.
-func (p *proposer) send(group []*proposal, slots int) {
+func (p *proposer) send(group []*proposal) {
 	p.proposed.Add(uint64(len(group)))
 	p.entries.Add(1)
-	entry := p.encodeEntry(group)
-	trace := traceEntry(group, len(entry))
+	entry := p.encodeEntry(group, uint64(p.undecided.count.Load())+1)
+	size := len(entry)
+	trace := traceEntry(group, size)
+	proposed := time.Now()
+	p.undecided.proposed = proposed
+	p.undecided.add(size)
 	f := p.apply(entry)
 	go func() {
-		defer p.release(slots)
+		defer p.undecided.remove(size)
 		results, err := entryOutcome(f, len(group))
+		if err == nil {
+			p.undecided.latency.Observe(time.Since(proposed))
+		}
 		trace.end(f, err, p.appends)
 		if errs.Is(err, errs.IndeterminateResult) {
 			p.unknown.Add(uint64(len(group)))
@@ -375,8 +358,8 @@ func (p *proposer) inFlight() uint64 {
 }
 
 // encodeEntry encodes the group as one entry with the highest format level of its commands, and
-// stamps each command with the leader's time.
-func (p *proposer) encodeEntry(group []*proposal) []byte {
+// stamps each command with the leader's time. undecided includes the new entry.
+func (p *proposer) encodeEntry(group []*proposal, undecided uint64) []byte {
 	if now := p.now().UnixMilli(); now > p.lastMS || p.lastMS-now > stampLeadMax.Milliseconds() {
 		p.lastMS = now
 	}
@@ -386,6 +369,11 @@ func (p *proposer) encodeEntry(group []*proposal) []byte {
 		level = max(level, q.level)
 	}
 	b := make([]byte, 0, size)
+	if undecided > groupsInFlight {
+		level = max(level, object.LevelUndecided)
+		b = protowire.AppendTag(b, fieldEntryUndecided, protowire.VarintType)
+		b = protowire.AppendVarint(b, undecided)
+	}
 	b = protowire.AppendTag(b, fieldEntryLevel, protowire.VarintType)
 	b = protowire.AppendVarint(b, uint64(level))
 	for _, q := range group {
@@ -448,15 +436,6 @@ func (p *proposer) refuseQueued() {
 func (p *proposer) close(grace time.Duration) {
 	p.once.Do(func() { close(p.stop) })
 	p.loop.Wait()
-	t := time.NewTimer(grace)
-	defer t.Stop()
-	for range groupsInFlight {
-		select {
-		case p.slots <- struct{}{}:
-		case <-t.C:
-			p.kill.Do(func() { close(p.killed) })
-			return
-		}
-	}
+	p.undecided.awaitNone(grace)
 	p.kill.Do(func() { close(p.killed) })
 }

@@ -171,14 +171,10 @@ func TestSingleMemberHasOneEntryInFlight(t *testing.T) {
 		synctest.Wait()
 		wg.Go(func() { _, _ = p.propose(t.Context(), sizedCommand("more", 10)) })
 		synctest.Wait()
-		if len(r.entries) != 2 || len(r.entries[1].Commands) != 9 {
+		if len(r.entries) != 3 || len(r.entries[1].Commands) != 9 {
 			t.Fatalf("%d entries, the last of %d commands", len(r.entries), len(r.entries[len(r.entries)-1].Commands))
 		}
 		close(r.futures[1].ready)
-		synctest.Wait()
-		r.mu.Lock()
-		r.held = false
-		r.mu.Unlock()
 		close(r.futures[2].ready)
 		wg.Wait()
 		p.close(time.Second)

@@ -11,6 +11,7 @@ import (
 
 	"minikv/internal/election"
 	"minikv/internal/errs"
+	"minikv/internal/pace"
 )
 
 // Confirmer asks other coordinators to confirm that the leader's term is still their current term.
@@ -30,7 +31,7 @@ type readRaft interface {
 
 // reads lets a leader serve linearizable reads. In a round of confirmations, the leader asks a
 // majority of the voters to confirm its term. One round serves all reads that are waiting when it
-// begins (C6).
+// begins (C6). Rounds overlap if no recent one was quick.
 type reads struct {
 	self      raft.ServerID
 	raft      readRaft
@@ -39,19 +40,21 @@ type reads struct {
 
 	readCount, roundCount atomic.Uint64 // the numbers of reads and of rounds, for Status
 
-	// Only the running round uses the next two fields, so they need no lock.
-	fastest  []raft.ServerID // the voters that confirmed the last round
-	askedAll time.Time       // when a round last began by asking every voter
+	latency    pace.Latency // of rounds
+	overlapped atomic.Int64 // the rounds that run in goroutines of their own
 
 	wg sync.WaitGroup // the goroutines of rounds and their Confirm calls
 
 	// mu guards the fields below, and additions to wg from goroutines that wg does not track.
-	mu          sync.Mutex
-	ready       uint64 // the term whose barrier was applied, or 0
-	waiting     *round // the round that begins next
-	running     bool
-	cancelRound context.CancelFunc // cancels the Confirm calls of the running round
-	closed      bool
+	mu       sync.Mutex
+	ready    uint64 // the term whose barrier was applied, or 0
+	waiting  *round // the round that begins next
+	running  bool
+	fastest  []raft.ServerID // the voters that confirmed the last round; replaced, never changed
+	askedAll time.Time       // when a round last began by asking every voter
+	ctx      context.Context // the parent of the contexts of rounds; nil until the first read
+	cancel   context.CancelFunc
+	closed   bool
 }
 
 // round is one round of confirmations.
@@ -124,6 +127,9 @@ func (r *reads) join() *round {
 		close(w.done)
 		return w
 	}
+	if r.ctx == nil {
+		r.ctx, r.cancel = context.WithCancel(context.Background())
+	}
 	if !r.running {
 		r.running = true
 		r.wg.Go(r.rounds)
@@ -133,18 +139,18 @@ func (r *reads) join() *round {
 
 var errReadsClosed = errs.E("consensus.Read", errs.Unavailable, "shutting down")
 
-// close cancels the running round and waits for its goroutines. Later rounds fail.
+// close cancels the running rounds and waits for their goroutines. Later rounds fail.
 func (r *reads) close() {
 	r.mu.Lock()
 	r.closed = true
-	if r.cancelRound != nil {
-		r.cancelRound()
+	if r.cancel != nil {
+		r.cancel()
 	}
 	r.mu.Unlock()
 	r.wg.Wait()
 }
 
-// rounds runs one round after another for as long as reads are waiting.
+// rounds starts one round after another for as long as reads are waiting.
 func (r *reads) rounds() {
 	for {
 		r.mu.Lock()
@@ -156,8 +162,27 @@ func (r *reads) rounds() {
 			return
 		}
 		r.mu.Unlock()
+		r.run(w)
+	}
+}
+
+// run runs the round w, and returns when the next round may begin.
+func (r *reads) run(w *round) {
+	gap, ok := r.latency.Overlap(int(r.overlapped.Load()) + 1)
+	if !ok {
 		w.err = r.oneRound()
 		close(w.done)
+		return
+	}
+	r.overlapped.Add(1)
+	r.wg.Go(func() {
+		defer r.overlapped.Add(-1)
+		w.err = r.oneRound()
+		close(w.done)
+	})
+	select {
+	case <-w.done:
+	case <-time.After(gap):
 	}
 }
 
@@ -174,28 +199,18 @@ func (r *reads) oneRound() error {
 	if err != nil {
 		return errs.WrapKind(op, errs.Unavailable, err)
 	}
-	ctx, cancel := r.begin()
+	ctx, cancel := context.WithTimeout(r.ctx, r.election.Scale(confirmTimeout))
 	defer cancel()
+	began := time.Now()
 	if err := r.majority(ctx, voters, term); err != nil {
 		return errs.WrapKind(op, errs.Unavailable, err)
 	}
+	r.latency.Observe(time.Since(began))
 	now, err := r.leading()
 	if err == nil && now != term {
 		err = errs.E(op, errs.NotLeader, "the term changed")
 	}
 	return err
-}
-
-// begin returns the context for a round, which ends after confirmTimeout or when close is called.
-func (r *reads) begin() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(context.Background(), r.election.Scale(confirmTimeout))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.cancelRound = cancel
-	if r.closed {
-		cancel()
-	}
-	return ctx, cancel
 }
 
 const (
@@ -214,13 +229,14 @@ func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64)
 		from raft.ServerID
 		err  error
 	}
+	fastest, askAll := r.votersToAsk()
 	need := len(voters)/2 + 1
 	others := make([]raft.Server, 0, len(voters))
 	for _, v := range voters {
 		switch {
 		case v.ID == r.self:
 			need--
-		case slices.Contains(r.fastest, v.ID):
+		case slices.Contains(fastest, v.ID):
 			others = slices.Insert(others, 0, v)
 		default:
 			others = append(others, v)
@@ -238,19 +254,19 @@ func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64)
 		}
 		others = others[n:]
 	}
-	if time.Since(r.askedAll) >= askAllEvery {
-		r.askedAll = time.Now()
+	if askAll {
 		ask(len(others))
 	} else {
 		ask(need)
 	}
 	late := time.NewTimer(askOthersAfter)
 	defer late.Stop()
-	for r.fastest = r.fastest[:0]; len(r.fastest) < need; {
+	confirmed := make([]raft.ServerID, 0, need)
+	for len(confirmed) < need {
 		select {
 		case a := <-answers:
 			if a.err == nil {
-				r.fastest = append(r.fastest, a.from)
+				confirmed = append(confirmed, a.from)
 				continue
 			}
 			if failuresAllowed--; failuresAllowed < 0 {
@@ -260,5 +276,20 @@ func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64)
 		}
 		ask(len(others))
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.fastest = confirmed
 	return nil
+}
+
+// votersToAsk returns the voters that a new round asks first, and whether it asks all the others
+// at once too.
+func (r *reads) votersToAsk() (fastest []raft.ServerID, all bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.askedAll) < askAllEvery {
+		return r.fastest, false
+	}
+	r.askedAll = time.Now()
+	return r.fastest, true
 }

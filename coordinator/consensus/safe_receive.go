@@ -75,7 +75,7 @@ func (t *safeTransport) deliver(rpc raft.RPC) bool {
 // finally a snapshot. checkable returns errs.Conflict if the leader's entries conflict with
 // committed ones; see keep_committed.go.
 func (g messageGuard) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, error) {
-	if a.PrevLogEntry == 0 && len(a.Entries) == 0 {
+	if isHeartbeat(a) {
 		return a, nil // heartbeats need no check
 	}
 	if err := g.compare(a); err != nil {

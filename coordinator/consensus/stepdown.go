@@ -57,6 +57,7 @@ func (n *Node) StepDown() error {
 // transfer makes one attempt to transfer leadership. It retries while a transfer is in progress,
 // because Raft completes the previous attempt's future slightly before it accepts a new attempt.
 func (n *Node) transfer(until time.Time, f func() raft.Future) error {
+	n.transferredIn.Store(n.raft.CurrentTerm())
 	for {
 		err := n.waitFuture(time.Until(until), f)
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"minikv/internal/pace"
 	"minikv/internal/tracing"
 )
 
@@ -62,7 +63,7 @@ func (t *entryTrace) end(f applyFuture, err error, appends *appendTimes) {
 // appendTimes remembers when the latest entries were written and synced to this node's log.
 type appendTimes struct {
 	mu     sync.Mutex
-	recent [4 * groupsInFlight]appendTime
+	recent [pace.OverlapMax]appendTime
 	next   int
 }
 

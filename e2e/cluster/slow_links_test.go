@@ -41,8 +41,12 @@ func startOverSlowLinks(t *testing.T, network *memnet.Network, flags ...string) 
 func TestSlowLinksDeposeALeaderByDefault(t *testing.T) {
 	t.Parallel()
 	site.Simulate(t, func(t *testing.T) {
-		c, term, undo := startOverSlowLinks(t, new(memnet.Network))
+		network := new(memnet.Network)
+		c, term, undo := startOverSlowLinks(t, network)
+		// Even the quickest round trip must outlast the lease of an idle leader.
+		undoLatency := network.Disturb(func(_, _ netip.Addr) memnet.Link { return memnet.Link{Latency: 200 * time.Millisecond} })
 		time.Sleep(10 * time.Second)
+		undoLatency()
 		undo()
 		require.Greater(t, site.AwaitStatus(t, c.Nodes[0], "a healthy store", site.Healthy).Term, term)
 	})

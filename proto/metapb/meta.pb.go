@@ -98,9 +98,12 @@ func (x *SessionRow) GetOpenedEpoch() uint64 {
 // Entry is the payload of one Raft log entry. It is a group of commands, each of which has its own
 // result.
 type Entry struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Level         uint32                 `protobuf:"varint,1,opt,name=level,proto3" json:"level,omitempty"`
-	Commands      []*Command             `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Level    uint32                 `protobuf:"varint,1,opt,name=level,proto3" json:"level,omitempty"`
+	Commands []*Command             `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"`
+	// The number of entries with commands, including this one, that the leader did not know to be
+	// committed when it proposed this one. 0 stands for at most two. It is set from level 23 on.
+	Undecided     uint32 `protobuf:"varint,3,opt,name=undecided,proto3" json:"undecided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -147,6 +150,13 @@ func (x *Entry) GetCommands() []*Command {
 		return x.Commands
 	}
 	return nil
+}
+
+func (x *Entry) GetUndecided() uint32 {
+	if x != nil {
+		return x.Undecided
+	}
+	return 0
 }
 
 // Command is one change to the metadata. It takes effect completely, or is refused.
@@ -4169,10 +4179,11 @@ const file_meta_proto_rawDesc = "" +
 	"SessionRow\x12#\n" +
 	"\rrenewed_epoch\x18\x01 \x01(\x04R\frenewedEpoch\x12\x16\n" +
 	"\x06lowest\x18\x02 \x01(\x04R\x06lowest\x12!\n" +
-	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
+	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"p\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xe6-\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\x12\x1c\n" +
+	"\tundecided\x18\x03 \x01(\rR\tundecided\"\xe6-\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +

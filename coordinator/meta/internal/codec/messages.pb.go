@@ -1110,6 +1110,8 @@ func (d *Decoder) decodeEntry(b []byte) *metapb.Entry {
 			x.Level = uint32(r.varint())
 		case 18:
 			x.Commands = append(x.Commands, d.decodeCommand(r.bytes()))
+		case 24:
+			x.Undecided = uint32(r.varint())
 		default:
 			d.failed = true
 		}
