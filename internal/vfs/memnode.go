@@ -417,7 +417,9 @@ func (f *memFile) Stat() (FileInfo, error) {
 }
 
 func (f *memFile) Sync() error {
-	time.Sleep(time.Duration(f.fs.syncTime.Load()))
+	if ext := path.Ext(f.name); ext == ".wal" || ext == ".seg" {
+		time.Sleep(time.Duration(f.fs.syncTime.Load()))
+	}
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if f.closed {
