@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -16,8 +17,14 @@ var peers = map[string]spec{
 	"minio":     {name: minioStore, bin: "minio", peer: startMinIO},
 	"minio4":    {name: minio4Store, bin: "minio", peer: startMinIO, disks: 4},
 	"seaweedfs": {name: "SeaweedFS", bin: "weed", peer: startSeaweedFS},
-	"garage":    {name: "Garage", bin: "garage", peer: startGarage},
-	"etcd":      {name: "etcd", bin: "etcd", peer: startEtcd},
+	"garage":    {name: garageStore, bin: "garage", peer: startGarage},
+	"etcd":      {name: etcdStore, bin: "etcd", peer: startEtcd},
+}
+
+var minioEnv = []string{
+	"MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secretKey,
+	"MINIO_BROWSER=off", "MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off",
+	"MINIO_ROOTDRIVE_THRESHOLD_SIZE=1MiB", // the drives are directories on one file system
 }
 
 func startMinIO(_ context.Context, s *store) error {
@@ -27,11 +34,7 @@ func startMinIO(_ context.Context, s *store) error {
 	}
 	addr := freeAddr()
 	s.s3 = []string{"http://" + addr}
-	return s.spawn([]string{
-		"MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secretKey,
-		"MINIO_BROWSER=off", "MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off",
-		"MINIO_ROOTDRIVE_THRESHOLD_SIZE=1MiB", // the drives are directories on one file system
-	}, "server", "--quiet", "--address", addr, filepath.Join(s.dir, drives))
+	return s.spawn(minioEnv, "server", "--quiet", "--address", addr, filepath.Join(s.dir, drives))
 }
 
 func startSeaweedFS(_ context.Context, s *store) error {
@@ -63,49 +66,70 @@ func startSeaweedFS(_ context.Context, s *store) error {
 }
 
 func startGarage(ctx context.Context, s *store) error {
-	rpc, addr, file := freeAddr(), freeAddr(), filepath.Join(s.dir, "garage.toml")
+	addr := freeAddr()
 	s.s3 = []string{"http://" + addr}
+	if err := s.configureGarage(1, freeAddr(), addr); err != nil {
+		return err
+	}
+	if err := s.spawn(nil, "-c", s.garageFile(), "server"); err != nil {
+		return err
+	}
+	node, err := s.garage(ctx, "node", "id", "-q")
+	if err != nil {
+		return err
+	}
+	return s.applyGarageLayout(ctx, garageAssignment("local", node))
+}
+
+func (s *store) garageFile() string { return filepath.Join(s.dir, "garage.toml") }
+
+func (s *store) configureGarage(replicas int, rpc, s3 string) error {
 	config := fmt.Sprintf(`metadata_dir = "meta"
 data_dir = "data"
-replication_factor = 1
+replication_factor = %[4]d
 rpc_bind_addr = %[1]q
 rpc_public_addr = %[1]q
 rpc_secret = %[2]q
 [s3_api]
 s3_region = "us-east-1"
 api_bind_addr = %[3]q
-`, rpc, secretKey, addr)
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		return err
+`, rpc, secretKey, s3, replicas)
+	return os.WriteFile(s.garageFile(), []byte(config), 0o600)
+}
+
+// garage repeats a command of Garage until it succeeds, and returns its output.
+func (s *store) garage(ctx context.Context, args ...string) (string, error) {
+	var out bytes.Buffer
+	err := retry(ctx, func() error {
+		out.Reset()
+		cmd := exec.CommandContext(ctx, s.bin, append([]string{"-c", s.garageFile()}, args...)...)
+		cmd.Dir, cmd.Env, cmd.Stdout = s.dir, []string{}, &out
+		return s.onHost(cmd.Run)
+	})
+	if err != nil {
+		return "", fmt.Errorf("garage %s %s: %w", args[0], args[1], err)
 	}
-	if err := s.spawn(nil, "-c", file, "server"); err != nil {
-		return err
-	}
-	garage := func(args ...string) (out []byte, err error) {
-		err = retry(ctx, func() error {
-			cmd := exec.CommandContext(ctx, s.bin, append([]string{"-c", file}, args...)...)
-			cmd.Dir, cmd.Env = s.dir, []string{}
-			out, err = cmd.Output()
+	return strings.TrimSpace(out.String()), nil
+}
+
+// garageAssignment returns the command that gives a zone to a node of the form ID@ADDRESS.
+func garageAssignment(zone, node string) []string {
+	id, _, _ := strings.Cut(node, "@")
+	return []string{"layout", "assign", "-z", zone, "-c", "100G", id}
+}
+
+// applyGarageLayout makes the assignments, and creates the access key.
+func (s *store) applyGarageLayout(ctx context.Context, assignments ...[]string) error {
+	for _, args := range append(assignments,
+		[]string{"layout", "apply", "--version", "1"},
+		[]string{"key", "import", "--yes", accessKey, secretKey},
+		[]string{"key", "allow", "--create-bucket", accessKey},
+	) {
+		if _, err := s.garage(ctx, args...); err != nil {
 			return err
-		})
-		if err != nil {
-			err = fmt.Errorf("garage %s %s: %w", args[0], args[1], err)
-		}
-		return out, err
-	}
-	id, err := garage("node", "id", "-q")
-	node, _, _ := strings.Cut(string(id), "@")
-	for _, args := range [][]string{
-		{"layout", "assign", "-z", "local", "-c", "100G", node},
-		{"layout", "apply", "--version", "1"},
-		{"key", "import", "--yes", accessKey, secretKey},
-		{"key", "allow", "--create-bucket", accessKey},
-	} {
-		if err == nil {
-			_, err = garage(args...)
 		}
 	}
-	return err
+	return nil
 }
 
 // version returns the first line of the version output of the store's binary.
