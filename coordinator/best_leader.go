@@ -40,7 +40,7 @@ func (c *Coordinator) handOverToBetter(ctx context.Context, cluster leadership.C
 		cluster.Voters[i].Fit = v.Fit && intact
 	}
 	choice := leadership.Choose(cluster)
-	if choice.Reason != due || ctx.Err() != nil {
+	if choice.Reason != due {
 		return nil
 	}
 	c.cfg.Log.Info("another coordinator would be a better leader", zap.String("node", choice.To.Node), zap.String("because", choice.Why))

@@ -115,8 +115,8 @@ func (c Cluster) rateLeader() (rating, bool) {
 }
 
 // rate returns false unless v is known to reach a majority. A write goes from the gateway to the
-// leader, which syncs its log, and then waits until enough followers have synced theirs. A log whose
-// sync time is unknown counts with defaultSync.
+// leader, which syncs its log, and then waits until enough followers have synced theirs. A log
+// whose sync time is unknown counts with defaultSync.
 func (c Cluster) rate(v Voter, defaultSync time.Duration) (rating, bool) {
 	acknowledged := []time.Duration{0} // the leader's own vote
 	for _, f := range c.Voters {

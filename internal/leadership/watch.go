@@ -14,8 +14,8 @@ const (
 	unreachablePause = time.Minute
 )
 
-// Watch follows the choices of a leader during one term, and decides when one is due. The zero value
-// is ready to use.
+// Watch follows the choices of a leader during one term, and decides when one is due. The zero
+// value is ready to use.
 type Watch struct {
 	reason Reason
 	since  time.Time     // since when every choice has had that reason

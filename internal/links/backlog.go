@@ -17,7 +17,7 @@ const (
 )
 
 // backlog estimates for how long a slow link or disk would be busy with the bytes that a node has
-// moved. A blob is counted at once when a volume reads or writes it, but takes time to cross a link.
+// moved. A blob is counted at once when a volume reads or writes it, but crosses a link later.
 type backlog struct {
 	rate  float64 // bytes per second
 	until time.Time

@@ -106,7 +106,7 @@ func (m *Monitor) record(s Sample) {
 	m.last = s
 }
 
-// Answer returns a coordinator's reply to a probe, without the fields that describe the coordinator.
+// Answer returns a coordinator's reply to a probe. The caller adds its name and its last index.
 func (m *Monitor) Answer(r *coordpb.StatusRequest) *coordpb.StatusReply {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -54,7 +54,7 @@ type result struct {
 	began, ended time.Time
 }
 
-// listPeers updates the peers. They are the coordinators and, for a gateway, the nodes with volumes.
+// listPeers updates the peers: the coordinators and, for a gateway, the nodes with volumes.
 func (m *Monitor) listPeers() {
 	coordinators := m.cfg.Coordinators()
 	volumes := map[string]string{}

@@ -110,7 +110,8 @@ func (m *Monitor) freshViews(now time.Time, wanted func(*coordpb.NodeView) bool)
 	for _, h := range m.views {
 		if age := now.Sub(h.at); age <= viewFresh && wanted(h.view) {
 			v := proto.CloneOf(h.view)
-			v.AgeMs, v.Commits, v.Handover = millis(age), nil, nil
+			v.AgeMs = millis(age)
+			v.Commits, v.Handover = nil, nil
 			all = append(all, v)
 		}
 	}

@@ -65,10 +65,6 @@ func printMembers(e *env, m *ops.RaftMembers) error {
 		case r.Voter:
 			role = "voter"
 		}
-		lag := "-"
-		if r.Up {
-			lag = lagText(r.Lag)
-		}
 		rows = append(rows, []string{
 			r.Node,
 			role,
@@ -78,7 +74,7 @@ func printMembers(e *env, m *ops.RaftMembers) error {
 			orDash(r.Address),
 			orDash(r.RaftAddress),
 			r.Incarnation,
-			lag,
+			lagText(r.Lag, r.Up),
 			delayText(r.RoundTrip),
 			delayText(r.Sync),
 		})

@@ -18,8 +18,8 @@ func printLinkTable(w io.Writer, st *ops.StatusAnswer) error {
 	for _, n := range st.Nodes {
 		sync, lag := "-", "-"
 		for _, c := range st.Coordinators {
-			if c.Node == n.Node && c.Up {
-				sync, lag = delayText(c.Sync), lagText(c.Lag)
+			if c.Node == n.Node {
+				sync, lag = delayText(c.Sync), lagText(c.Lag, c.Up)
 			}
 		}
 		rows = append(rows, []string{n.Node, sync, lag, orDash(roundTripsText(st.Links, n.Node))})
@@ -63,4 +63,10 @@ func delayText(seconds float64) string {
 	}
 }
 
-func lagText(seconds float64) string { return fmt.Sprintf("%.1fs", seconds) }
+// lagText formats the lag of a coordinator, which is known only if that is up.
+func lagText(seconds float64, up bool) string {
+	if !up {
+		return "-"
+	}
+	return fmt.Sprintf("%.1fs", seconds)
+}

@@ -56,7 +56,9 @@ type LayoutCache interface {
 // New returns the dispatcher of a node, with the handlers of this package.
 func New(p Parts) *ops.Dispatcher {
 	d := new(ops.Dispatcher)
-	group := raftGroup{coord: p.Coordinator, cfg: p.Config, view: p.View, election: p.Config.ElectionTimeout, transferring: make(chan struct{}, 1)}
+	group := raftGroup{
+		coord: p.Coordinator, cfg: p.Config, view: p.View, election: p.Config.ElectionTimeout, transferring: make(chan struct{}, 1),
+	}
 	if p.Remote != nil {
 		d.Remote, group.statusOf = raiseCheckingCaller{p.Remote}, p.Remote.StatusOf
 	}

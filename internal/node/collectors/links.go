@@ -5,7 +5,7 @@ import (
 	"minikv/internal/telemetry"
 )
 
-// Links returns the metrics of a cluster node's links to its peers, and of its Raft log's sync time.
+// Links returns the metrics of a cluster node's links, sync time and followers.
 func Links(m *links.Monitor, node string) (out []telemetry.Sample) {
 	p := m.Picture()
 	for _, l := range p.Links() {
