@@ -23,7 +23,7 @@ const (
 	// and halves if an append takes more than appendSlow.
 	appendQuick = 200 * time.Millisecond
 	appendSlow  = 500 * time.Millisecond
-	// appendsInFlight is the window of a follower that is near, or that has a slow disk. It stores each
+	// appendsInFlight is the window of a follower that is near or has a slow disk. It stores each
 	// append with a sync of its own, so more would only queue up there in smaller batches.
 	appendsInFlight = 2
 )

@@ -43,9 +43,9 @@ func openVoter(t *testing.T, host *memnet.Host, fs vfs.FS, log *zap.Logger) (*co
 	return n, consensus.Member{ID: string(n.ID()), Address: address, Voter: true}
 }
 
-// TestFollowerCatchesUpWithLargeEntriesOnAThinLink gives a follower a backlog of 32 MiB, which takes
-// longer on 20 Mbit/s than a call may be without progress. The other follower is gone, so the leader
-// stays only if its heartbeats pass.
+// TestFollowerCatchesUpWithLargeEntriesOnAThinLink gives a follower a backlog of 32 MiB, which
+// takes longer on 20 Mbit/s than a call may be without progress. The other follower is gone, so the
+// leader stays only if its heartbeats pass.
 func TestFollowerCatchesUpWithLargeEntriesOnAThinLink(t *testing.T) {
 	t.Parallel()
 	const backlog, rate = 32 << 20, 20 * memnet.Mbit

@@ -8,8 +8,8 @@ import (
 const (
 	// progressBytes must be written within each timeout. It is what TLS sends with one system call.
 	progressBytes = 256 << 10
-	// writeStallTimeouts limits, in units of Config.Timeout, how long a follower may pause in reading a
-	// snapshot. It syncs each of the snapshot's files in between.
+	// writeStallTimeouts limits, in units of Config.Timeout, how long a follower may pause in reading
+	// a snapshot. It syncs each of the snapshot's files in between.
 	writeStallTimeouts = 6
 )
 
