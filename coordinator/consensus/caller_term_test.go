@@ -90,7 +90,9 @@ func TestRoundsAskTheFastestVoter(t *testing.T) {
 		const ms = time.Millisecond
 		require.Equal(t, ms, read(2*ms, ms))
 		require.Equal(t, askOthersAfter+9*ms, read(9*ms, time.Hour))
-		require.Equal(t, 9*ms, read(9*ms, ms))
+		for range askAllRounds - 1 {
+			require.Equal(t, 9*ms, read(9*ms, ms))
+		}
 		time.Sleep(askAllEvery) // simulated time
 		require.Equal(t, ms, read(9*ms, ms))
 		require.Equal(t, ms, read(9*ms, ms))

@@ -52,6 +52,7 @@ type reads struct {
 	running  bool
 	fastest  []raft.ServerID // the voters that confirmed the last round; replaced, never changed
 	askedAll time.Time       // when a round last began by asking every voter
+	askAllIn int             // the number of rounds until one may do so again
 	ctx      context.Context // the parent of the contexts of rounds; nil until the first read
 	cancel   context.CancelFunc
 	closed   bool
@@ -214,11 +215,14 @@ func (r *reads) oneRound() error {
 }
 
 const (
-	// askOthersAfter is how long a round waits for the voters that it asked first before it asks the
-	// rest. A voter that stops responding delays the reads of one round by this much.
+	// askOthersAfter is how much longer than the quickest recent round a round waits for the voters
+	// that it asked first, before it asks the rest. A voter that stops responding delays the reads of
+	// one round by this wait.
 	askOthersAfter = 25 * time.Millisecond
-	// askAllEvery is how often a round begins by asking every voter, to find the fastest ones.
-	askAllEvery = 250 * time.Millisecond
+	// A round begins by asking every voter, to find the fastest ones, once both askAllEvery and
+	// askAllRounds have passed. The count spares an idle leader, which has few rounds, the extra calls.
+	askAllEvery  = 250 * time.Millisecond
+	askAllRounds = 16
 )
 
 // majority returns nil once a majority of the voters has confirmed term. It asks only as many
@@ -259,7 +263,7 @@ func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64)
 	} else {
 		ask(need)
 	}
-	late := time.NewTimer(askOthersAfter)
+	late := time.NewTimer(r.latency.Least() + askOthersAfter)
 	defer late.Stop()
 	confirmed := make([]raft.ServerID, 0, need)
 	for len(confirmed) < need {
@@ -287,9 +291,10 @@ func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64)
 func (r *reads) votersToAsk() (fastest []raft.ServerID, all bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.askedAll) < askAllEvery {
+	if r.askAllIn > 0 || time.Since(r.askedAll) < askAllEvery {
+		r.askAllIn--
 		return r.fastest, false
 	}
-	r.askedAll = time.Now()
+	r.askedAll, r.askAllIn = time.Now(), askAllRounds
 	return r.fastest, true
 }

@@ -178,3 +178,38 @@ func TestClosingEndsTheRound(t *testing.T) {
 		}
 	})
 }
+
+// TestRareReadsOnALongLinkAskOneVoter also checks that a round turns to the other voter if the
+// first does not respond.
+func TestRareReadsOnALongLinkAskOneVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rounds, roundTrip = 100, 100 * time.Millisecond
+		var asked atomic.Int64
+		var silent atomic.Value
+		v := &fakeView{state: raft.Leader, term: 1, n: 3}
+		r := &reads{self: "0", raft: v, confirmer: confirmFunc(func(ctx context.Context, s raft.Server, _ uint64) error {
+			asked.Add(1)
+			if silent.Load() == s.ID {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			time.Sleep(roundTrip)
+			return nil
+		})}
+		defer r.close()
+		r.setReady(1)
+		for range rounds {
+			time.Sleep(askAllEvery)
+			must(t, r.confirm(t.Context()))
+		}
+		if n := asked.Load(); n > rounds*12/10 {
+			t.Errorf("%d questions in %d rounds", n, rounds)
+		}
+		silent.Store(r.fastest[0])
+		began := time.Now()
+		must(t, r.confirm(t.Context()))
+		if took := time.Since(began); took > 2*roundTrip+askOthersAfter {
+			t.Errorf("a read took %v with a silent voter", took)
+		}
+	})
+}
