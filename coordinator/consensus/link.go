@@ -39,6 +39,7 @@ type link struct {
 	mu      sync.Mutex // guards the fields below
 	bytes   int        // the limit on the entries of one append; a single entry may exceed it
 	matches bool       // the follower has accepted the latest append
+	last    uint64     // the last entry of the latest append that it has accepted
 	contact
 }
 
@@ -75,12 +76,23 @@ func (l *link) limit() (bytes int, matches bool) {
 	return l.bytes, l.matches
 }
 
-// answered records the outcome of an append whose entries have the given size.
-func (l *link) answered(bytes int, took time.Duration, accepted bool) {
+func (l *link) lastAccepted() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.last
+}
+
+// answered records the outcome of an append.
+func (l *link) answered(a *raft.AppendEntriesRequest, took time.Duration, accepted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.matches = accepted
-	if !accepted || bytes == 0 {
+	if !accepted {
+		return
+	}
+	l.last = lastEntryOf(a)
+	bytes := entriesBytes(a.Entries)
+	if bytes == 0 {
 		return
 	}
 	l.stored.Observe(took)

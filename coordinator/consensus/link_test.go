@@ -200,7 +200,7 @@ func TestWindowFollowsTheLink(t *testing.T) {
 			l := (&links{bytesMax: 4 << 20}).to("follower", 1)
 			for range 3 {
 				l.roundTrip.Observe(c.roundTrip)
-				l.answered(c.bytes, c.stored, true)
+				l.answered(&raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: make([]byte, c.bytes)}}}, c.stored, true)
 				time.Sleep(time.Second)
 			}
 			inFlight := newBacklog()
@@ -211,4 +211,25 @@ func TestWindowFollowsTheLink(t *testing.T) {
 			require.Equal(t, c.limit, l.bytes, name)
 		})
 	}
+}
+
+// TestTransfersToAStalledFollowerDoNotStopWrites repeats a transfer to a follower that lacks
+// entries and gets none. It succeeds once the follower is back.
+func TestTransfersToAStalledFollowerDoNotStopWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, all, wires := threeWiredVoters(t)
+		leader, away := all[0], all[2]
+		wires[0].Disconnect(wires[2].LocalAddr())
+		createBucket(t, leader, "missed")
+		time.Sleep(time.Second)
+		for i := range 10 {
+			require.Error(t, leader.TransferTo(string(away.ID())))
+			time.Sleep(time.Millisecond) // Raft ends a transfer just after it has reported the failure
+			createBucket(t, leader, fmt.Sprint("bucket-", i))
+		}
+		wires[0].Connect(wires[2].LocalAddr(), wires[2].InmemTransport)
+		awaitApplied(t, away, leader.Applied())
+		time.Sleep(time.Second)
+		require.NoError(t, leader.TransferTo(string(away.ID())))
+	})
 }

@@ -105,13 +105,14 @@ func (n *Node) TransferTo(id string) error {
 			return errs.E(op, errs.Conflict, "%s is not a voter yet and cannot become the leader", id)
 		case servers[i].ID == n.id:
 			return nil
+		case n.mayBlockTransfer(servers[i].ID):
+			return errs.E(op, errs.Unavailable, "%s has not caught up since the last transfer timed out; try again later", id)
 		}
 		transfer = func() raft.Future { return n.raft.LeadershipTransferToServer(servers[i].ID, servers[i].Address) }
 	} else if voters(servers) < 2 {
 		return errs.E(op, errs.Conflict, "there is no other voter")
 	}
-	n.transferredIn.Store(n.raft.CurrentTerm())
-	return classifyChangeError(op, n.waitFuture(n.electionTimeout().Scale(transferTimeout), transfer))
+	return classifyChangeError(op, n.attemptTransfer(n.electionTimeout().Scale(transferTimeout), transfer))
 }
 
 // AppendEmpty starts to append an entry without commands, and does not wait for it. It returns an

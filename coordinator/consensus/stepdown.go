@@ -36,7 +36,8 @@ func (n *Node) StepDown() error {
 		if err == nil || !n.Leads() {
 			return nil
 		}
-		if s.Suffrage == raft.Voter && s.ID != n.id && !n.logFilter.isDown(string(s.ID)) {
+		otherVoter := s.Suffrage == raft.Voter && s.ID != n.id
+		if otherVoter && !n.logFilter.isDown(string(s.ID)) && !n.mayBlockTransfer(s.ID) {
 			err = n.transfer(until, func() raft.Future { return n.raft.LeadershipTransferToServer(s.ID, s.Address) })
 			if !reached {
 				reached = !isTransferUnreachable(err) && !n.logFilter.isDown(string(s.ID))
@@ -57,9 +58,8 @@ func (n *Node) StepDown() error {
 // transfer makes one attempt to transfer leadership. It retries while a transfer is in progress,
 // because Raft completes the previous attempt's future slightly before it accepts a new attempt.
 func (n *Node) transfer(until time.Time, f func() raft.Future) error {
-	n.transferredIn.Store(n.raft.CurrentTerm())
 	for {
-		err := n.waitFuture(time.Until(until), f)
+		err := n.attemptTransfer(time.Until(until), f)
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return err
 		}
@@ -69,6 +69,32 @@ func (n *Node) transfer(until time.Time, f func() raft.Future) error {
 			return err
 		}
 	}
+}
+
+// timedOutTransfer is the end of the log at the time when a transfer timed out.
+type timedOutTransfer struct{ term, lastIndex uint64 }
+
+// attemptTransfer starts a transfer with f, and waits for at most limit.
+func (n *Node) attemptTransfer(limit time.Duration, f func() raft.Future) error {
+	term := n.raft.CurrentTerm()
+	n.transferredIn.Store(term)
+	err := n.waitFuture(limit, f)
+	// Raft reveals its own timeout only in the text of the error.
+	if errors.Is(err, errTimedOut) || (err != nil && err.Error() == "leadership transfer timeout") {
+		n.timedOut.Store(&timedOutTransfer{term, n.raft.LastIndex()})
+	}
+	return err
+}
+
+// mayBlockTransfer reports whether a transfer has timed out in this term, and the follower still
+// lacks entries from before that. Its replication may then hold a request of that transfer. Raft
+// would wait for room for another request without any timeout, and accept no entries meanwhile.
+func (n *Node) mayBlockTransfer(id raft.ServerID) bool {
+	last := n.timedOut.Load()
+	if last == nil || last.term != n.raft.CurrentTerm() {
+		return false
+	}
+	return n.trans.links.to(id, last.term).lastAccepted() < last.lastIndex
 }
 
 // isTransferUnreachable reports whether a leadership transfer failed because its target could not
