@@ -9,6 +9,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/internal/rpc/secure"
 )
 
@@ -147,8 +148,9 @@ func (c *VolumeClient) readData(ctx context.Context, id object.BlobID, dst []byt
 
 // receive reads the pieces and the response of a read into dst, and returns the number of bytes.
 func (k *dataCall) receive(id object.BlobID, off uint64, dst []byte) (int, error) {
+	in := progressReader{k.conn, connected(k.ctx)}
 	for got := 0; ; {
-		n, err := k.receivePiece(id, off+uint64(got), dst[got:])
+		n, err := receivePiece(&in, id, off+uint64(got), dst[got:])
 		if err != nil {
 			return 0, err
 		}
@@ -161,17 +163,37 @@ func (k *dataCall) receive(id object.BlobID, off uint64, dst []byte) (int, error
 	}
 }
 
+// connected returns the Progress of a read that has got its connection. That counts as progress,
+// because a dial takes several round trips, in which the peer was not silent.
+func connected(ctx context.Context) *pace.Progress {
+	progress := pace.ProgressOf(ctx)
+	progress.Add(1)
+	return progress
+}
+
+// progressReader reports the bytes that it reads.
+type progressReader struct {
+	io.Reader
+	progress *pace.Progress // may be nil
+}
+
+func (r *progressReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.progress.Add(n)
+	return n, err
+}
+
 // receivePiece reads and verifies one piece of blob data. It returns 0 after the last piece.
-func (k *dataCall) receivePiece(id object.BlobID, off uint64, dst []byte) (int, error) {
+func receivePiece(in io.Reader, id object.BlobID, off uint64, dst []byte) (int, error) {
 	var b [pieceHeaderLen]byte
-	if _, err := io.ReadFull(k.conn, b[:]); err != nil {
+	if _, err := io.ReadFull(in, b[:]); err != nil {
 		return 0, brokenConn(err)
 	}
 	h := parsePieceHeader(b[:])
 	if h.length > pieceMax || int(h.length) > len(dst) {
 		return 0, errs.E(opOf(methodReadAt), errs.Other, "the response does not match the request")
 	}
-	if _, err := io.ReadFull(k.conn, dst[:h.length]); err != nil {
+	if _, err := io.ReadFull(in, dst[:h.length]); err != nil {
 		return 0, brokenConn(err)
 	}
 	return int(h.length), h.check(id, off, dst[:h.length])

@@ -31,7 +31,10 @@ const (
 	// dataPauseMin is the pause after a failed dial. It doubles with each further failure.
 	dataPauseMin = time.Second
 	dataPauseMax = 10 * time.Minute
-	dataDialMax  = time.Second // after this dial timeout, the call uses gRPC
+	// After the dial timeout, the call uses gRPC. A dial takes several round trips, so each timeout
+	// doubles the next one, up to dataDialDoublings times.
+	dataDialMax       = time.Second
+	dataDialDoublings = 3
 	// dataDrain is how long running calls may continue after the gRPC connection is lost.
 	dataDrain = 5 * time.Second
 	// dataStallMax limits the time in which a prepare sends one piece, or gets its response after the
@@ -68,6 +71,7 @@ type dataConns struct {
 	dialing    int
 	nextDial   time.Time     // no connection is dialed before this time
 	pause      time.Duration // the most recent backoff interval
+	slowDials  int           // the number of times that the dial timeout was doubled
 	sweep      *time.Timer
 	watching   bool
 	generation int // incremented when the gRPC connection is lost
@@ -103,15 +107,19 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 		return nil, false
 	}
 	d.dialing++
-	generation := d.generation
+	generation, slowDials := d.generation, d.slowDials
 	d.mu.Unlock()
 
-	dialCtx, cancel := context.WithTimeout(ctx, cmp.Or(d.dialMax, dataDialMax))
+	dialCtx, cancel := context.WithTimeout(ctx, cmp.Or(d.dialMax, dataDialMax)<<slowDials)
 	conn, err := d.connect(dialCtx)
+	timedOut := dialCtx.Err() != nil && ctx.Err() == nil
 	cancel()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.dialing--
+	if timedOut {
+		d.slowDials = min(slowDials+1, dataDialDoublings)
+	}
 	switch {
 	case err == nil && (d.closed || d.generation != generation):
 		closeNow(conn) // nothing was sent on the connection

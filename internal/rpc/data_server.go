@@ -181,10 +181,7 @@ func (c *dataServerConn) authorize(q *dataRequest) error {
 
 // call serves a request within its timeout. It reports whether the connection is still usable.
 func (c *dataServerConn) call(q *dataRequest, trace tracing.Ref) bool {
-	left := time.Duration(q.millis) * time.Millisecond
-	if q.kind != dataPrepare { // a prepare has a limit for each of its steps
-		left = min(left, timeoutOf(q.method()))
-	}
+	left := time.Duration(q.millis) * time.Millisecond // each step of the call has its own limit too
 	ctx, cancel := context.WithTimeout(context.WithValue(c.d.ctx, callerKey{}, c.session.Peer), left)
 	defer cancel()
 	ctx = tracing.WithRemote(ctx, trace)
@@ -380,6 +377,7 @@ func (c *dataServerConn) readTo(ctx context.Context, q *dataRequest, off *uint64
 	b := buffers.Get(pieceRoom + min(int(q.length), pieceMax) + endRoom)
 	defer buffers.Put(b)
 	for left := int(q.length); ; {
+		c.closeTimer.Reset(min(timeoutOf(methodReadAt), time.Until(c.deadline)))
 		n := pieceLen(*off, left)
 		data := (*b)[pieceRoom : pieceRoom+n]
 		got, err := v.Volume.ReadAt(ctx, q.id, data, int64(*off))

@@ -192,6 +192,7 @@ func (c *VolumeClient) readAt(ctx context.Context, id object.BlobID, dst []byte,
 	if err != nil {
 		return 0, callStatus{kind: errs.KindOf(err)}, err
 	}
+	progress := connected(ctx)
 	if err = k.send(&volumepb.ReadRequest{Id: id[:], Offset: uint64(off), Length: uint32(len(dst))}); err == nil {
 		err = k.stream.CloseSend()
 	}
@@ -208,6 +209,7 @@ func (c *VolumeClient) readAt(ctx context.Context, id object.BlobID, dst []byte,
 			bad = f.copyTo(dst[got:])
 		}
 		got += int(f.length)
+		progress.Add(int(f.length))
 		f.free()
 		if bad != nil {
 			break

@@ -204,8 +204,9 @@ func (s *volumeServer) readAt(ctx context.Context, ss grpc.ServerStream) error {
 		return err
 	}
 	for off, end := req.Offset, req.Offset+uint64(req.Length); off < end; {
-		// Frames end at block boundaries, so that the volume verifies no block twice.
-		want := int(min(end, (off/FrameMax+1)*FrameMax) - off)
+		// Frames end at block boundaries, so that the volume verifies no block twice. They are small,
+		// so that the caller sees progress on a slow link.
+		want := int(min(end, (off/smallMax+1)*smallMax) - off)
 		n, err := sendPiece(ctx, ss, v.Volume, frameHeader{id: id, offset: off, total: req.Length}, want)
 		if err != nil || n < want {
 			return err
