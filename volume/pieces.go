@@ -7,10 +7,11 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/internal/stripe"
 )
 
-// siblingTimeout limits one request to another volume, such as the read of a sibling piece, so that
+// siblingTimeout limits the silence of another volume, as in the read of a sibling piece, so that
 // a hanging volume leaves time to try others.
 const siblingTimeout = 15 * time.Second
 
@@ -52,9 +53,9 @@ func (s *Server) rebuild(ctx context.Context, w *object.Want, source func(uint32
 		var wg sync.WaitGroup
 		for _, slot := range batch {
 			buf := blobBuffer(w.Length)
-			defer blobBufferPool.Put(buf)
+			defer blobBufferPoolFor(w.Length).Put(buf)
 			wg.Go(func() {
-				call, cancel := context.WithTimeout(ctx, siblingTimeout)
+				call, cancel := pace.WithSilenceLimit(ctx, siblingTimeout)
 				defer cancel()
 				if failed[slot] = s.read(call, w.ID.Sibling(slot), *buf, w.Siblings[slot], source); failed[slot] == nil {
 					pieces[slot] = *buf

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"minikv/internal/digest"
 	"minikv/internal/errs"
@@ -19,16 +19,43 @@ type Source interface {
 	ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error)
 }
 
-// fetchesMax is the number of blobs that one Fetch copies concurrently, so that they share the
-// log's syncs.
-const fetchesMax = 4
+// One Fetch copies many blobs concurrently, so that they share round trips and the log's syncs.
+const (
+	fetchBytesMax = 16 << 20 // the memory of the concurrent copies
+	// A blob of up to fetchSharedMax bytes is read over a connection that others share. A larger one
+	// needs its own, so fewer of those are copied at once.
+	fetchSharedMax  = 64 << 10
+	fetchesSmallMax = 64
+	fetchesLargeMax = 16
+)
 
-// blobBufferPool holds buffers for whole blobs. Each buffer grows to the largest blob that it was
-// used for.
-var blobBufferPool = sync.Pool{New: func() any { return new([]byte) }}
+// fetchCost returns the share of fetchBytesMax that a copy takes. A piece may need k others.
+func fetchCost(w *object.Want) int64 {
+	bytes := w.Length * int64(max(1, w.ID.Code().Data()))
+	if bytes <= fetchSharedMax {
+		return fetchBytesMax / fetchesSmallMax
+	}
+	return min(max(bytes, fetchBytesMax/fetchesLargeMax), fetchBytesMax)
+}
+
+// blobBufferPools hold buffers for whole blobs. Each buffer grows to the largest blob that it was
+// used for, so the many concurrent copies of small blobs have pools of their own.
+var blobBufferPools = [...]sync.Pool{{New: newBlobBuffer}, {New: newBlobBuffer}, {New: newBlobBuffer}}
+
+func newBlobBuffer() any { return new([]byte) }
+
+func blobBufferPoolFor(n int64) *sync.Pool {
+	switch {
+	case n <= fetchSharedMax:
+		return &blobBufferPools[0]
+	case n <= fetchBytesMax/fetchesLargeMax:
+		return &blobBufferPools[1]
+	}
+	return &blobBufferPools[2]
+}
 
 func blobBuffer(n int64) *[]byte {
-	b := blobBufferPool.Get().(*[]byte)
+	b := blobBufferPoolFor(n).Get().(*[]byte)
 	if int64(cap(*b)) < n {
 		*b = make([]byte, n)
 	}
@@ -42,15 +69,20 @@ func blobBuffer(n int64) *[]byte {
 // found is reconstructed from the other pieces of its stripe.
 func (s *Server) Fetch(ctx context.Context, wants []object.Want, source func(number uint32) (Source, error)) []object.Fetched {
 	out := make([]object.Fetched, len(wants))
-	var g errgroup.Group
-	g.SetLimit(fetchesMax)
+	var wg sync.WaitGroup
+	memory := semaphore.NewWeighted(fetchBytesMax)
 	for i := range wants {
-		g.Go(func() error {
+		cost := fetchCost(&wants[i])
+		if err := memory.Acquire(ctx, cost); err != nil {
+			out[i] = object.Fetched{Own: true, Err: errs.Wrap("volume.Fetch", err)}
+			continue
+		}
+		wg.Go(func() {
+			defer memory.Release(cost)
 			out[i] = s.fetch(ctx, &wants[i], source)
-			return nil
 		})
 	}
-	_ = g.Wait()
+	wg.Wait()
 	return out
 }
 
@@ -66,7 +98,7 @@ func (s *Server) fetch(ctx context.Context, w *object.Want, source func(number u
 		return f
 	}
 	buf := blobBuffer(w.Length)
-	defer blobBufferPool.Put(buf)
+	defer blobBufferPoolFor(w.Length).Put(buf)
 	var v object.Verdict
 	var err error
 	s.WhileLanded(w.ID, func() { v, err = s.readAndVerify(ctx, w.ID, *buf) })
@@ -245,7 +277,7 @@ func (s *Server) checkDeep(ctx context.Context, id object.BlobID, length uint32,
 		return object.OtherLength, nil
 	}
 	buf := blobBuffer(int64(length))
-	defer blobBufferPool.Put(buf)
+	defer blobBufferPoolFor(int64(length)).Put(buf)
 	v, err := s.readAndVerify(ctx, id, *buf)
 	if v == object.Good && sums != nil {
 		sum := digest.Of(a, *buf)

@@ -84,9 +84,10 @@ type Server struct {
 	cancel  context.CancelFunc // stops the garbage collector; nil while it is not running
 	stopped chan struct{}
 
-	totals  totals
-	inDoubt atomic.Pointer[InDoubt] // nil until the collector has finished a round
-	fences  fences
+	totals    totals
+	inDoubt   atomic.Pointer[InDoubt] // nil until the collector has finished a round
+	fences    fences
+	overtaken overtaken
 
 	sweepMu     pace.Mutex    // guards sweepCursor
 	sweepCursor object.BlobID // the last committed blob that the current sweep has checked
@@ -130,7 +131,7 @@ func (s *Server) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs
 		return false, err
 	}
 	defer end()
-	return s.Store.Prepare(ctx, id, ep, data)
+	return s.unlessOvertaken(ctx, []object.BlobID{id}, func() (bool, error) { return s.Store.Prepare(ctx, id, ep, data) })
 }
 
 // PrepareMany is like store.Store.PrepareMany, but returns errs.StaleShardEpoch if the volume has
@@ -151,7 +152,7 @@ func (s *Server) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []
 		}
 		ends = append(ends, end)
 	}
-	return s.Store.PrepareMany(ctx, ids, epochs, data)
+	return s.unlessOvertaken(ctx, ids, func() (bool, error) { return s.Store.PrepareMany(ctx, ids, epochs, data) })
 }
 
 // Start starts the garbage collector, which looks up runs through runs until Stop is called.

@@ -1,0 +1,88 @@
+package volume
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+)
+
+// A deletion can overtake a replica that is still on its way, or whose sender has given it up while
+// its bytes wait in the network. The store keeps no trace of a blob that it never had, so such a
+// replica would bring deleted data back, even after an erasure. A restart ends the connections that
+// carry those bytes, so the record of the deletions is only in memory.
+
+const (
+	// overtakenFor is longer than a connection keeps bytes that it cannot deliver.
+	overtakenFor = 20 * time.Minute
+	// overtakenMax limits each of the two generations to a few MiB.
+	overtakenMax = 1 << 15
+)
+
+// overtaken is the set of the blobs that were recently deleted while this volume did not have them.
+type overtaken struct {
+	mu           sync.RWMutex
+	newer, older map[object.BlobID]time.Time
+}
+
+func (o *overtaken) add(id object.BlobID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.newer == nil || len(o.newer) >= overtakenMax {
+		o.older, o.newer = o.newer, map[object.BlobID]time.Time{}
+	}
+	o.newer[id] = time.Now()
+}
+
+func (o *overtaken) has(id object.BlobID) bool {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	deleted, ok := o.newer[id]
+	if !ok {
+		deleted, ok = o.older[id]
+	}
+	return ok && time.Since(deleted) < overtakenFor
+}
+
+// Delete is like store.Store.Delete. A volume of a cluster also refuses to prepare the blobs that
+// it does not have yet.
+func (s *Server) Delete(ctx context.Context, ids ...object.BlobID) error {
+	if s.fences.byShard.Load() == nil {
+		return s.Store.Delete(ctx, ids...)
+	}
+	for _, id := range ids {
+		if _, _, err := s.Held(id); errs.Is(err, errs.BlobMissing) {
+			s.overtaken.add(id)
+		}
+	}
+	return s.Store.Delete(ctx, ids...)
+}
+
+// unlessOvertaken calls prepare, and returns errs.Aborted if one of its blobs was deleted before it
+// was stored.
+func (s *Server) unlessOvertaken(ctx context.Context, ids []object.BlobID, prepare func() (bool, error)) (durable bool, err error) {
+	if err := s.dropOvertaken(ctx, ids); err != nil {
+		return false, err
+	}
+	durable, err = prepare()
+	if err := s.dropOvertaken(ctx, ids); err != nil {
+		return false, err
+	}
+	return durable, err
+}
+
+// dropOvertaken deletes the overtaken blobs among ids, and returns errs.Aborted if there are any.
+func (s *Server) dropOvertaken(ctx context.Context, ids []object.BlobID) (refusal error) {
+	for _, id := range ids {
+		if !s.overtaken.has(id) {
+			continue
+		}
+		if err := s.Store.Delete(context.WithoutCancel(ctx), id); err != nil {
+			return err
+		}
+		refusal = errs.E("volume.Prepare", errs.Aborted, "blob %s was deleted before it arrived", id)
+	}
+	return refusal
+}
