@@ -47,6 +47,9 @@ func (c *Coordinator) allowLevel(ctx context.Context, op string, cmd *metapb.Com
 	if cmd.GetPackedBatch() != nil {
 		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no packed batches")
 	}
+	if need == object.LevelLateReplicas && cmd.GetRaiseLevel() == nil {
+		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no late replicas")
+	}
 	if cmd.By != "" { // a gateway that has outlived a restore must not raise the level
 		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no soft delete")
 	}

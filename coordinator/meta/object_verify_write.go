@@ -14,6 +14,13 @@ type confirmed struct {
 	counter uint32 // the blob's counter in its run
 	shard   *shard
 	by      uint64 // bit mask of the shard's volumes
+	late    uint64 // bit mask of the volumes that the gateway is still sending to
+}
+
+// unconfirmed is a replica that has not confirmed a write.
+type unconfirmed struct {
+	missingAt
+	late bool
 }
 
 // missingAt is a replica that lacks a blob.
@@ -102,12 +109,15 @@ func (t *txn) collectConfirmations(w *metapb.Written) error {
 			return refuse(errs.StaleShardEpoch, "shard %d is at epoch %d, the write was placed at %d", s.number, s.epoch, sw.Epoch)
 		}
 		for _, c := range sw.Confirmations {
-			var by uint64
+			var by, late uint64
 			for _, v := range c.Volumes {
 				by |= s.find(v)
 			}
+			for _, v := range c.Late {
+				late |= s.find(v)
+			}
 			for _, n := range c.Counters {
-				t.confirm = append(t.confirm, confirmed{n, s, by})
+				t.confirm = append(t.confirm, confirmed{n, s, by, late})
 			}
 		}
 	}
@@ -132,11 +142,12 @@ func (t *txn) countQuorums(run *metapb.Run, pool *metapb.PoolRow) error {
 				blob := object.RunBase(run.Base).Piece(code, n, slot)
 				// The confirmations are in the order of the blobs, so those of this one are at the front.
 				// by has a bit for each volume of the shard that has confirmed it.
-				var by uint64
+				var by, late uint64
 				var s *shard
 				for ; len(rest) > 0 && rest[0].counter == n && (!coded || rest[0].shard.slot <= slot); rest = rest[1:] {
 					s = rest[0].shard
 					by |= rest[0].by
+					late |= rest[0].late
 					if s.number != blob.Shard(pool.Shards) {
 						return refuse(errs.Invalid, "blob %d does not belong to shard %d", n, s.number)
 					}
@@ -144,10 +155,10 @@ func (t *txn) countQuorums(run *metapb.Run, pool *metapb.PoolRow) error {
 				if s == nil || !s.quorum(by) {
 					return refuse(errs.Unavailable, "blob %d was not confirmed by a write quorum", n)
 				}
-				unconfirmed := s.all &^ by
+				lacking := s.all &^ by
 				for i, v := range s.volumes {
-					if unconfirmed>>i&1 != 0 {
-						t.missing = append(t.missing, missingAt{blob, v})
+					if lacking>>i&1 != 0 {
+						t.missing = append(t.missing, unconfirmed{missingAt{blob, v}, late>>i&1 != 0})
 					}
 				}
 			}
@@ -170,7 +181,7 @@ func (t *txn) publishRun(w *metapb.Written) error {
 	t.countStripes(w.Run, 1)
 	t.countWritten(int(w.Run.Length), 0)
 	for _, x := range t.missing {
-		if err := t.addMissing(x.blob, x.volume, MissingUnconfirmed); err != nil {
+		if err := t.addMissing(x.blob, x.volume, MissingUnconfirmed, x.late); err != nil {
 			return err
 		}
 	}

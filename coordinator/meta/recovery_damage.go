@@ -15,19 +15,20 @@ import (
 const damageRowsMax = 100_000
 
 // damage determines which blobs with missing rows are unreadable and which can be repaired,
-// assuming that the volumes in away are unreachable.
-func (v *view) damage(away []uint32) (*metapb.Damage, error) {
+// assuming that the volumes in away are unreachable. nowMs may be 0; see StatsQuery.
+func (v *view) damage(away []uint32, nowMs int64) (*metapb.Damage, error) {
 	l, err := v.layout()
 	if err != nil {
 		return nil, err
 	}
 	d := damageCount{
 		v: v, layout: l, away: away, answer: new(metapb.Damage),
-		lacking: map[object.BlobID][]missingAt{}, kept: map[string]uint64{},
+		lacking: map[object.BlobID][]missingAt{}, kept: map[string]uint64{}, overdue: map[object.BlobID]bool{},
 	}
 	var run []byte
 	rows := 0
-	err = scanTable(v.s, []byte{tableMissing}, func(k, _ []byte) (bool, error) {
+	row := new(metapb.MissingRow)
+	err = scanTable(v.s, []byte{tableMissing}, func(k, value []byte) (bool, error) {
 		// Collect the missing rows run by run. The rows of one stripe are not adjacent, but those of one
 		// run in one pool are.
 		if prefix := k[1 : 1+idLen-counterLen]; !bytes.Equal(prefix, run) {
@@ -42,6 +43,12 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 		rows++
 		x := missingAt{object.BlobID(k[1 : 1+idLen]), binary.BigEndian.Uint32(k[1+idLen:])}
 		d.lacking[x.blob.Sibling(0)] = append(d.lacking[x.blob.Sibling(0)], x)
+		if err := decodeRow(value, row); err != nil {
+			return false, err
+		}
+		if !IsOnItsWay(row, nowMs) || slices.Contains(away, x.volume) {
+			d.overdue[x.blob.Sibling(0)] = true
+		}
 		return true, nil
 	})
 	if err != nil {
@@ -62,6 +69,8 @@ type damageCount struct {
 	// lacking has the missing rows of the current run, by blob ID or by the ID of a stripe's first
 	// piece.
 	lacking map[object.BlobID][]missingAt
+	// overdue has the keys of lacking that have a row whose replica is not on its way.
+	overdue map[object.BlobID]bool
 	// kept counts the unreadable blobs that only soft delete keeps, by the base of their run.
 	kept map[string]uint64
 	// keepers has the IDs of the buckets whose histories hold the runs in kept. An empty ID stands for
@@ -119,6 +128,7 @@ func (d *damageCount) countSnapshots() error {
 
 func (d *damageCount) countRun() error {
 	defer clear(d.lacking)
+	defer clear(d.overdue)
 	for id, rows := range d.lacking {
 		d.countConfined(id, rows)
 		if err := d.countBlob(id, rows); err != nil {
@@ -155,6 +165,10 @@ func (d *damageCount) countBlob(id object.BlobID, rows []missingAt) error {
 				spare++
 			}
 		}
+	}
+	if spare >= 0 && !d.overdue[id] {
+		d.answer.OnTheirWay += uint64(len(rows))
+		return nil
 	}
 	if spare >= 0 {
 		d.countRepairable(uint32(id.Code()), uint32(spare), rows)

@@ -21,8 +21,15 @@ const (
 	MissingLost        = 2 // the replica should have the blob, but does not
 )
 
+// IsOnItsWay reports whether a gateway may still be sending the replica of a row. Only repair and
+// the status may overlook such a row. A wrong clock cannot extend that beyond twice the usual time.
+func IsOnItsWay(row *metapb.MissingRow, nowMs int64) bool {
+	age := nowMs - row.SinceMs
+	return row.Late && max(age, -age) < object.LateReplicaWait.Milliseconds()
+}
+
 // addMissing records that a replica lacks a blob. It replaces an existing missing row.
-func (t *txn) addMissing(blob object.BlobID, volume, reason uint32) error {
+func (t *txn) addMissing(blob object.BlobID, volume, reason uint32, late bool) error {
 	key := missingKey(blob[:], volume)
 	_, found, err := t.Get(nil, key)
 	if err != nil {
@@ -34,7 +41,7 @@ func (t *txn) addMissing(blob object.BlobID, volume, reason uint32) error {
 			return err
 		}
 	}
-	return t.store(key, &metapb.MissingRow{Blob: blob[:], Volume: volume, SinceIndex: t.index, SinceMs: t.c.TimeMs, Reason: reason})
+	return t.store(key, &metapb.MissingRow{Blob: blob[:], Volume: volume, SinceIndex: t.index, SinceMs: t.c.TimeMs, Reason: reason, Late: late})
 }
 
 // dropMissing removes a missing row, which must exist.
@@ -139,7 +146,7 @@ func (t *txn) reportMissing(op *metapb.ReportMissing, res *metapb.Result) error 
 			continue
 		}
 		r.Released++
-		if err := t.addMissing(object.BlobID(x.Blob), x.Volume, x.Reason); err != nil {
+		if err := t.addMissing(object.BlobID(x.Blob), x.Volume, x.Reason, false); err != nil {
 			return err
 		}
 	}

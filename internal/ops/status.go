@@ -97,16 +97,17 @@ type StatusDiskUse struct {
 // StatusDamage describes the effect of missing and damaged replicas on their blobs. The pieces of
 // an erasure-coded blob count as its replicas.
 type StatusDamage struct {
-	Repairable     uint64             `json:"repairable"`         // missing or damaged replicas of blobs that can still be read
-	Volumes        []uint32           `json:"volumes,omitempty"`  // numbers of the volumes that lack the repairable replicas
-	Pools          []StatusPoolDamage `json:"pools,omitempty"`    // the pools that have repairable damage
-	Unreadable     uint64             `json:"unreadable"`         // blobs with too few intact replicas on reachable volumes
-	UnreadableKept uint64             `json:"unreadable_kept"`    // further unreadable blobs, which only soft delete keeps
-	RepairFailed   bool               `json:"repair_failed"`      // whether repair has searched for a source and found none
-	Refused        bool               `json:"refused,omitempty"`  // whether a volume refuses a replica that it has deleted
-	Partial        bool               `json:"partial,omitempty"`  // whether there were too many missing replicas to examine them all
-	OneZone        uint64             `json:"one_zone,omitempty"` // blobs that exist in only one zone, although their shard has others
-	OneNode        uint64             `json:"one_node,omitempty"` // further blobs whose replicas share a node, although their shard has others
+	Repairable     uint64             `json:"repairable"`             // missing or damaged replicas of blobs that can still be read
+	OnTheirWay     uint64             `json:"on_their_way,omitempty"` // further missing replicas, which gateways are still sending
+	Volumes        []uint32           `json:"volumes,omitempty"`      // numbers of the volumes that lack the repairable replicas
+	Pools          []StatusPoolDamage `json:"pools,omitempty"`        // the pools that have repairable damage
+	Unreadable     uint64             `json:"unreadable"`             // blobs with too few intact replicas on reachable volumes
+	UnreadableKept uint64             `json:"unreadable_kept"`        // further unreadable blobs, which only soft delete keeps
+	RepairFailed   bool               `json:"repair_failed"`          // whether repair has searched for a source and found none
+	Refused        bool               `json:"refused,omitempty"`      // whether a volume refuses a replica that it has deleted
+	Partial        bool               `json:"partial,omitempty"`      // whether there were too many missing replicas to examine them all
+	OneZone        uint64             `json:"one_zone,omitempty"`     // blobs that exist in only one zone, although their shard has others
+	OneNode        uint64             `json:"one_node,omitempty"`     // further blobs whose replicas share a node, although their shard has others
 }
 
 // StatusPoolDamage is the worst repairable damage in a pool.

@@ -3831,9 +3831,10 @@ func (x *FoundObject) GetInline() *InlineRow {
 
 type StatsQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Damage        bool                   `protobuf:"varint,1,opt,name=damage,proto3" json:"damage,omitempty"`     // also requests StatsAnswer.damage, an analysis of the missing rows
-	Away          []uint32               `protobuf:"varint,2,rep,packed,name=away,proto3" json:"away,omitempty"`  // the volumes that the damage analysis treats as unreachable
-	Unpaired      bool                   `protobuf:"varint,3,opt,name=unpaired,proto3" json:"unpaired,omitempty"` // also list the buckets without a standby
+	Damage        bool                   `protobuf:"varint,1,opt,name=damage,proto3" json:"damage,omitempty"`            // also requests StatsAnswer.damage, an analysis of the missing rows
+	Away          []uint32               `protobuf:"varint,2,rep,packed,name=away,proto3" json:"away,omitempty"`         // the volumes that the damage analysis treats as unreachable
+	Unpaired      bool                   `protobuf:"varint,3,opt,name=unpaired,proto3" json:"unpaired,omitempty"`        // also list the buckets without a standby
+	NowMs         int64                  `protobuf:"varint,4,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"` // if set, the damage analysis overlooks the replicas that are on their way
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3887,6 +3888,13 @@ func (x *StatsQuery) GetUnpaired() bool {
 		return x.Unpaired
 	}
 	return false
+}
+
+func (x *StatsQuery) GetNowMs() int64 {
+	if x != nil {
+		return x.NowMs
+	}
+	return 0
 }
 
 // StatsAnswer holds the counters of the whole store. It is also stored as a row, without the fields
@@ -4455,12 +4463,13 @@ const file_meta_proto_rawDesc = "" +
 	"\arefused\x18\x03 \x01(\v2\x16.minikv.meta.v1.ResultR\arefused\"m\n" +
 	"\vFoundObject\x12+\n" +
 	"\x03row\x18\x01 \x01(\v2\x19.minikv.meta.v1.ObjectRowR\x03row\x121\n" +
-	"\x06inline\x18\x02 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\"T\n" +
+	"\x06inline\x18\x02 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\"k\n" +
 	"\n" +
 	"StatsQuery\x12\x16\n" +
 	"\x06damage\x18\x01 \x01(\bR\x06damage\x12\x12\n" +
 	"\x04away\x18\x02 \x03(\rR\x04away\x12\x1a\n" +
-	"\bunpaired\x18\x03 \x01(\bR\bunpaired\"\xc2\b\n" +
+	"\bunpaired\x18\x03 \x01(\bR\bunpaired\x12\x15\n" +
+	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"\xc2\b\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +

@@ -1476,9 +1476,11 @@ func (x *ShardWrite) GetConfirmations() []*Confirmation {
 // Confirmation states that each of the volumes has stored the blobs with the given counters,
 // durably if the fsync policy requires it.
 type Confirmation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Volumes       []uint32               `protobuf:"varint,1,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
-	Counters      []uint32               `protobuf:"varint,2,rep,packed,name=counters,proto3" json:"counters,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Volumes  []uint32               `protobuf:"varint,1,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	Counters []uint32               `protobuf:"varint,2,rep,packed,name=counters,proto3" json:"counters,omitempty"`
+	// The further volumes to which the gateway is still sending the blobs. They get missing rows too.
+	Late          []uint32 `protobuf:"varint,3,rep,packed,name=late,proto3" json:"late,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1523,6 +1525,13 @@ func (x *Confirmation) GetVolumes() []uint32 {
 func (x *Confirmation) GetCounters() []uint32 {
 	if x != nil {
 		return x.Counters
+	}
+	return nil
+}
+
+func (x *Confirmation) GetLate() []uint32 {
+	if x != nil {
+		return x.Late
 	}
 	return nil
 }
@@ -6345,10 +6354,11 @@ const file_meta_object_proto_rawDesc = "" +
 	"ShardWrite\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12B\n" +
-	"\rconfirmations\x18\x03 \x03(\v2\x1c.minikv.meta.v1.ConfirmationR\rconfirmations\"D\n" +
+	"\rconfirmations\x18\x03 \x03(\v2\x1c.minikv.meta.v1.ConfirmationR\rconfirmations\"^\n" +
 	"\fConfirmation\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\rR\avolumes\x12\x1a\n" +
-	"\bcounters\x18\x02 \x03(\rR\bcounters\"\xbd\x03\n" +
+	"\bcounters\x18\x02 \x03(\rR\bcounters\x12\x18\n" +
+	"\x04late\x18\x03 \x03(\rB\x04\x88\xb5\x18\x17R\x04late\"\xbd\x03\n" +
 	"\n" +
 	"Conditions\x12)\n" +
 	"\x11if_none_match_any\x18\x01 \x01(\bR\x0eifNoneMatchAny\x12\"\n" +

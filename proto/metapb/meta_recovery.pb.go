@@ -32,6 +32,7 @@ type MissingRow struct {
 	SinceIndex    uint64                 `protobuf:"varint,3,opt,name=since_index,json=sinceIndex,proto3" json:"since_index,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	Reason        uint32                 `protobuf:"varint,5,opt,name=reason,proto3" json:"reason,omitempty"` // 0 the write was not confirmed, 1 found damaged, 2 found missing
+	Late          bool                   `protobuf:"varint,6,opt,name=late,proto3" json:"late,omitempty"`     // the gateway was still sending the blob at since_ms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -99,6 +100,13 @@ func (x *MissingRow) GetReason() uint32 {
 		return x.Reason
 	}
 	return 0
+}
+
+func (x *MissingRow) GetLate() bool {
+	if x != nil {
+		return x.Late
+	}
+	return false
 }
 
 // MissingCountRow counts the MissingRows of one shard on one volume.
@@ -338,7 +346,10 @@ type Damage struct {
 	// The number of replicated blobs that exist in only one zone, although their shard has others.
 	OneZone uint64 `protobuf:"varint,7,opt,name=one_zone,json=oneZone,proto3" json:"one_zone,omitempty"`
 	// The number of further ones whose replicas share a node, although their shard has others.
-	OneNode       uint64 `protobuf:"varint,8,opt,name=one_node,json=oneNode,proto3" json:"one_node,omitempty"`
+	OneNode uint64 `protobuf:"varint,8,opt,name=one_node,json=oneNode,proto3" json:"one_node,omitempty"`
+	// The number of missing rows whose replicas are on their way. Only one_zone and one_node count them
+	// too.
+	OnTheirWay    uint64 `protobuf:"varint,9,opt,name=on_their_way,json=onTheirWay,proto3" json:"on_their_way,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -425,6 +436,13 @@ func (x *Damage) GetOneZone() uint64 {
 func (x *Damage) GetOneNode() uint64 {
 	if x != nil {
 		return x.OneNode
+	}
+	return 0
+}
+
+func (x *Damage) GetOnTheirWay() uint64 {
+	if x != nil {
+		return x.OnTheirWay
 	}
 	return 0
 }
@@ -1144,7 +1162,7 @@ var File_meta_recovery_proto protoreflect.FileDescriptor
 
 const file_meta_recovery_proto_rawDesc = "" +
 	"\n" +
-	"\x13meta_recovery.proto\x12\x0eminikv.meta.v1\x1a\x11meta_common.proto\"\x8c\x01\n" +
+	"\x13meta_recovery.proto\x12\x0eminikv.meta.v1\x1a\x11meta_common.proto\"\xa6\x01\n" +
 	"\n" +
 	"MissingRow\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\fR\x04blob\x12\x16\n" +
@@ -1152,7 +1170,8 @@ const file_meta_recovery_proto_rawDesc = "" +
 	"\vsince_index\x18\x03 \x01(\x04R\n" +
 	"sinceIndex\x12\x19\n" +
 	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\rR\x06reason\"'\n" +
+	"\x06reason\x18\x05 \x01(\rR\x06reason\x12\x18\n" +
+	"\x04late\x18\x06 \x01(\bB\x04\x88\xb5\x18\x17R\x04late\"'\n" +
 	"\x0fMissingCountRow\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\"8\n" +
 	"\vDropUnnamed\x12)\n" +
@@ -1161,7 +1180,7 @@ const file_meta_recovery_proto_rawDesc = "" +
 	"\fClearMissing\x12.\n" +
 	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"?\n" +
 	"\rReportMissing\x12.\n" +
-	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"\x94\x02\n" +
+	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"\xb6\x02\n" +
 	"\x06Damage\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x01 \x01(\x04R\n" +
@@ -1172,7 +1191,9 @@ const file_meta_recovery_proto_rawDesc = "" +
 	"\avolumes\x18\x05 \x03(\rR\avolumes\x12\x12\n" +
 	"\x04more\x18\x06 \x01(\bR\x04more\x12\x19\n" +
 	"\bone_zone\x18\a \x01(\x04R\aoneZone\x12\x19\n" +
-	"\bone_node\x18\b \x01(\x04R\aoneNode\"6\n" +
+	"\bone_node\x18\b \x01(\x04R\aoneNode\x12 \n" +
+	"\fon_their_way\x18\t \x01(\x04R\n" +
+	"onTheirWay\"6\n" +
 	"\n" +
 	"PoolDamage\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\rR\x04pool\x12\x14\n" +

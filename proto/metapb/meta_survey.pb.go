@@ -2105,6 +2105,9 @@ func (s *Survey) inMissingRow(x *MissingRow) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Late {
+		s.needs(23)
+	}
 }
 
 func (s *Survey) inWorkerSet(x *WorkerSet) {
@@ -2940,4 +2943,7 @@ func (s *Survey) inConfirmation(x *Confirmation) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Late) > 0 {
+		s.needs(23)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"minikv/coordinator/meta"
 	"minikv/internal/layout"
@@ -21,7 +22,7 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusMax)
 	defer cancel()
-	q := &metapb.StatsQuery{Damage: true}
+	q := &metapb.StatsQuery{Damage: true, NowMs: time.Now().UnixMilli()}
 	for _, volume := range a.Volumes {
 		if !volume.Up {
 			q.Away = append(q.Away, volume.Number)
@@ -34,7 +35,8 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 	}
 	a.Counts.UnderReplicated = s.Missing
 	a.Damage = &ops.StatusDamage{
-		Repairable:     s.Missing - min(s.Missing, d.UnrepairableRows),
+		Repairable:     s.Missing - min(s.Missing, d.UnrepairableRows+d.OnTheirWay),
+		OnTheirWay:     d.OnTheirWay,
 		Volumes:        d.Volumes,
 		Unreadable:     d.Unreadable,
 		UnreadableKept: d.UnreadableKept,
@@ -79,6 +81,10 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 	if d.UnreadableKept > 0 {
 		a.Notes = append(a.Notes, fmt.Sprintf("%s of deleted objects cannot be read: do not undelete those objects", ops.CountText(d.UnreadableKept, "blob")))
+	}
+	if d.OnTheirWay > 0 {
+		a.Notes = append(a.Notes, fmt.Sprintf("recent writes were acknowledged by their quorums, and still have %s on the way, or not yet confirmed",
+			ops.CountText(d.OnTheirWay, "replica")))
 	}
 	judgeConfined(d, r)
 	if d.Repairable == 0 {

@@ -771,6 +771,9 @@ func (d *Decoder) decodeConfirmation(b []byte) *metapb.Confirmation {
 		case 18:
 			d.expect(x.Counters == nil)
 			x.Counters = r.packed()
+		case 26:
+			d.expect(x.Late == nil)
+			x.Late = r.packed()
 		default:
 			d.failed = true
 		}
