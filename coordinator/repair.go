@@ -9,6 +9,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/repair"
+	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/coordpb"
@@ -22,6 +23,7 @@ func (c *Coordinator) newRepair() *repair.Queue {
 	}
 	cfg := repair.Config{
 		Metadata: c.metadataAfterSearch(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
+		Transfers: &upkeep.Transfers{ClientsIdle: c.clientsAreIdle},
 	}
 	if cfg.Rate == 0 {
 		cfg.Rate, cfg.Clients = repair.RateDefault, &c.registry.Nodes

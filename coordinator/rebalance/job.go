@@ -19,7 +19,7 @@ import (
 // Limits and timeouts of a job.
 const (
 	listPage     = 8192 // blobs in one page of a source's list
-	batchBlobs   = 64
+	batchBlobs   = object.FetchBlobsMax
 	batchBytes   = 8 << 20          // a batch may exceed this by one blob
 	fenceTimeout = 35 * time.Second // longer than the 30 s that a prepare in flight may take
 	listTimeout  = 30 * time.Second
@@ -239,7 +239,7 @@ func (j *job) copyAll(ctx context.Context, sources []uint32) error {
 		}
 	}
 	for {
-		batch, err := nextBatch(ctx, union)
+		batch, err := nextBatch(ctx, union, j.batchBytes())
 		if err != nil {
 			return errs.Wrap("rebalance.list", err)
 		}
@@ -255,10 +255,19 @@ func (j *job) copyAll(ctx context.Context, sources []uint32) error {
 	}
 }
 
+// batchBytes returns the size of a batch that the links of all targets carry in time.
+func (j *job) batchBytes() int64 {
+	bytes := int64(batchBytes)
+	for _, v := range j.targets() {
+		bytes = min(bytes, j.m.transfers.BatchBytes(v))
+	}
+	return bytes
+}
+
 // nextBatch returns the next blobs of the merged lists, or an empty batch at their end.
-func nextBatch(ctx context.Context, union *lists.Merge) (batch []lists.Blob, err error) {
+func nextBatch(ctx context.Context, union *lists.Merge, bytesMax int64) (batch []lists.Blob, err error) {
 	size := int64(0)
-	for len(batch) < batchBlobs && size < batchBytes {
+	for len(batch) < batchBlobs && size < bytesMax {
 		b, ok, err := union.Next(ctx)
 		if err != nil {
 			return nil, err
@@ -328,9 +337,13 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 	if err := j.m.paceOf(j, sources).Wait(ctx, size, j.m.checkPaused); err != nil {
 		return err
 	}
-	fctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	got, err := j.m.volumes.Fetch(fctx, to, wants)
-	cancel()
+	var got []object.Fetched
+	err = j.m.transfers.Run(ctx, to, size, func() (err error) {
+		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+		defer cancel()
+		got, err = j.m.volumes.Fetch(ctx, to, wants)
+		return err
+	})
 	if err != nil {
 		return errs.Wrap("rebalance.copy", err)
 	}

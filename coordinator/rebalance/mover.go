@@ -95,9 +95,10 @@ const (
 // Mover plans and carries out shard moves while its coordinator is the leader. Each Raft term needs
 // a new Mover.
 type Mover struct {
-	metadata upkeep.Metadata
-	volumes  Volumes
-	cfg      Config
+	metadata  upkeep.Metadata
+	volumes   Volumes
+	cfg       Config
+	transfers upkeep.Transfers
 
 	pace *pace.Pace
 	wake chan struct{}
@@ -152,7 +153,7 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	cfg.Policy.LoadWindow = cmp.Or(cfg.Policy.LoadWindow, time.Hour)
 	return &Mover{
 		rebuilds: map[uint32]*pace.Pace{}, loads: loads{}, fresh: map[uint32]bool{}, limit: BytesPerSecondDefault,
-		metadata: m, volumes: v, cfg: cfg,
+		metadata: m, volumes: v, cfg: cfg, transfers: upkeep.Transfers{ClientsIdle: cfg.Idle},
 		pace: pace.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1),
 		jobs: map[uint32]*job{}, failed: map[uint32]failedMove{},
 		finished: map[uint32]uint64{},

@@ -24,12 +24,13 @@
 //
 // # Repair
 //
-// The leader sends the rows to the volume that lacks the blobs, in batches of up to 64 blobs or
-// 16 MiB. At most 8 batches are in flight, and at most one for each volume. The volume first reads
-// its own copy. If that is missing or damaged, it fetches an intact one, which is verified at its
-// source and in transit, and prepares it under the same ID. A blob without a source is retried
-// every 30 s, and searched for on all volumes. With a single replica, a damaged record cannot be
-// repaired. Reads of it fail, and "minikv verify" reports it.
+// The leader sends the rows to the volume that lacks the blobs, in batches of up to 256 blobs or
+// 8 MiB, or less over a slow link. At most 16 batches are in flight, and at most two for each
+// volume. The volume first reads its own copy. If that is missing or damaged, it fetches an intact
+// one, which is verified at its source and in transit, and prepares it under the same ID. A replica
+// that a gateway is still sending is left to that gateway for 30 s (late.go). A blob without a
+// source is retried every 30 s, and searched for on all volumes. With a single replica, a damaged
+// record cannot be repaired. Reads of it fail, and "minikv verify" reports it.
 //
 // A piece of an erasure-coded blob is treated as the replica of a shard with one member. If there
 // is no copy, the volume rebuilds the piece from k other pieces of its stripe. The slots of a group

@@ -23,10 +23,11 @@ const (
 	pagesMax     = 16   // pages of missing rows in one scan
 	targetRows   = 1024 // rows that one scan collects for one target volume
 	targetsMax   = 64   // target volumes that are repaired concurrently
-	batchBlobs   = 64
-	batchBytes   = 16 << 20
+	batchBlobs   = object.FetchBlobsMax
+	batchBytes   = 8 << 20
+	overlapMax   = 2 // batches in flight for one target volume, so that its link is never idle
 	batchTimeout = time.Minute
-	parallelMax  = 8 // batches in flight
+	parallelMax  = 16 // batches in flight
 	backoffMin   = time.Second
 	backoffMax   = 15 * time.Second
 	stuckMax     = 16384 // the most unrepairable replicas that are remembered
@@ -45,6 +46,8 @@ type Config struct {
 	Rate     int64 // in bytes per second; 0 or less means no limit
 	// Clients, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces Rate.
 	Clients interface{ Idle(now time.Time) bool }
+	// Transfers paces the batches. If it is nil, they never yield to clients.
+	Transfers *upkeep.Transfers
 }
 
 // Queue works through the missing rows, and has each volume fetch the blobs that it lacks. Its
@@ -57,14 +60,16 @@ type Queue struct {
 
 	counted time.Time // when recount last ran; used only by Run
 
-	mu     sync.Mutex // guards the following fields
-	cursor *metapb.MissingRow
-	away   map[uint32]*backoffState
-	busy   map[uint32]bool
-	stuck  map[replica]time.Time // when to retry each replica that could not be repaired
-	denied map[replica]refusal
-	stats  Stats
-	oldest int64 // the time of the oldest row so far in this pass over all rows
+	mu        sync.Mutex // guards the following fields
+	cursor    *metapb.MissingRow
+	away      map[uint32]*backoffState
+	busy      map[uint32]bool
+	stuck     map[replica]time.Time // when to retry each replica that could not be repaired
+	denied    map[replica]refusal
+	nextCheck map[uint32]time.Time // when to ask each volume for its late replicas again
+	demanded  time.Time            // when an operator last asked for a repair, which overlooks no older row
+	stats     Stats
+	oldest    int64 // the time of the oldest row so far in this pass over all rows
 }
 
 // replica identifies the copy of a blob on one volume.
@@ -109,10 +114,13 @@ type Stats struct {
 
 // NewQueue returns a Queue. Call Run to start it.
 func NewQueue(cfg Config) *Queue {
+	if cfg.Transfers == nil {
+		cfg.Transfers = new(upkeep.Transfers)
+	}
 	return &Queue{
 		cfg: cfg, pace: pace.New(cfg.Clock, cfg.Rate), slots: make(chan struct{}, parallelMax), wake: make(chan struct{}, 1),
 		away: map[uint32]*backoffState{}, busy: map[uint32]bool{}, stuck: map[replica]time.Time{},
-		denied: map[replica]refusal{},
+		denied: map[replica]refusal{}, nextCheck: map[uint32]time.Time{},
 	}
 }
 
@@ -152,12 +160,13 @@ func (q *Queue) Refused(blob object.BlobID, volume uint32) bool {
 }
 
 // Nudge makes the Queue scan the missing rows immediately. If retryFailed is true, it also retries
-// the volumes and replicas that have failed recently.
+// the volumes and replicas that have failed recently, and copies those that are on their way.
 func (q *Queue) Nudge(retryFailed bool) {
 	if retryFailed {
 		q.mu.Lock()
 		clear(q.away)
 		clear(q.stuck)
+		q.demanded = q.cfg.Clock.Now()
 		q.mu.Unlock()
 	}
 	select {
@@ -212,6 +221,9 @@ func (q *Queue) scan(ctx context.Context, wg *sync.WaitGroup) error {
 		}
 		page := a.GetMissing()
 		for _, row := range page.GetRows() {
+			if !q.isDue(row) {
+				continue
+			}
 			rows := found[row.Volume]
 			full = full || len(rows) == targetRows
 			if len(rows) < targetRows && (len(rows) > 0 || len(found) < idle) {

@@ -213,7 +213,7 @@ func TestQueueSearchesVolumesOutsideShard(t *testing.T) {
 func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(20, 3)
-		c.slow = 100 * time.Millisecond
+		c.slow = 1200 * time.Millisecond // longer than the rate allows a batch, so that batches overlap
 		const n = 5000
 		for i := range n {
 			id := c.put(i, 1<<10).Blob(2)

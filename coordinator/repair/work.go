@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -19,6 +20,7 @@ import (
 type job struct {
 	row  *metapb.MissingRow
 	want object.Want
+	late bool // the request has no sources; see late.go
 }
 
 // jobs turns missing rows into jobs, grouped by target volume. It reads the layout and the state of
@@ -49,6 +51,11 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 			dead = append(dead, r)
 			continue
 		}
+		want := object.Want{ID: ids[i], Length: known[i].length, Epochs: object.Epochs{Cluster: t.Cluster.Epoch, Shard: shard.Epoch}}
+		if q.isLate(r) {
+			jobs[r.Volume] = append(jobs[r.Volume], job{row: r, want: want, late: true})
+			continue
+		}
 		from := slices.Concat(without(outside[ids[i]], []uint32{r.Volume}), t.sources(ids[i], r.Volume, q.usable))
 		siblings, enough, waiting := t.siblings(ids[i], q.usable)
 		if !q.ready(r) {
@@ -59,9 +66,8 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 		if sourceless && (waiting || len(t.sources(ids[i], r.Volume, anyVolume)) > 0) {
 			continue
 		}
-		jobs[r.Volume] = append(jobs[r.Volume], job{r, object.Want{
-			ID: ids[i], Length: known[i].length, From: from, Siblings: siblings, Epochs: object.Epochs{Cluster: t.Cluster.Epoch, Shard: shard.Epoch},
-		}})
+		want.From, want.Siblings = from, siblings
+		jobs[r.Volume] = append(jobs[r.Volume], job{row: r, want: want})
 	}
 	return t, jobs, dead, nil
 }
@@ -128,24 +134,49 @@ func (q *Queue) wasStuck(r *metapb.MissingRow) bool {
 	return tried
 }
 
-// work runs the jobs of one target volume in batches. It stops at the first batch that fails as a
-// whole.
+// work runs the jobs of one target volume in batches. It starts no further batch after one that
+// fails as a whole.
 func (q *Queue) work(ctx context.Context, t *topology, to *metapb.VolumeRow, jobs []job) {
-	for len(jobs) > 0 && ctx.Err() == nil {
-		n, bytes, sources := nextBatch(jobs)
-		if !q.fetchBatch(ctx, t, to, jobs[:n], bytes, sources) {
-			return
+	late, jobs := splitLate(jobs)
+	if len(late) > 0 {
+		q.clearArrived(ctx, to, late)
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	turns := make(chan bool, overlapMax) // each batch returns its turn with whether to go on
+	turns <- true                        // the first batch runs alone, in case the volume is down
+	for first := true; len(jobs) > 0 && <-turns && ctx.Err() == nil; first = false {
+		n, bytes, sources := nextBatch(jobs, q.batchBytes(to.Number))
+		batch, returned := jobs[:n], 1
+		if first {
+			returned = overlapMax
 		}
+		wg.Go(func() {
+			goOn := q.fetchBatch(ctx, t, to, batch, bytes, sources)
+			for range returned {
+				turns <- goOn
+			}
+		})
 		jobs = jobs[n:]
 	}
+}
+
+// batchBytes returns the size of the next batch for a volume: at most about a second of its link,
+// or of the rate limit.
+func (q *Queue) batchBytes(volume uint32) int64 {
+	bytes := min(batchBytes, q.cfg.Transfers.BatchBytes(volume))
+	if rate := q.rate(); rate > 0 {
+		return min(bytes, rate)
+	}
+	return bytes
 }
 
 // nextBatch returns how many of the jobs form the next batch, their total size, and the volumes
 // that they fetch from. It truncates each job's list of sources, so that a single job always fits
 // in a Fetch.
-func nextBatch(jobs []job) (n int, bytes int64, sources []uint32) {
+func nextBatch(jobs []job, bytesMax int64) (n int, bytes int64, sources []uint32) {
 	used := map[uint32]bool{}
-	for n < len(jobs) && n < batchBlobs && (n == 0 || bytes+jobs[n].want.Length <= batchBytes) {
+	for n < len(jobs) && n < batchBlobs && (n == 0 || bytes+jobs[n].want.Length <= bytesMax) {
 		w := &jobs[n].want
 		w.From = w.From[:min(len(w.From), object.FetchSourcesMax-len(w.Siblings))]
 		asked := slices.DeleteFunc(slices.Concat(w.From, w.Siblings), func(v uint32) bool { return v == 0 })
@@ -183,28 +214,41 @@ func (q *Queue) fetchBatch(ctx context.Context, t *topology, to *metapb.VolumeRo
 	if q.pace.Wait(ctx, bytes, nil) != nil {
 		return false
 	}
-	wants := make([]object.Want, len(jobs))
-	for i, j := range jobs {
-		wants[i] = j.want
-	}
 	sources := make([]*metapb.VolumeRow, len(from))
 	for i, v := range from {
 		sources[i] = t.volumes[v]
 	}
 	ctx, span := tracing.StartRoot(ctx, "repair.batch")
 	span.Int("minikv.volume", int64(to.Number)).Int("minikv.blobs", int64(len(jobs))).Int("minikv.bytes", bytes)
-	call, cancel := context.WithTimeout(ctx, batchTimeout)
-	got, err := q.cfg.Volumes.Fetch(call, to, wants, sources)
-	cancel()
-	if err == nil && len(got) != len(jobs) {
-		err = errs.E("repair.batch", errs.Other, "%d outcomes of %d blobs", len(got), len(jobs))
-	}
+	var got []object.Fetched
+	err := q.cfg.Transfers.Run(ctx, to.Number, bytes, func() (err error) {
+		got, err = q.fetch(ctx, to, jobs, sources)
+		return err
+	})
 	defer span.End(err)
 	if err != nil {
 		q.backOff(ctx, to.Number, err)
 		return false
 	}
 	return q.recordOutcomes(ctx, to, jobs, got)
+}
+
+// fetch sends the requests of jobs to a volume, and returns one outcome for each.
+func (q *Queue) fetch(ctx context.Context, to *metapb.VolumeRow, jobs []job, sources []*metapb.VolumeRow) ([]object.Fetched, error) {
+	wants := make([]object.Want, len(jobs))
+	for i, j := range jobs {
+		wants[i] = j.want
+	}
+	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
+	defer cancel()
+	got, err := q.cfg.Volumes.Fetch(ctx, to, wants, sources)
+	if err != nil {
+		return nil, err
+	}
+	if len(got) != len(jobs) {
+		return nil, errs.E("repair.batch", errs.Other, "%d outcomes of %d blobs", len(got), len(jobs))
+	}
+	return got, nil
 }
 
 // recordOutcomes processes the outcomes of a batch. It clears the rows of repaired replicas, writes
