@@ -62,6 +62,9 @@ func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMa
 // certain (O2). After errDefaultEncryptionChanged it leaves the blobs to the caller.
 func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Write,
 	build func([]*metapb.Written) *metapb.Command, permits ...*Permit) (*metapb.Result, error) {
+	for _, w := range writes {
+		w.WhileLate(o.Reading) // an erasure must not overtake a replica that is still on its way
+	}
 	for stale, last := 0, uint64(0); ; stale++ {
 		written := make([]*metapb.Written, len(writes))
 		for i, w := range writes {

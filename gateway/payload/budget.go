@@ -29,6 +29,8 @@ const (
 type Budget struct {
 	wait   time.Duration
 	stalls atomic.Uint64 // number of holders that were interrupted for stalling
+	// slowReleases counts the blobs that slow links have delivered; see noteSlowRelease.
+	slowReleases atomic.Uint64
 
 	mu          sync.Mutex
 	free        int64 // free bytes in the common part
@@ -122,7 +124,11 @@ func (b *Budget) acquire(ctx context.Context, who *holder, n int64) (grant, erro
 	b.mu.Unlock()
 
 	_, span := tracing.Start(ctx, "memory.wait")
+	began := time.Now()
 	err := b.await(ctx, w)
+	if who != nil {
+		who.memoryWait += time.Since(began)
+	}
 	span.Int("minikv.bytes", n).End(err)
 	if err != nil && !b.cancelWait(w) {
 		return grant{}, err
@@ -145,14 +151,19 @@ func (b *Budget) ticketOf(who *holder) uint64 {
 	return who.ticket
 }
 
-// await blocks until w is granted, ctx is done, or b.wait has passed. After a short wait, an upload
-// drops its own lagging replicas, whose unfinished calls hold memory. Every waiter also
-// periodically calls sweep to interrupt stalled clients.
+// noteSlowRelease records that a slow link has delivered a blob. The waiters then get another
+// b.wait, so that such a link slows their clients instead of refusing them.
+func (b *Budget) noteSlowRelease() { b.slowReleases.Add(1) }
+
+// await blocks until w is granted, ctx is done, or b.wait has passed without progress on a slow
+// link. A waiting upload drops the late calls, which hold memory. Every waiter also periodically
+// calls sweep to interrupt stalled clients.
 func (b *Budget) await(ctx context.Context, w *waiter) error {
 	const op = "payload.Budget"
 	end := time.NewTimer(b.wait)
 	defer end.Stop()
-	relief := time.NewTimer(stragglerWait)
+	releases := b.slowReleases.Load()
+	relief := time.NewTicker(stragglerWait)
 	defer relief.Stop()
 	sweep := time.NewTicker(sweepEvery)
 	defer sweep.Stop()
@@ -163,12 +174,17 @@ func (b *Budget) await(ctx context.Context, w *waiter) error {
 		case <-ctx.Done():
 			return errs.Wrap(op, ctx.Err())
 		case <-end.C:
+			if now := b.slowReleases.Load(); now != releases {
+				releases = now
+				end.Reset(b.wait)
+				continue
+			}
 			return errs.E(op, errs.SlowDown, "timed out after %v waiting for buffer memory for the body", b.wait)
 		case now := <-sweep.C:
 			b.sweep(now)
 		case <-relief.C:
 			if w.holder != nil && w.holder.w != nil {
-				w.holder.w.dropLagging()
+				w.holder.w.s.late.dropOlder(stragglerWait)
 			}
 		}
 	}

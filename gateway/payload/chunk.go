@@ -12,14 +12,17 @@ const (
 	// chunkSealed is the size for reading 1 MiB of encrypted data. It holds 17 encrypted blocks, and
 	// one more block of space for decrypting them within the buffer (see sealedLayout).
 	chunkSealed = chunkLarge + 2*blockBytes
+	// chunkStripe holds a whole blob of the default size, also an encrypted one.
+	chunkStripe = 4<<20 + blockBytes
 )
 
-var chunkSizes = [...]int{chunkTiny, chunkSmall, chunkMiddle, chunkLarge, chunkSealed}
+var chunkSizes = [...]int{chunkTiny, chunkSmall, chunkMiddle, chunkLarge, chunkSealed, chunkStripe}
 
 // A size class is an index into chunkSizes.
 const (
 	classLarge  = 3
 	classSealed = 4
+	classStripe = 5
 )
 
 // chunk is a pooled buffer whose size is charged to a Budget.

@@ -18,9 +18,9 @@
 //     It never returns fewer bytes without an error.
 //   - P5: The memory for bodies stays within the Budget. An upload holds as much as its client has
 //     sent, rounded up to a chunk, and at most blobsInFlight+1 blobs. Readers have a separate
-//     budget of half the size, and each holds at most aheadMax+1 buffers of about 1 MiB. The bodies
-//     of a WriteMany belong to its caller, which limits them. Documents (see Held) have another
-//     budget of half the size.
+//     budget of half the size, and each holds aheadMax+1 buffers of about 1 MiB, or about
+//     farBytesMax over slow links while memory is plentiful. The bodies of a WriteMany belong to its
+//     caller, which limits them. Documents (see Held) have another budget of half the size.
 //   - P6: One account's requests cannot starve other accounts of memory. The last quarter of the
 //     budget (for readers, the last eighth) is reserved for accounts that hold no more than a fair
 //     share, and waiting accounts are served round-robin. Bodies of at most 64 KiB have an
@@ -33,6 +33,8 @@
 //   - P9: The majority of P1 includes two zones, or otherwise two nodes, if the shard has them.
 //     Only new data is accepted without the second, after its replicas there have refused, or have
 //     made no progress for 3 s. Blobs prefer the shards that can reach it (spread.go).
+//   - P10: The calls to replicas outside the quorum outlive their write. They hold at most a quarter
+//     of the budget for uploads, and are dropped when an upload waits for memory (late.go).
 //
 // A body is compressed, split into blobs, encrypted and erasure-coded, in that order. A blob's
 // parity counts as part of its memory. Compression, decompression and the reconstruction of pieces
@@ -53,7 +55,8 @@
 // HTTP server limits. Thus, while any upload waits, one upload is making progress, and the memory
 // that it releases goes to the next waiter. The queue serves the oldest blob of an account first,
 // and the accounts round-robin. The reserve ignores fair shares. A request that waits longer than
-// BudgetWait gets errs.SlowDown, which limits the wait behind many slow clients.
+// BudgetWait gets errs.SlowDown, which limits the wait behind many slow clients. It waits on while
+// slow links deliver blobs.
 //
 // A reader waits for its first buffer while it holds no memory, and takes more buffers only if they
 // are free.

@@ -84,8 +84,8 @@ func (s *Store) fetchFrom(ctx context.Context, l *metapb.Layout, row *metapb.Sha
 }
 
 // orderReplicas returns the volumes in the order in which a read tries them. The nearest comes
-// first, unless it is much busier than the others, and volumes that are slow or down come last.
-// Among equally near volumes, the order depends on the blob and on the offset within it. That
+// first, unless it is much busier than the others, and volumes that are slow, late or down come
+// last. Among equally near volumes, the order depends on the blob and on the offset within it. That
 // spreads the load, reads a large blob from all its replicas in parallel, and lets each replica
 // cache a different part.
 func (s *Store) orderReplicas(l *metapb.Layout, volumes []uint32, p readOp) []uint32 {
@@ -97,7 +97,7 @@ func (s *Store) orderReplicas(l *metapb.Layout, volumes []uint32, p readOp) []ui
 	first := int((p.id.Hash()>>32 + uint64(p.off)/chunkLarge) % uint64(len(volumes)))
 	for i := range volumes {
 		v := volumes[(first+i)%len(volumes)]
-		if s.avoided(v) {
+		if s.avoided(v) || s.late.isUsuallyLate(v) {
 			late = append(late, v)
 			continue
 		}
@@ -115,10 +115,14 @@ func (s *Store) readFrom(ctx context.Context, number uint32, p readOp, buf []byt
 		return errs.E("payload.fetch", errs.Unavailable, "volume %d is not reachable", number)
 	}
 	ctx, span := tracing.StartBlob(ctx, "blob.read", p.id, number, len(dst))
-	vctx := withLazyTimeout(ctx, s.opt.VolumeTimeout)
+	vctx := withLazyTimeout(ctx, s.readTimeout(v))
 	reads := s.proximity.readCount(number)
 	reads.Add(1)
-	n, err := v.ReadAt(vctx, p.id, dst, p.off)
+	var n int
+	err := s.readInTurn(vctx, v, number, len(dst), func(ctx context.Context) (err error) {
+		n, err = v.ReadAt(ctx, p.id, dst, p.off)
+		return err
+	})
 	reads.Add(-1)
 	vctx.end()
 	switch {
@@ -135,31 +139,36 @@ func (s *Store) readFrom(ctx context.Context, number uint32, p readOp, buf []byt
 	return err
 }
 
-// replicaResult is the result of one replica's read in hedgedRead.
-type replicaResult struct {
-	c   *chunk
-	err error
+// replicaRead is one replica's read in hedgedRead.
+type replicaRead struct {
+	c     *chunk
+	watch *watchedRead
+	err   error
 }
 
 // hedgedRead reads from the first candidate, and starts a read from the next one whenever a read
-// fails or is slow. Each concurrent read has its own chunk. The first successful read wins.
+// fails or all have stalled. Each concurrent read has its own chunk. The first successful read wins.
 func (s *Store) hedgedRead(ctx context.Context, p readOp, c *chunk, candidates []uint32) (*chunk, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // cancels the reads that lost
-	answers := make(chan replicaResult, len(candidates))
-	var running []*chunk // chunks of unfinished reads, which must not be reused (P7)
+	answers := make(chan *replicaRead, len(candidates))
+	var running []*replicaRead // their chunks must not be reused (P7)
 	defer func() {
-		for _, c := range running {
-			c.abandon()
+		for _, r := range running {
+			r.c.abandon()
 		}
 	}()
-	last, asked := uint32(0), time.Time{}
+	last := uint32(0)
 	ask := func(c *chunk) {
 		number := candidates[0]
 		candidates = candidates[1:]
-		running = append(running, c)
-		last, asked = number, time.Now()
-		go func() { answers <- replicaResult{c, s.readFrom(ctx, number, p, c.buf)} }()
+		ctx, watch := watchRead(ctx, p.far)
+		r := &replicaRead{c: c, watch: watch}
+		running, last = append(running, r), number
+		go func() {
+			r.err = s.readFrom(ctx, number, p, c.buf)
+			answers <- r
+		}()
 	}
 	ask(c)
 	slow := time.NewTimer(s.hedge)
@@ -168,7 +177,7 @@ func (s *Store) hedgedRead(ctx context.Context, p readOp, c *chunk, candidates [
 	for {
 		select {
 		case a := <-answers:
-			running = slices.DeleteFunc(running, func(c *chunk) bool { return c == a.c })
+			running = slices.DeleteFunc(running, func(r *replicaRead) bool { return r == a })
 			if a.err == nil {
 				return a.c, nil
 			}
@@ -182,11 +191,19 @@ func (s *Store) hedgedRead(ctx context.Context, p readOp, c *chunk, candidates [
 				return a.c, v.error(p.id, a.err)
 			}
 		case <-slow.C:
+			state := s.newReadsState()
+			for _, r := range running {
+				state.add(r.watch)
+			}
+			if state.patience > 0 && ctx.Err() == nil {
+				slow.Reset(state.patience)
+				continue
+			}
 			s.suspect(last)
 			if len(candidates) > 0 && ctx.Err() == nil {
 				ask(s.forceChunk(int(c.class)))
-			} else if ctx.Err() != nil || time.Since(asked) > s.opt.VolumeTimeout {
-				c, running = running[0].replace(), running[1:]
+			} else if ctx.Err() != nil || state.timedOut {
+				c, running = running[0].c.replace(), running[1:]
 				return c, errs.E("payload.fetch", errs.Unavailable, "no replica of blob %v answered in time", p.id)
 			}
 			slow.Reset(s.hedge)

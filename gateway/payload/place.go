@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"minikv/internal/errs"
@@ -37,20 +38,27 @@ type attempt struct {
 
 	verdict chan error // receives the attempt's outcome once; nil means written
 
+	// underWay is set while the blob can reach its quorum with the calls that have left their lines.
+	underWay atomic.Bool
+
 	// The following fields are guarded by w.mu.
-	lanes     []*lane
-	confirmed []uint32 // volumes that have stored the blob
-	doubtful  []uint32 // volumes whose call failed, but that may have stored the blob
-	pending   []uint32
-	err       error // the first error, unless a stale-epoch error replaced it
-	decided   bool
-	written   bool
-	abandoned bool        // the blob is retried under another id
-	recheck   *time.Timer // see recheckLater
+	lanes      []*lane
+	calls      []*replicaCall // empty if there is only one lane
+	shared     []*replicaCall // in place of calls, those of a WriteMany
+	sending    []uint32       // volumes whose calls have left their lines
+	confirmed  []uint32       // volumes that have stored the blob
+	doubtful   []uint32       // volumes whose call failed, but that may have stored the blob
+	pending    []uint32
+	err        error // the first error, unless a stale-epoch error replaced it
+	decided    bool
+	abandoned  bool        // the blob is retried under another id
+	recheck    *time.Timer // see recheckLater
+	standstill standstill  // of a late piece
 
 	backing struct { // backing arrays that save allocations for up to three replicas
-		lanes              [3]*lane
-		confirmed, pending [3]uint32
+		lanes                       [3]*lane
+		calls                       [3]*replicaCall
+		confirmed, pending, sending [3]uint32
 	}
 }
 
@@ -257,15 +265,12 @@ func (w *Write) lane(number uint32) *lane {
 			return l
 		}
 	}
-	l := &lane{number: number, ctx: w.ctx, cancel: func() {}}
+	l := &lane{number: number}
 	v, ok := w.s.placement.Volume(number)
 	if !ok {
 		l.err = errs.E("payload.place", errs.Unavailable, "volume %d is not reachable", number)
 	}
 	l.volume = v
-	if w.t.multiVolume() && ok && !w.batched {
-		l.ctx, l.cancel = context.WithCancel(w.ctx)
-	}
 	w.lanes = append(w.lanes, l)
 	return l
 }
@@ -274,7 +279,6 @@ func (w *Write) lane(number uint32) *lane {
 func (w *Write) newAttempt(t table, b *blob, id object.BlobID, old *attempt) *attempt {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.reviveLanes(t, t.shard(id))
 	a := w.newAttemptLocked(t, b, id, make(chan error, 1))
 	a.old = old
 	w.setLatest(a)
@@ -296,6 +300,8 @@ func (w *Write) newAttemptLocked(t table, b *blob, id object.BlobID, verdict cha
 	a.lanes = a.backing.lanes[:0]
 	a.confirmed = a.backing.confirmed[:0]
 	a.pending = a.backing.pending[:0]
+	a.sending = a.backing.sending[:0]
+	a.calls = a.backing.calls[:0]
 	for _, v := range writers(make([]uint32, 0, 4), a.row) {
 		if l := w.lane(v); l.err == nil {
 			a.lanes = append(a.lanes, l)
@@ -318,11 +324,9 @@ func (a *attempt) run(ctx context.Context) error {
 	case 0:
 		return errs.E("payload.place", errs.Unavailable, "no replica of shard %d is reachable", a.row.Shard)
 	case 1:
-		a.prepare(a.lanes[0])
+		a.prepare(ctx, a.lanes[0], nil, a.b.data)
 	default:
-		for _, l := range a.lanes {
-			a.w.s.wg.Go(func() { a.prepare(l) })
-		}
+		a.startCalls()
 	}
 	select {
 	case err := <-a.verdict:
@@ -332,11 +336,21 @@ func (a *attempt) run(ctx context.Context) error {
 	}
 }
 
-func (a *attempt) prepare(l *lane) { a.prepareData(l.ctx, l, a.b.data) }
+// startCalls prepares the blob on each of its volumes in the background.
+func (a *attempt) startCalls() {
+	w := a.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, l := range a.lanes {
+		ctx, c := newReplicaCall(w.ctx, l.number, a.b.bufferBytes())
+		a.calls = append(a.calls, c)
+		w.s.wg.Go(func() { a.prepare(ctx, l, c, a.b.data) })
+	}
+}
 
-// prepareData prepares data on the volume of one lane, and reports the result to finish. Canceling
-// parent cancels the call.
-func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
+// prepare prepares data on the volume of one lane, and reports the result to finish. Canceling
+// parent cancels the call. c is nil if the call cannot become late.
+func (a *attempt) prepare(parent context.Context, l *lane, c *replicaCall, data [][]byte) {
 	w := a.w
 	ctx, end := whileProgressing(parent, l.volume, w.s.opt.VolumeTimeout)
 	size := a.b.size
@@ -346,20 +360,16 @@ func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	ctx, span := tracing.StartBlob(ctx, "blob.write", a.id, l.number, size)
 	var hung bool
 	var err error
-	if (a.t.multiVolume() || a.id.Coded()) && mayHang(l.volume) {
-		hung, err = callOrAbandon(ctx, func() error { return a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data) })
+	if a.t.multiVolume() || a.id.Coded() {
+		hung, err = a.sendInTurn(ctx, l, c, data)
 	} else {
 		err = a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data)
 	}
 	err = end(err)
 	span.End(err)
-	switch {
-	case err == nil:
-		w.s.stored(l.number)
-	case parent.Err() == nil:
-		w.s.report(l.number, a.id, err)
-	case a.id.Coded():
-		err = errStripeGivenUp
+	err = w.s.recordCall(parent, l.number, a.id, err)
+	if c != nil {
+		w.s.late.end(c, err == nil)
 	}
 	if hung {
 		w.mu.Lock()
@@ -369,9 +379,19 @@ func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	a.finish(l, err)
 }
 
-// errStripeGivenUp is the result of the calls that are canceled because another piece of their
-// stripe has failed. It does not count against their volumes.
-var errStripeGivenUp = errs.E("payload.place", errs.Canceled, "the stripe was given up")
+// recordCall records what the result of a call with the context ctx shows about its volume. It
+// returns err, or errCallCanceled if the gateway has caused it.
+func (s *Store) recordCall(ctx context.Context, volume uint32, id object.BlobID, err error) error {
+	switch {
+	case err == nil:
+		s.stored(volume)
+	case ctx.Err() != nil:
+		return errCallCanceled
+	default:
+		s.report(volume, id, err)
+	}
+	return err
+}
 
 // prepareOn calls Prepare on a volume. It also fails if the volume did not sync the data although
 // the cluster's fsync policy requires that.
@@ -392,21 +412,17 @@ func (a *attempt) finish(l *lane, err error) {
 	w, b := a.w, a.b
 	w.mu.Lock()
 	l.pending--
-	if a.written {
-		l.lag -= int64(b.size)
-	}
 	a.pending = remove(a.pending, l.number)
 	a.recordResult(l, err)
 	if !a.decided {
 		a.checkQuorum()
 	}
+	if err != nil {
+		a.updateUnderWay()
+	}
 	b.refs--
 	release := b.refs == 0
-	w.outstanding--
-	if w.outstanding == 0 && w.idle != nil {
-		close(w.idle)
-		w.idle = nil
-	}
+	w.callEnded()
 	w.mu.Unlock()
 	if release {
 		b.release()
@@ -437,13 +453,11 @@ func (a *attempt) recordResult(l *lane, err error) {
 			a.w.s.hints.add(l.number, a.id, true)
 		}
 	}
-	// The rest of the write avoids a volume that has failed. A call that was canceled with its
-	// stripe says nothing about the volume.
-	if l.err == nil && err != errStripeGivenUp {
+	// The rest of the write avoids a volume that has failed. A call that was canceled says nothing
+	// about the volume.
+	if l.err == nil && !errors.Is(err, errCallCanceled) {
 		l.err = err
-		if l.ctx.Err() == nil {
-			a.w.s.failing.add(l.number, failingFor)
-		}
+		a.w.s.failing.add(l.number, failingFor)
 	}
 	if a.err == nil {
 		a.err = err // becomes the verdict if the quorum fails
@@ -479,54 +493,19 @@ func (a *attempt) mayConfirm(volume uint32) bool {
 	return a.hasConfirmed(volume) || contains(a.pending, volume)
 }
 
-// decide sends the attempt's verdict. The caller must hold w.mu.
+// decide sends the attempt's verdict, which makes its running calls late. The caller must hold w.mu.
 func (a *attempt) decide(verdict error) {
-	a.decided, a.written = true, verdict == nil
+	a.decided = true
+	a.underWay.Store(true)
 	if a.recheck != nil {
 		a.recheck.Stop()
 	}
+	for _, c := range a.calls {
+		if contains(a.pending, c.volume) {
+			a.w.s.late.add(c)
+		}
+	}
 	a.verdict <- verdict
-	if a.written {
-		a.chargeLag()
-	}
-}
-
-// chargeLag adds the size of a written blob to the lag of each replica that has not responded yet,
-// and drops the replicas whose lag exceeds lagBytesMax. The caller must hold w.mu.
-func (a *attempt) chargeLag() {
-	for _, l := range a.lanes {
-		if !contains(a.pending, l.number) {
-			continue
-		}
-		if l.lag += int64(a.b.size); l.lag > lagBytesMax {
-			a.w.drop(l)
-		}
-	}
-}
-
-// drop stops using a lagging replica until a blob needs it for its zone, and cancels the calls to
-// it. The caller must hold w.mu.
-func (w *Write) drop(l *lane) {
-	if l.err != nil {
-		return
-	}
-	l.err = errs.E("payload.place", errs.Timeout, "volume %d is %d bytes behind", l.number, l.lag)
-	l.lagged = !contains(w.excused, l.number)
-	w.s.suspect(l.number)
-	w.s.report(l.number, object.BlobID(w.base), l.err)
-	l.cancel()
-}
-
-// dropLagging drops every replica that has any lag. It is called when the write waits for memory,
-// which the unfinished calls to those replicas are holding.
-func (w *Write) dropLagging() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, l := range w.lanes {
-		if l.lag > 0 {
-			w.drop(l)
-		}
-	}
 }
 
 // abandon gives up the attempt's id. No proposal will reference the id, so every volume that has

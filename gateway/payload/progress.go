@@ -72,6 +72,25 @@ func awaitStandstill(ctx context.Context, v progressVolume, every time.Duration)
 	}
 }
 
+// standstill measures how long one volume has made no progress. It adds up the pauses between
+// checks instead of measuring time, so that a pause of this process does not make it look hung.
+type standstill struct {
+	progress uint64 // the latest result of Progress
+	lasted   time.Duration
+}
+
+// check returns the time for which v has made no progress. The next check follows after pause.
+func (s *standstill) check(v Volume, pause time.Duration) time.Duration {
+	if remote, ok := v.(progressVolume); ok {
+		if now := remote.Progress(); now != s.progress {
+			*s = standstill{progress: now}
+		}
+	}
+	lasted := s.lasted
+	s.lasted += pause
+	return lasted
+}
+
 // silences measures how long awaited volumes have made no progress. All writes share it, so that
 // they do not each wait for a volume that is known to be silent.
 type silences struct {

@@ -78,6 +78,17 @@ func (n *proximity) sort(l *metapb.Layout, volumes []uint32) {
 	slices.SortStableFunc(volumes, func(a, b uint32) int { return cmp.Compare(far(a), far(b)) })
 }
 
+// distanceOf returns the distance of a volume, or 0 if all are equally near.
+func (n *proximity) distanceOf(l *metapb.Layout, volume uint32) int {
+	if n.distance == nil {
+		return 0
+	}
+	if at := n.tableFor(l).volumes[volume]; at != nil {
+		return at.distance
+	}
+	return 0
+}
+
 // readCount returns the counter of a volume's reads in flight.
 func (n *proximity) readCount(volume uint32) *atomic.Int64 {
 	if t := n.table.Load(); t != nil && t.volumes[volume] != nil {

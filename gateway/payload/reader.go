@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"minikv/internal/crc32c"
 	"minikv/internal/errs"
@@ -25,8 +26,8 @@ import (
 // for concurrent use, and must be closed.
 //
 // It fetches at most 1 MiB at a time, and reads one buffer ahead. With several volumes, it reads
-// three buffers ahead, from different replicas, once the client has begun to consume data. As
-// memory gets scarce, it falls back to one buffer ahead, then to smaller buffers, and then to no
+// three buffers ahead, from different replicas, once the client has begun to consume data, and
+// more over a slow link (read_ahead.go). As memory gets scarce, it falls back to one buffer ahead, then to smaller buffers, and then to no
 // read-ahead. It reverses these steps when memory becomes available.
 type Reader struct {
 	holder
@@ -39,8 +40,9 @@ type Reader struct {
 	ahead       []*pendingRead // the reads ahead of head, in order
 	off         int            // bytes of head already consumed
 	multiVolume bool           // the store has several volumes, which can read in parallel
-	err         error          // once set, every later read returns it
-	onClose     func()         // called by Close; may be nil
+	links       readAhead
+	err         error  // once set, every later read returns it
+	onClose     func() // called by Close; may be nil
 
 	stream io.ReadCloser // if not nil, the source of the data instead of volumes
 }
@@ -49,15 +51,14 @@ type Reader struct {
 // only one small buffer.
 const highPressure = 3
 
-// aheadMax is the maximum number of reads that a Reader runs ahead when there are several volumes.
-const aheadMax = 3
-
 // pendingRead is a readOp that is in progress or has completed, together with its buffer.
 type pendingRead struct {
-	p    readOp
-	c    *chunk
-	err  error
-	done chan struct{} // closed on completion; nil if there is no need to wait
+	p     readOp
+	c     *chunk
+	bytes int           // the size of c, which the read may exchange while it runs
+	took  time.Duration // measured only if the store has links
+	err   error
+	done  chan struct{} // closed on completion; nil if there is no need to wait
 }
 
 func (f *pendingRead) wait() {
@@ -95,7 +96,9 @@ func (s *Store) NewReader(ctx context.Context, slices Slices, n uint64, opt Read
 	if n == 0 {
 		return r, nil
 	}
-	r.multiVolume = len(s.placement.Layout().GetVolumes()) > 1
+	l := s.placement.Layout()
+	r.multiVolume = len(l.GetVolumes()) > 1
+	r.links.linked = n > chunkLarge && hasLinks(l)
 	alone := r.budget.Used() == 0
 	class := r.wantClass()
 	paid, err := r.acquireWithFallback(ctx, s.smallReads, n <= chunkSmall, int64(chunkSizes[class]))
@@ -103,15 +106,19 @@ func (s *Store) NewReader(ctx context.Context, slices Slices, n uint64, opt Read
 		return nil, errs.Wrap("payload.NewReader", err)
 	}
 	c := newChunk(class, paid)
-	if class == classSealed && alone {
+	switch {
+	case r.links.linked && n > chunkStripe:
+		r.readFirstOverLinks(c)
+	case class == classSealed && alone:
 		r.readInHalves(c)
-	} else {
+	default:
 		r.head = r.start(c, len(c.buf), true)
 	}
 	if err := r.head.err; err != nil {
 		_ = r.Close()
 		return nil, errs.Wrap("payload.NewReader", err)
 	}
+	r.links.learn(r.head)
 	return r, nil
 }
 
@@ -191,6 +198,8 @@ func (r *Reader) wantClass() int {
 		class = 1
 	case p >= 2:
 		class = 2
+	case p == 0 && r.links.isFar() && r.links.largeStripes && r.plan.left > chunkSealed:
+		return classStripe
 	}
 	if r.plan.left < uint64(chunkSizes[class]) {
 		class = classFor(int(r.plan.left))
@@ -207,7 +216,7 @@ func (r *Reader) wantClass() int {
 // start plans the next read, for limit bytes of c. If now is true, it performs the read before
 // returning, and otherwise in the background.
 func (r *Reader) start(c *chunk, limit int, now bool) *pendingRead {
-	f := &pendingRead{c: c}
+	f := &pendingRead{c: c, bytes: len(c.buf)}
 	if r.stream != nil {
 		r.readStream(f)
 		return f
@@ -215,13 +224,15 @@ func (r *Reader) start(c *chunk, limit int, now bool) *pendingRead {
 	if f.p, f.err = r.plan.nextRead(r.ctx, limit); f.err != nil {
 		return f
 	}
+	f.p.far = r.links.isFar()
+	window := r.links.window
 	if now {
-		f.c, f.err = r.s.fetch(r.ctx, f.p, f.c)
+		r.fetchTimed(f, window)
 		return f
 	}
 	f.done = make(chan struct{})
 	r.s.wg.Go(func() {
-		f.c, f.err = r.s.fetch(r.ctx, f.p, f.c)
+		r.fetchTimed(f, window)
 		close(f.done)
 	})
 	return f
@@ -239,14 +250,7 @@ func (r *Reader) ensureHead() error {
 	if r.head != nil && r.off == r.head.p.wanted {
 		r.advance()
 	}
-	for r.plan.left > 0 && len(r.ahead) < r.readAheadDepth() {
-		class := r.wantClass()
-		paid, ok := r.budget.tryAcquire(&r.holder, int64(chunkSizes[class]))
-		if !ok {
-			break
-		}
-		r.ahead = append(r.ahead, r.start(newChunk(class, paid), chunkSizes[class], false))
-	}
+	r.fillAhead()
 	r.head.wait()
 	if r.head.err != nil {
 		r.err = r.wrapReadError(r.head.err)
@@ -254,21 +258,10 @@ func (r *Reader) ensureHead() error {
 	return r.err
 }
 
-// readAheadDepth returns how many reads may run ahead of the head. It is at most 1 until the client
-// has consumed some data, so that a client that disconnects early costs little.
-func (r *Reader) readAheadDepth() int {
-	switch p := r.budget.pressure(); {
-	case p >= highPressure || r.stream != nil:
-		return 0
-	case p > 0 || !r.multiVolume || r.transferred.Load() == 0:
-		return 1
-	}
-	return aheadMax
-}
-
 // advance replaces the consumed head with the next read. It reuses the old head's buffer for a
 // further read if the buffer still has the right size.
 func (r *Reader) advance() {
+	r.links.learn(r.head)
 	c, want := r.head.c, r.wantClass()
 	r.off = 0
 	if len(r.ahead) == 0 {
@@ -278,7 +271,7 @@ func (r *Reader) advance() {
 	}
 	r.head = r.ahead[0]
 	r.ahead = append(r.ahead[:0], r.ahead[1:]...)
-	if r.plan.left > 0 && int(c.class) == want && len(r.ahead) < r.readAheadDepth() {
+	if int(c.class) == want && r.mayReadAhead() {
 		r.ahead = append(r.ahead, r.start(c, len(c.buf), false))
 		return
 	}

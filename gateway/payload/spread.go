@@ -73,7 +73,7 @@ func (a *attempt) checkConfinement(afterSilence bool) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
-	// A replica has not refused if the write has dropped it for lag, or has sent it an old epoch.
+	// A replica has not refused if its call was canceled, or had an old epoch.
 	willing := func(v uint32) bool { return !contains(a.pending, v) && !a.hasRefused(v) }
 	if !a.t.spans(a.row, a.hasConfirmed, willing) {
 		return cmp.Or(a.err, errPlaceAgain)
@@ -179,13 +179,4 @@ func (w *Write) hasBetterShard(t table, row *metapb.ShardRow) bool {
 		return w.canSpread(t, layout.OneNode)
 	}
 	return w.canSpread(t, layout.SpreadOf(t.l, row.Members, w.promising)+1)
-}
-
-// reviveLanes uses the replicas of a shard that were dropped for lag again, if the others are in
-// one zone. The caller must hold w.mu.
-func (w *Write) reviveLanes(t table, row *metapb.ShardRow) {
-	dropped := func(l *lane) bool { return l.lagged && contains(writers(nil, row), l.number) }
-	if slices.ContainsFunc(w.lanes, dropped) && !t.spans(row, w.uses, nil) {
-		w.lanes = slices.DeleteFunc(w.lanes, dropped)
-	}
 }

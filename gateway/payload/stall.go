@@ -28,9 +28,10 @@ type holder struct {
 	// unsent, if not nil, returns how many of the transferred bytes are still in the socket's send
 	// buffer.
 	unsent     func() int64
-	busy       atomic.Bool // true while the holder is not waiting for its client
-	watchState             // guarded by Budget.mu
-	ticket     uint64      // see Budget.ticketOf; guarded by Budget.mu
+	busy       atomic.Bool   // true while the holder is not waiting for its client
+	watchState               // guarded by Budget.mu
+	ticket     uint64        // see Budget.ticketOf; guarded by Budget.mu
+	memoryWait time.Duration // how long the holder has waited for memory
 }
 
 // watchState is the state that a Budget keeps for each holder to detect stalls.

@@ -10,6 +10,7 @@ import (
 	"minikv/internal/digest/md5lanes"
 	"minikv/internal/memlimit"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 )
 
 // Defaults and limits for uploads and reads.
@@ -20,16 +21,15 @@ const (
 	codingBytesMin       = (object.PiecesMax + 1) * chunkMiddle // enough to decode the widest stripe
 	budgetWaitDefault    = 30 * time.Second
 	volumeTimeoutDefault = 30 * time.Second
-	smallBudgetDivisor   = 16      // small bodies have an extra budget of BudgetBytes divided by this
-	blobsInFlight        = 3       // blobs of one upload that are being written while the next is filled
-	lagBytesMax          = 8 << 20 // how far a replica may lag behind the quorum in one upload
-	// stragglerWait is how long a write waits for the remaining replicas after it has a quorum. A
-	// replica that takes longer is recorded in a missing row, and repaired later.
+	smallBudgetDivisor   = 16 // small bodies have an extra budget of BudgetBytes divided by this
+	blobsInFlight        = 3  // blobs of one upload that are being written while the next is filled
+	// stragglerWait is how long a write waits for the remaining replicas after it has a quorum, if
+	// they are usually punctual. A replica that takes longer gets a missing row.
 	stragglerWait = 250 * time.Millisecond
 	// suspectFor is how long a volume that was late stays suspected. Writes do not wait for it beyond
 	// their quorum, and reads try it last.
 	suspectFor = 5 * time.Second
-	hedgeAfter = time.Second // after this long, a read also tries the next replica
+	hedgeAfter = time.Second // after this long without data, a read also tries the next replica
 )
 
 // Store writes request bodies to volumes as blobs, and reads them back. It is safe for concurrent
@@ -66,7 +66,12 @@ type Store struct {
 
 	wg sync.WaitGroup // tracks calls to volumes that may outlive their write or read
 
+	late  lateCalls
+	sends sendWindows
+
 	proximity  proximity
+	readLines  sync.Map // the *readLine of each volume
+	lastRead   atomic.Pointer[readSample]
 	successors successors
 
 	suspects expiringSet // volumes that recently responded late
@@ -138,6 +143,8 @@ func NewStore(p Placement, opt Options) *Store {
 		stragglers: stragglerWait, hedge: hedgeAfter, stripeWait: stripeWait, stripeHang: stripeHang,
 
 		follows: make(chan struct{}, followsMax),
+		late:    lateCalls{bytesMax: opt.BudgetBytes / lateBudgetDivisor, volumes: map[uint32]*lateVolume{}},
+		sends:   sendWindows{windows: map[sendLine]*pace.Window{}},
 	}
 	s.reads.headroom = readHeadroomDivisor
 	s.hints = newHintSender(p.Volume, opt.VolumeTimeout)
@@ -145,8 +152,10 @@ func NewStore(p Placement, opt Options) *Store {
 }
 
 // Close waits for the store's goroutines, except for calls that hang (P7), and sends the queued
-// hints. All writes and reads must have ended, and the volumes must still be open.
+// hints. It gives late calls a moment to finish. All writes and reads must have ended, and the
+// volumes must still be open.
 func (s *Store) Close() {
+	defer time.AfterFunc(lateCloseWait, func() { s.late.dropOlder(0) }).Stop()
 	s.wg.Wait()
 	s.hints.close()
 }

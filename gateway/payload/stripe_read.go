@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"minikv/internal/errs"
@@ -20,6 +21,7 @@ type stripeRead struct {
 	id    object.BlobID // id of any piece of the stripe
 	shape stripe.Shape
 	slots []slotState
+	far   bool // see readOp.far
 }
 
 // slotState is the state of one piece of the stripe during a stripeRead.
@@ -28,6 +30,10 @@ type slotState struct {
 	avoided bool     // the piece's volume is down or slow
 	err     error    // set if reading the piece has failed
 	sums    []byte   // the piece's copy of the stripe's checksums; nil until read
+	// distance is that of the piece's volume. It is set only if the read is far.
+	distance int
+	data     []byte       // the whole data piece without its padding, if the read has fetched that
+	watch    *watchedRead // of the running read of the piece, or nil
 }
 
 // pieceRange is the part of a read that lies in one data piece.
@@ -36,6 +42,7 @@ type pieceRange struct {
 	off     int // offset in the piece
 	at, n   int // offset and length in the destination buffer
 	fetched bool
+	spared  bool // the range is computed from a nearer parity piece
 }
 
 // fetchStripe is the equivalent of fetchFrom for an erasure-coded blob. It reads the range
@@ -46,7 +53,7 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 	if !code.Valid() || len(group) != code.Pieces() {
 		return c, errs.E("payload.fetch", errs.Unavailable, "the cluster has no pool with the code %v", code)
 	}
-	r := &stripeRead{s: s, id: p.id, shape: stripe.Of(code, p.blobLen), slots: make([]slotState, len(group))}
+	r := &stripeRead{s: s, id: p.id, shape: stripe.Of(code, p.blobLen), slots: make([]slotState, len(group)), far: p.far}
 	usable, room := 0, make([]uint32, len(group))
 	for slot, row := range group {
 		volumes := readers(room[slot:slot:slot+1], row)
@@ -65,7 +72,16 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 		g.n = min(p.n-at, r.shape.Part-g.off)
 		segments, at = append(segments, g), at+g.n
 	}
+	wholeBlob := p.n == p.blobLen && len(segments) == code.Data()
+	if wholeBlob && p.far && usable == len(group) {
+		r.preferNearParity(l, segments)
+	}
 	c = r.readDirect(ctx, segments, c, usable < code.Data())
+	for _, g := range segments {
+		if g.fetched && wholeBlob {
+			r.slots[g.slot].data = c.buf[g.at:][:g.n]
+		}
+	}
 	for _, g := range segments {
 		if g.fetched {
 			continue
@@ -73,8 +89,50 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 		if err := r.reconstruct(ctx, g.slot, g.off, c.buf[g.at:][:g.n]); err != nil {
 			return c, err
 		}
+		if !g.spared {
+			s.counts.degradedReads.Add(1)
+		}
 	}
 	return c, p.decrypt(c.buf)
+}
+
+// preferNearParity marks the farthest data pieces as spared, one for each parity piece that is
+// nearer. segments has the ranges of the whole blob.
+func (r *stripeRead) preferNearParity(l *metapb.Layout, segments []pieceRange) {
+	var data, parity []int
+	for slot := range r.slots {
+		r.slots[slot].distance = r.s.proximity.distanceOf(l, r.slots[slot].volumes[0])
+		if slot < len(segments) {
+			data = append(data, slot)
+		} else {
+			parity = append(parity, slot)
+		}
+	}
+	nearer := func(a, b int) int { return cmp.Compare(r.slots[a].distance, r.slots[b].distance) }
+	slices.SortStableFunc(parity, nearer)
+	slices.SortStableFunc(data, nearer)
+	slices.Reverse(data)
+	for i := 0; i < min(len(data), len(parity)) && nearer(parity[i], data[i]) < 0; i++ {
+		segments[data[i]].spared = true
+	}
+}
+
+// state returns the state of the running reads of pieces.
+func (r *stripeRead) state() readsState {
+	w := r.s.newReadsState()
+	for _, slot := range r.slots {
+		if slot.watch != nil {
+			w.add(slot.watch)
+		}
+	}
+	return w
+}
+
+// forgetReads is called when the running reads are given up.
+func (r *stripeRead) forgetReads() {
+	for i := range r.slots {
+		r.slots[i].watch = nil
+	}
 }
 
 // readSlot fills dst from one piece, and tries the volumes in order until one succeeds.
@@ -94,41 +152,60 @@ func (s *Store) readSlot(ctx context.Context, volumes []uint32, id object.BlobID
 }
 
 // readDirect reads each range from the data piece that holds it, and marks the successful ones as
-// fetched. It skips pieces on slow or down volumes unless all is true. It waits at most hedgeAfter.
-// A read that is still running then keeps c, so readDirect returns a new chunk with the data
-// fetched so far.
+// fetched. It skips pieces on slow or down volumes unless all is true. If the remaining reads
+// stall, they keep c, so readDirect returns a new chunk with the data fetched so far.
 func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *chunk, all bool) *chunk {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer r.forgetReads()
 	type answer struct {
-		g   *pieceRange
-		err error
+		g    *pieceRange
+		sums []byte
+		err  error
 	}
+	withSums := slices.ContainsFunc(segments, func(g pieceRange) bool { return g.spared })
 	answers, running := make(chan answer, len(segments)), 0
 	for i := range segments {
 		g := &segments[i]
-		if slot := r.slots[g.slot]; all || !slot.avoided {
-			id := r.id.Sibling(g.slot)
-			dst, off := c.buf[g.at:][:g.n], g.off
-			running++
-			go func() { answers <- answer{g, r.s.readSlot(ctx, slot.volumes, id, dst, off)} }()
+		slot := r.slots[g.slot]
+		if g.spared || (slot.avoided && !all) {
+			continue
 		}
+		id := r.id.Sibling(g.slot)
+		dst, off := c.buf[g.at:][:g.n], g.off
+		ctx, watch := watchRead(ctx, r.far)
+		r.slots[g.slot].watch = watch
+		running++
+		go func() {
+			if withSums {
+				sums, err := r.readWithSums(ctx, slot.volumes, id, dst)
+				answers <- answer{g, sums, err}
+				return
+			}
+			answers <- answer{g, nil, r.s.readSlot(ctx, slot.volumes, id, dst, off)}
+		}()
 	}
 	slow := time.NewTimer(r.s.hedge)
 	defer slow.Stop()
-	for ; running > 0; running-- {
+	for running > 0 {
 		select {
 		case a := <-answers:
+			running--
 			a.g.fetched = a.err == nil
-			r.slots[a.g.slot].err = a.err
+			r.slots[a.g.slot].sums, r.slots[a.g.slot].err = a.sums, a.err
+			r.slots[a.g.slot].watch = nil
 		case <-slow.C:
+			if patience := r.state().patience; patience > 0 && ctx.Err() == nil {
+				slow.Reset(patience)
+				continue
+			}
 			old := c.buf
 			c = c.replace()
 			for _, g := range segments {
 				slot := &r.slots[g.slot]
 				if g.fetched {
 					copy(c.buf[g.at:][:g.n], old[g.at:])
-				} else if slot.err == nil && !slot.avoided {
+				} else if slot.watch != nil && !slot.avoided {
 					r.avoid(slot)
 				}
 			}
@@ -136,6 +213,21 @@ func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *c
 		}
 	}
 	return c
+}
+
+// readWithSums fills dst from the start of a piece. It reads the piece's checksums at the same time,
+// which saves the reconstruction a round trip. sums is nil if only that has failed.
+func (r *stripeRead) readWithSums(ctx context.Context, volumes []uint32, id object.BlobID, dst []byte) (sums []byte, err error) {
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		buf := make([]byte, r.shape.SumsLen())
+		if r.s.readSlot(ctx, volumes, id, buf, r.shape.Part) == nil {
+			sums = buf
+		}
+	})
+	err = r.s.readSlot(ctx, volumes, id, dst, 0)
+	wg.Wait()
+	return sums, err
 }
 
 // avoid marks a piece as slow for this read, and its volume as suspected.
@@ -147,14 +239,14 @@ func (r *stripeRead) avoid(slot *slotState) {
 }
 
 // reconstruct fills dst with the bytes at offset off of a slot's piece, computed from the other
-// pieces in steps of at most 256 KiB.
+// pieces in steps.
 func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	from := off - off%stripe.BlockBytes
 	to := min(r.shape.Part, (off+len(dst)+stripe.BlockBytes-1)/stripe.BlockBytes*stripe.BlockBytes)
-	class := classFor(min(to-from, chunkMiddle))
+	class := classFor(min(to-from, r.stepBytes()))
 	// Acquire all the memory in one step, so that no read waits for this budget while it holds a part
 	// of it.
 	paid, err := r.s.decoding.acquire(ctx, nil, int64((len(r.slots)+1)*chunkSizes[class]))
@@ -178,8 +270,16 @@ func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte)
 		}
 		dst, off = dst[n:], off+n
 	}
-	r.s.counts.degradedReads.Add(1)
 	return nil
+}
+
+// stepBytes returns the size of the steps of a reconstruction. Each takes a round trip, so far
+// reads make larger ones if there is memory for several of them.
+func (r *stripeRead) stepBytes() int {
+	if r.far && int64(len(r.slots)+1)*chunkLarge <= r.s.decoding.commonSize()/2 {
+		return chunkLarge
+	}
+	return chunkMiddle
 }
 
 // blocksRead is the result of reading blocks from one piece in reconstructBlocks.
@@ -190,12 +290,13 @@ type blocksRead struct {
 }
 
 // reconstructBlocks fills dst with whole blocks of the piece in slot want. It reads the same blocks
-// from k other pieces, from one more for each read that fails, and from all pieces if a read is
-// slow. The candidates include the wanted piece itself, unless it has failed, because a slow piece
+// from k other pieces, from one more for each read that fails, and from all pieces if the reads
+// stall. The candidates include the wanted piece itself, unless it has failed, because a slow piece
 // is better than none.
 func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer r.forgetReads()
 	n, k := len(r.slots), r.shape.Code.Data()
 	chunks, answered := make([]*chunk, n), make([]bool, n)
 	defer func() {
@@ -213,18 +314,23 @@ func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst [
 			queue = queue[1:]
 			chunks[slot] = newChunk(classFor(len(dst)), grant{})
 			state, buf := r.slots[slot], chunks[slot].buf[:len(dst)]
+			if state.data != nil {
+				clear(buf[copy(buf, state.data[min(off, len(state.data)):]):])
+			}
+			ctx, watch := watchRead(ctx, r.far)
+			r.slots[slot].watch = watch
 			go func() { answers <- r.readBlocks(ctx, slot, state, off, buf) }()
 		}
 	}
-	slow := time.NewTicker(r.s.hedge)
+	slow := time.NewTimer(r.s.hedge)
 	defer slow.Stop()
-	asked := time.Now()
 	for ask(k); running > 0; ask(k) {
 		select {
 		case a := <-answers:
 			running--
 			answered[a.slot] = true
 			r.slots[a.slot].sums, r.slots[a.slot].err = a.sums, a.err
+			r.slots[a.slot].watch = nil
 			switch {
 			case a.err != nil && r.slots[want].err != nil && good+running+len(queue) < k:
 				return r.failure(running > 0)
@@ -247,8 +353,13 @@ func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst [
 				return r.shape.Reconstruct(dst, want, off, have, a.sums)
 			}
 		case <-slow.C:
-			if ctx.Err() != nil || time.Since(asked) > r.s.opt.VolumeTimeout {
+			state := r.state()
+			if ctx.Err() != nil || state.timedOut {
 				return r.failure(true)
+			}
+			slow.Reset(cmp.Or(state.patience, r.s.hedge))
+			if state.patience > 0 {
+				continue
 			}
 			for slot, c := range chunks {
 				if c != nil && !answered[slot] {
@@ -261,9 +372,9 @@ func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst [
 	return r.failure(false)
 }
 
-// candidates returns the slots that have not failed, in the order to read them: those on healthy
-// volumes, then the wanted slot, and then those on slow or down volumes. The wanted slot precedes
-// the other slow ones because it alone is enough.
+// candidates returns the slots that have not failed, in the order to read them: those that are
+// already fetched, those on healthy volumes from near to far, the wanted slot, and then those on slow
+// or down volumes. The wanted slot precedes the other slow ones because it alone is enough.
 func (r *stripeRead) candidates(want int) []int {
 	var slots []int
 	for slot := range r.slots {
@@ -277,14 +388,19 @@ func (r *stripeRead) candidates(want int) []int {
 			return 1
 		case r.slots[slot].avoided:
 			return 2
+		case r.slots[slot].data != nil:
+			return -1
 		}
 		return 0
 	}
-	slices.SortStableFunc(slots, func(a, b int) int { return cmp.Compare(rank(a), rank(b)) })
+	slices.SortStableFunc(slots, func(a, b int) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(r.slots[a].distance, r.slots[b].distance))
+	})
 	return slots
 }
 
-// readBlocks reads whole blocks of a piece, and verifies them against the piece's checksums.
+// readBlocks reads whole blocks of a piece, unless they were copied from state.data, and verifies
+// them against the piece's checksums.
 func (r *stripeRead) readBlocks(ctx context.Context, slot int, state slotState, off int, dst []byte) blocksRead {
 	id, a := r.id.Sibling(slot), blocksRead{slot: slot, sums: state.sums}
 	if a.sums == nil {
@@ -293,8 +409,10 @@ func (r *stripeRead) readBlocks(ctx context.Context, slot int, state slotState, 
 			return a
 		}
 	}
-	if a.err = r.s.readSlot(ctx, state.volumes, id, dst, off); a.err != nil {
-		return a
+	if state.data == nil {
+		if a.err = r.s.readSlot(ctx, state.volumes, id, dst, off); a.err != nil {
+			return a
+		}
 	}
 	if a.err = r.shape.Verify(a.sums, slot, off, dst); a.err != nil {
 		r.s.report(state.volumes[0], id, a.err)

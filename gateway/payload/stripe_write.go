@@ -16,7 +16,8 @@ import (
 const (
 	stripeTriesMax = 2 // groups to try before the blob is written as replicas
 	// A piece is late when it has taken at least stripeWait, and stripeFactor times as long as the
-	// faster half of the pieces. After a further stripeHang, its volume counts as hung.
+	// faster half of the pieces. Its volume counts as hung after a further stripeHang without
+	// progress.
 	stripeWait   = 2 * time.Second
 	stripeFactor = 4
 	stripeHang   = 8 * time.Second
@@ -179,13 +180,10 @@ func (a *attempt) runStripe(ctx context.Context) error {
 	defer cancel()
 	for slot, p := range a.pieces {
 		data := b.pieces[slot]
-		w.s.wg.Go(func() { p.prepareData(b.shape.WithSums(calls, slot, data), p.lanes[0], data) })
+		w.s.wg.Go(func() { p.prepare(b.shape.WithSums(calls, slot, data), p.lanes[0], nil, data) })
 	}
 	begin := time.Now()
 	var late <-chan time.Time
-	// overdue adds up timer intervals instead of measuring elapsed time, so that a pause of this
-	// process does not make a volume look hung.
-	var overdue time.Duration
 	var stale error
 	for answers := 0; answers < len(a.pieces); {
 		select {
@@ -200,11 +198,11 @@ func (a *attempt) runStripe(ctx context.Context) error {
 				late = time.After(max(w.s.stripeWait, stripeFactor*took) - took)
 			}
 		case <-late:
-			if err := a.checkLatePieces(time.Since(begin), overdue >= w.s.stripeHang); err != nil {
+			pause := w.s.stripeWait / 4
+			if err := a.checkLatePieces(time.Since(begin), pause); err != nil {
 				return err
 			}
-			pause := w.s.stripeWait / 4
-			late, overdue = time.After(pause), overdue+pause
+			late = time.After(pause)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -215,8 +213,8 @@ func (a *attempt) runStripe(ctx context.Context) error {
 // checkLatePieces marks the volumes that have not responded as suspected. It returns an error if
 // the stripe should be abandoned: when such a volume is hung or down, or when the blob can be
 // retried on a healthy group. A volume that is only slow does not justify replicas, which would
-// take more space permanently.
-func (a *attempt) checkLatePieces(took time.Duration, hung bool) error {
+// take more space permanently. pause is the time until the next check.
+func (a *attempt) checkLatePieces(took, pause time.Duration) error {
 	w, s := a.w, a.w.s
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -228,7 +226,7 @@ func (a *attempt) checkLatePieces(took time.Duration, hung bool) error {
 		}
 		v := p.pending[0]
 		s.suspect(v)
-		if hung {
+		if p.standstill.check(p.lanes[0].volume, pause) >= s.stripeHang {
 			s.stalled.add(v, stalledFor)
 		}
 		late, hopeless = append(late, p), hopeless || s.isDown(v) || s.stalled.has(v)

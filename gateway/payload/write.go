@@ -3,9 +3,7 @@ package payload
 import (
 	"context"
 	"io"
-	"slices"
 	"sync"
-	"time"
 
 	"minikv/gateway/seal"
 	"minikv/internal/digest"
@@ -59,25 +57,25 @@ type Write struct {
 	scratch      [1]byte        // buffer for reading the body's io.EOF
 	account      string
 	interrupt    func()
-	batched      bool // part of a WriteMany: one small blob, so no lane is dropped for lag
 	// relocates is set if the data is already stored elsewhere. It is then never accepted in one zone.
 	relocates bool
 
-	ctx      context.Context // parent context of the calls to volumes
+	ctx      context.Context // parent context of the calls to volumes; it outlives the request
 	cancel   context.CancelFunc
 	slots    chan struct{}  // semaphore for the blobs in flight
 	inFlight sync.WaitGroup // tracks the blobs that are being placed or hashed
 
 	mu           sync.Mutex
 	lanes        []*lane
-	excused      []uint32   // see excuse
-	reportedFull []uint32   // the result of fullVolumes for the latest stripe
-	attempts     []*attempt // the latest attempt of each blob, indexed by position in the body
-	counter      uint32     // the next blob counter to try
-	epoch        uint64     // cluster epoch when the write began; only rebase changes it
-	outstanding  int        // number of prepares that have not returned
-	idle         chan struct{}
-	err          error // the first error that made the write fail
+	excused      []uint32      // see excuse
+	reportedFull []uint32      // the result of fullVolumes for the latest stripe
+	attempts     []*attempt    // the latest attempt of each blob, indexed by position in the body
+	counter      uint32        // the next blob counter to try
+	epoch        uint64        // cluster epoch when the write began; only rebase changes it
+	outstanding  int           // number of prepares that have not returned
+	arrived      chan struct{} // see awaitStragglers
+	afterCalls   func()        // see WhileLate
+	err          error         // the first error that made the write fail
 	outcome      outcome
 }
 
@@ -94,16 +92,13 @@ const (
 type lane struct {
 	number  uint32
 	volume  Volume
-	ctx     context.Context
-	cancel  context.CancelFunc
 	err     error // if not nil, the reason why the write no longer uses the volume
-	lag     int64 // bytes that a quorum has confirmed but this volume has not
 	pending int
-	lagged  bool // err only says that the write did not wait for the volume
+	awaited bool // see awaitStragglers
 }
 
 // refused reports whether the write has given up the volume for good.
-func (l *lane) refused() bool { return l.err != nil && !l.lagged }
+func (l *lane) refused() bool { return l.err != nil }
 
 // Write splits r into blobs and prepares each on a write quorum (P1).
 //
@@ -142,10 +137,7 @@ func (s *Store) write(ctx context.Context, r io.Reader, opt WriteOptions, origin
 		s.writes.growReserve(2 * (int64(max(int(t.pool.BlobSize), w.blobBytes)) + 2*chunkSmall)) // fits a blob and its parity, each rounded up to a chunk
 	}
 	if inline := opt.Size >= 0 && opt.Size <= int64(min(opt.InlineMax, w.blobBytes)); t.multiVolume() && !inline {
-		w.ctx, w.cancel = context.WithCancel(ctx)
-		// On return, cancel the calls to replicas that are still late. Written will not list those
-		// replicas, and the calls hold memory.
-		defer w.cancel()
+		w.ctx, w.cancel = context.WithCancel(outlive(ctx)) // canceled only if the write fails
 	}
 	h := digest.NewHasher(opt.Digests)
 	defer h.Release()
@@ -341,48 +333,6 @@ func (w *Write) chooseInLatestTable(b *blob) (*attempt, error) {
 		return nil, err
 	}
 	return w.choose(t, b)
-}
-
-// awaitStragglers waits briefly for the remaining replicas after the quorum is reached, so that
-// writes in a healthy cluster leave nothing to repair. It marks the volumes that still have not
-// responded as suspected.
-func (w *Write) awaitStragglers(ctx context.Context) {
-	w.mu.Lock()
-	worthWaiting := func(l *lane) bool {
-		if l.pending <= 0 || w.s.suspected(l.number) {
-			return false
-		}
-		return !w.s.slow(l.number) || w.moving()
-	}
-	if !slices.ContainsFunc(w.lanes, worthWaiting) {
-		w.mu.Unlock()
-		return
-	}
-	idle := make(chan struct{})
-	w.idle = idle
-	w.mu.Unlock()
-	t := time.NewTimer(w.s.stragglers)
-	defer t.Stop()
-	select {
-	case <-idle:
-		return
-	case <-ctx.Done():
-		return
-	case <-t.C:
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, l := range w.lanes {
-		if l.pending > 0 {
-			w.s.suspect(l.number)
-		}
-	}
-}
-
-// moving reports whether a blob of the write was sent to a shard that is moving. Such a move cannot
-// finish while a replica lacks blobs. The caller must hold w.mu.
-func (w *Write) moving() bool {
-	return slices.ContainsFunc(w.attempts, func(a *attempt) bool { return a != nil && len(a.row.Joining) > 0 })
 }
 
 // Size returns the length of the body in bytes, before compression and encryption.

@@ -74,6 +74,8 @@ func (s *Store) Stored(row *metapb.InlineRow) (*Write, error) {
 type volumeCall struct {
 	attempts []*attempt
 	lanes    []*lane // lanes[i] belongs to the write of attempts[i]
+	call     *replicaCall
+	done     chan struct{}
 }
 
 // WriteMany prepares each body from Small or Stored on a write quorum (P1), as a run of one blob,
@@ -89,45 +91,58 @@ func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	callCtx, cancel := context.WithCancel(ctx)
-	defer cancel() // cancels the calls to volumes that have not responded
+	callCtx, cancel := context.WithCancel(outlive(ctx)) // canceled only if the writes fail
 	attempts, calls := make([]*attempt, 0, len(writes)), map[uint32]*volumeCall{}
 	for _, w := range writes {
-		a, err := w.firstAttempt(callCtx, t)
+		a, err := w.firstAttempt(callCtx, cancel, t)
 		if err != nil {
+			cancel()
 			return errs.Wrap(op, err) // nothing has been sent, so there is nothing to abort
 		}
 		attempts = append(attempts, a)
 		for _, l := range a.lanes {
 			c := calls[l.number]
 			if c == nil {
-				c = new(volumeCall)
+				c = &volumeCall{done: make(chan struct{})}
 				calls[l.number] = c
 			}
 			c.attempts, c.lanes = append(c.attempts, a), append(c.lanes, l)
 		}
 	}
-	answered := map[uint32]chan struct{}{}
 	for number, c := range calls {
-		done := make(chan struct{})
-		answered[number] = done
-		s.wg.Go(func() {
-			defer close(done)
-			s.prepareMany(callCtx, c)
-		})
+		s.startVolumeCall(callCtx, number, c)
 	}
 	if err := settleMany(ctx, attempts); err != nil {
+		cancel()
 		for _, w := range writes {
 			w.Abort()
 		}
 		return errs.Wrap(op, err)
 	}
-	s.awaitStragglersMany(ctx, answered)
+	s.awaitStragglersMany(ctx, calls, writes[0].relocates)
 	return nil
 }
 
+// startVolumeCall sends the blobs of c to their volume in the background.
+func (s *Store) startVolumeCall(ctx context.Context, volume uint32, c *volumeCall) {
+	bytes := 0
+	for _, a := range c.attempts {
+		bytes += a.b.stored
+	}
+	ctx, c.call = newReplicaCall(ctx, volume, bytes)
+	for _, a := range c.attempts {
+		a.w.mu.Lock()
+		a.shared = append(a.shared, c.call)
+		a.w.mu.Unlock()
+	}
+	s.wg.Go(func() {
+		defer close(c.done)
+		s.late.end(c.call, s.prepareMany(ctx, c))
+	})
+}
+
 // firstAttempt turns an inline body into a blob, and chooses the blob's id and thus its shard.
-func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
+func (w *Write) firstAttempt(ctx context.Context, cancel context.CancelFunc, t table) (*attempt, error) {
 	w.t = t
 	w.base = w.s.bases.next(poolNumber)
 	w.epoch = t.epoch()
@@ -135,15 +150,16 @@ func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
 	if w.cipherParams != nil {
 		w.blobBytes = int(object.SealableLen(uint64(w.blobBytes)))
 	}
-	w.ctx, w.batched = ctx, true
+	w.ctx, w.cancel = ctx, cancel
 	b := &blob{size: int(w.size), stored: len(w.inline), refs: 1}
 	b.w, b.data = w, append(b.oneData[:0], w.inline)
 	w.inline = nil
 	return w.choose(t, b)
 }
 
-// prepareMany sends the blobs of c to their volume, and reports the result to each attempt.
-func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
+// prepareMany sends the blobs of c to their volume, and reports the result to each attempt. It
+// returns whether a single call has stored them all.
+func (s *Store) prepareMany(ctx context.Context, c *volumeCall) bool {
 	first, l := c.attempts[0], c.lanes[0]
 	v, ok := l.volume.(BatchVolume)
 	if !ok {
@@ -151,10 +167,10 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 		slots := make(chan struct{}, individualWritesMax)
 		for i, a := range c.attempts {
 			slots <- struct{}{}
-			wg.Go(func() { a.prepare(c.lanes[i]); <-slots })
+			wg.Go(func() { a.prepare(ctx, c.lanes[i], nil, a.b.data); <-slots })
 		}
 		wg.Wait()
-		return
+		return false
 	}
 	n, bytes := len(c.attempts), 0
 	ids := make([]object.BlobID, n)
@@ -177,11 +193,7 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 	})
 	err = end(err)
 	span.Int("minikv.blobs", int64(n)).End(err)
-	if err == nil {
-		s.stored(l.number)
-	} else if ctx.Err() == nil {
-		s.report(l.number, first.id, err)
-	}
+	err = s.recordCall(ctx, l.number, first.id, err)
 	for i, a := range c.attempts {
 		if err != nil { // the volume may have stored this blob even though the call failed
 			a.w.mu.Lock()
@@ -190,6 +202,7 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 		}
 		a.finish(c.lanes[i], err)
 	}
+	return err == nil
 }
 
 // settleMany waits until each attempt has reached a quorum or failed. It retries the failed blobs
@@ -221,24 +234,25 @@ func settleMany(ctx context.Context, attempts []*attempt) error {
 	return retries.Wait()
 }
 
-// awaitStragglersMany is Write.awaitStragglers for the calls of a WriteMany.
-func (s *Store) awaitStragglersMany(ctx context.Context, answered map[uint32]chan struct{}) {
+// awaitStragglersMany is Write.awaitStragglers for the calls of a WriteMany. No client waits for
+// data that relocates, so that also waits for the volumes that are usually late.
+func (s *Store) awaitStragglersMany(ctx context.Context, calls map[uint32]*volumeCall, relocates bool) {
+	for _, c := range calls {
+		s.late.add(c.call)
+	}
 	wait, cancel := context.WithTimeout(ctx, s.stragglers)
 	defer cancel()
-	for number, done := range answered {
-		if s.suspected(number) {
+	for number, c := range calls {
+		awaited := s.isWorthAwaiting(number) || (relocates && !s.suspected(number))
+		if !awaited {
 			continue
 		}
 		select {
-		case <-done:
+		case <-c.done:
 		case <-wait.Done():
 		}
-		select {
-		case <-done:
-		default:
-			if ctx.Err() == nil {
-				s.suspect(number)
-			}
+		if ctx.Err() == nil && s.late.isRunning(c.call) {
+			s.awaitedInVain(number)
 		}
 	}
 }

@@ -90,7 +90,8 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 			}
 			out.Shards = append(out.Shards, s)
 		}
-		confirm(s, a.confirmedMembers(row), a.id.Counter())
+		c := confirmationOf(s, a.confirmedMembers(row), a.lateMembers(t))
+		c.Counters = append(c.Counters, a.id.Counter())
 	}
 	return out, moved
 }
@@ -135,16 +136,26 @@ func (a *attempt) confirmedMembers(row *metapb.ShardRow) []uint32 {
 	return slices.Compact(out)
 }
 
-// confirm adds a blob's counter to the Confirmation in s that has exactly these volumes, and
-// creates that Confirmation if necessary.
-func confirm(s *metapb.ShardWrite, volumes []uint32, counter uint32) {
+// lateMembers returns the volumes that the decision may record as still receiving the blob. The
+// caller must hold w.mu.
+func (a *attempt) lateMembers(t table) []uint32 {
+	if len(a.pending) == 0 || t.l.GetCluster().GetLevel() < object.LevelLateReplicas {
+		return nil
+	}
+	return a.lateVolumes()
+}
+
+// confirmationOf returns the Confirmation in s that has exactly these volumes, and creates it if
+// necessary.
+func confirmationOf(s *metapb.ShardWrite, volumes, late []uint32) *metapb.Confirmation {
 	for _, c := range s.Confirmations {
-		if slices.Equal(c.Volumes, volumes) {
-			c.Counters = append(c.Counters, counter)
-			return
+		if slices.Equal(c.Volumes, volumes) && slices.Equal(c.Late, late) {
+			return c
 		}
 	}
-	s.Confirmations = append(s.Confirmations, &metapb.Confirmation{Volumes: volumes, Counters: []uint32{counter}})
+	c := &metapb.Confirmation{Volumes: volumes, Late: late}
+	s.Confirmations = append(s.Confirmations, c)
+	return c
 }
 
 // Base returns the base id of the write's run.

@@ -1,0 +1,114 @@
+package payload
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/internal/pace"
+	"minikv/proto/metapb"
+)
+
+const twoPlusTwo = object.Code(0x22)
+
+// linkedVolume is a volume on another node, whose reads arrive in parts of 16 KiB.
+type linkedVolume struct {
+	*fakeVolume
+	partTime time.Duration
+	parts    int // after this many parts of a read, the volume is silent; 0 means never
+}
+
+func (v *linkedVolume) Remote() {}
+
+func (v *linkedVolume) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error) {
+	const part = 16 << 10
+	n, err := v.fakeVolume.ReadAt(ctx, id, dst, off)
+	for i := 0; i*part < n; i++ {
+		wait := v.partTime
+		if v.parts > 0 && i == v.parts {
+			wait = time.Hour
+		}
+		if err := pace.Sleep(ctx, wait); err != nil {
+			return 0, err
+		}
+		pace.ProgressOf(ctx).Add(part)
+	}
+	return n, err
+}
+
+// linkAll puts all volumes behind equal links, and resets their counts of calls.
+func (c *cluster) linkAll(partTime time.Duration, parts int) {
+	c.forEachVolume(func(number uint32, v *fakeVolume) {
+		c.volumes[number], v.calls = &linkedVolume{v, partTime, parts}, 0
+	})
+}
+
+func (c *cluster) callCount() (n int) {
+	c.forEachVolume(func(_ uint32, v *fakeVolume) { n += v.calls })
+	return n
+}
+
+func TestSlowReadIsNotRepeatedWhileDataArrives(t *testing.T) {
+	for name, coding := range map[string]struct {
+		code  object.Code
+		calls int
+	}{"replicas": {0, 1}, "stripe": {twoPlusTwo, 2}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, data := codedCluster(twoPlusTwo, 4, 1<<20), body(1<<20)
+				s := newStore(t, c, Options{VolumeTimeout: 5 * time.Second})
+				_, run := put(t, s, data, WriteOptions{Code: coding.code})
+				c.linkAll(900*time.Millisecond, 0)
+				got, err := readAll(s, run, 0, run.Length)
+				require.NoError(t, err)
+				require.Equal(t, data, got)
+				require.Equal(t, coding.calls, c.callCount())
+			})
+		})
+	}
+}
+
+func TestReadIsHedgedOneSecondAfterItsLastBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(3, 3, 4, 1<<20)
+		s := newStore(t, c, Options{})
+		_, run := put(t, s, body(1<<20), WriteOptions{})
+		first := c.firstSource(s, run)
+		c.volumes[first] = &linkedVolume{c.fakes[first], 300 * time.Millisecond, 5}
+		began := time.Now()
+		_, err := readAll(s, run, 0, run.Length)
+		require.NoError(t, err)
+		require.Equal(t, 1500*time.Millisecond+hedgeAfter, time.Since(began))
+	})
+}
+
+// firstSource returns the volume from which a read of the run begins.
+func (c *cluster) firstSource(s *Store, run *metapb.Run) uint32 {
+	id := object.RunBase(run.Base).Piece(object.Code(run.Ranges[0].Pool), run.Ranges[0].First, 0)
+	return s.orderReplicas(c.Layout(), layout.Of(c.Layout(), id).Members, readOp{id: id})[0]
+}
+
+func TestReadLeavesAVolumeThatOthersOutpace(t *testing.T) {
+	for name, code := range map[string]object.Code{"replicas": 0, "stripes": twoPlusTwo} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, data := codedCluster(twoPlusTwo, 4, 1<<20), body(16<<20)
+				s := newStore(t, c, Options{})
+				_, run := put(t, s, data, WriteOptions{Code: code})
+				c.linkAll(time.Millisecond, 0)
+				sick := c.firstSource(s, run)%4 + 1 // the very first read would have nothing to be compared with
+				c.volumes[sick] = &linkedVolume{fakeVolume: c.fakes[sick], partTime: 500 * time.Millisecond}
+				began := time.Now()
+				got, err := readAll(s, run, 0, run.Length)
+				require.NoError(t, err)
+				require.Equal(t, data, got)
+				require.Less(t, time.Since(began), 4*hedgeAfter, "one read from the sick volume takes 16 s or more")
+			})
+		})
+	}
+}
