@@ -382,8 +382,12 @@ func (s *sim) auditUsage() {
 func (s *sim) auditReports() {
 	s.auditUsage()
 	for _, st := range s.sites() {
+		st.auditMissingRows()
 		st.auditRedundancy()
 		st.auditAgreement()
+		if st.disksDisturbed.Load() {
+			st.wasHarmed.Store(true)
+		}
 		st.disksDisturbed.Store(false)
 	}
 	disks := mustCall(s.home, ops.DiskList, nil).Disks

@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+const lackingReplicas = "missing replicas are noticed"
+
 // recoveries maps each kind of automatic recovery to a substring of the line that a node logs for
 // it.
 var recoveries = map[string]string{
@@ -25,7 +27,7 @@ var recoveries = map[string]string{
 	"a corrupt blob is found":                     " is bad: ",
 	"a damaged segment is emptied":                "its unreadable data is kept in",
 	"a full disk has space again":                 "has free space again",
-	"missing replicas are noticed":                "replicas lack blobs that they should have",
+	lackingReplicas:                               "replicas lack blobs that they should have",
 	"a silent volume is rebuilt":                  "sent no heartbeat for longer than out-after",
 	"a lost volume is rebuilt":                    "a volume was declared lost",
 	"a restored store finds its data":             "searched the volumes for the data of the restored store",
@@ -96,6 +98,9 @@ func expectedCounts(realTime bool) (names []string) {
 		names = append(names, workInStorms+name)
 	}
 	names = append(names, workInStorms+workPunched, countCutWhileFreeing, countSlowDownload, countCrowdedOverwrite)
+	if !realTime {
+		names = append(names, countProgressAudit, countBulkUpload, countLateErasure)
+	}
 	for _, op := range slices.Concat(operations, churnOperations) {
 		names = append(names, "operation: "+op.name)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"minikv/internal/vfs"
 )
@@ -14,8 +15,9 @@ const diskBytesMax = 2 << 30
 
 // disk is an in-memory file system with a fixed mount point on a machine.
 type disk struct {
-	machine *machine
-	path    string
+	machine  *machine
+	path     string
+	syncTime time.Duration
 
 	// Guarded by machine.mu.
 	files     *vfs.Mem // replaced by a copy whenever a process ends
@@ -32,6 +34,7 @@ type disk struct {
 func newDisk(m *machine, path string) *disk {
 	d := &disk{machine: m, path: path, files: vfs.NewMem(), limit: m.plan.diskBytes()}
 	d.files.SetCapacity(d.limit)
+	d.syncTime = d.drawSyncTime()
 	m.must(vfs.MkdirAll(d.files, path, 0o700), "formatting a disk")
 	return d
 }

@@ -12,6 +12,8 @@
 // Some runs also make backups (backups.go), and restore them into new stores (restores.go).
 // Their repository may be damaged or full after a round (incidents.go).
 // Half of all runs age their store with overwrites, also on nearly full disks (churn.go).
+// A third have slow links and disks (speeds.go), and begin with a check that slowness alone fails
+// nothing (progress.go).
 //
 // At the end, the run deletes all objects and checks that nothing has leaked. Each run has its own
 // process, because a simulated crash can leave goroutines behind, and a bug in the store can panic.

@@ -153,6 +153,9 @@ func (p *process) adjustCoordinator(c *coordinator.Config) {
 	plan := &p.machine.plan
 	c.KV = kv.Options{CacheBytes: 1 << 20, MemTableBytes: 2 * uint64(plan.segmentBytes)}
 	c.Raft.SegmentBytes, c.Raft.SnapshotEveryBytes, c.Raft.TrailingEntries = plan.segmentBytes, plan.snapshotBytes, plan.trailingEntries
+	if p.machine.isSlow() {
+		c.Raft.Witness = slowLog{p.machine.diskAt("/d1")}
+	}
 }
 
 func (p *process) adjustVolume(c *volume.Config) {
@@ -245,6 +248,8 @@ func (p *process) Write(lines []byte) (int, error) {
 		if !p.dead.Load() && !strings.Contains(text, "\trequest\t") && !strings.Contains(text, "compared the replicas of a restarted") {
 			m.logf(m.name, "%s", text)
 			m.countRecoveries(text)
+			m.site.noteHandover(text)
+			m.site.noteLackingReplicas(text)
 		}
 		if r := m.site.repository; r != nil {
 			r.readLog(text)
@@ -263,6 +268,8 @@ func (p *process) mount(d *disk) {
 	holes := &holeChecker{disk: d, files: d.files, durable: map[string]int64{}}
 	p.files.mount(d.path, vfs.NewInject(d.files, vfs.Hooks{
 		Before: func(op vfs.Op) vfs.Fault {
+			// The file system's own sync time would pass under p.io, and keep endProcess waiting.
+			time.Sleep(d.timeOf(op))
 			fault := p.faultFor(d, op)
 			time.Sleep(fault.Delay)
 			p.io.RLock()

@@ -60,6 +60,8 @@ const (
 	slashes      feature = "leading slashes"
 	iceberg      feature = "iceberg"
 	zones        feature = "zones"
+	slow         feature = "slow"
+	onlySlow     feature = "only slow"
 )
 
 var features = []feature{
@@ -78,6 +80,7 @@ type plan struct {
 	rounds   int
 	fsync    string // the fsync setting of the home site
 	backups  backupPlan
+	speeds   speedPlan
 
 	restBucket    string
 	zones         string // see zonedLayout
@@ -92,7 +95,7 @@ type plan struct {
 	trailingEntries uint64
 }
 
-func newPlan(rng *rand.Rand, realTime bool) plan {
+func newPlan(seed uint64, rng *rand.Rand, realTime bool) plan {
 	p := plan{
 		layout: pick(rng, layouts), features: map[feature]bool{}, faults: map[string]bool{}, rounds: 2 + rng.IntN(3),
 		jumps:         pickSome(rng, []time.Duration{3 * time.Second, 10 * time.Minute, time.Hour, 3 * time.Hour, farJump}, 1+rng.IntN(3)),
@@ -136,7 +139,9 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	p.faults[hungDisk] = realTime
 	if realTime {
 		p.rounds = 1
+		return p
 	}
+	p.drawSpeeds(seed)
 	return p
 }
 
@@ -188,7 +193,7 @@ func (p *plan) settings() []string {
 	}
 	return []string{
 		"--shards=8", "--blob.size=512KiB", "--console.address=off",
-		"--epoch.interval=10s", "--epoch.lag=6", "--queue.delay=20s", "--collect.interval=5s", "--compare.interval=1m",
+		"--epoch.interval=10s", "--epoch.lag=" + choose(slow, "18", "6"), "--queue.delay=20s", "--collect.interval=5s", "--compare.interval=1m",
 		"--down-after=10s", "--rebalance.delay=1m", "--lifecycle.day=" + lifecycleDay.String(), "--changes.keep=1d",
 		"--customer-keys-plaintext", "--plaintext-basic",
 		"--rest-bucket=" + p.restBucket,

@@ -72,7 +72,7 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 	rng := rand.New(rand.NewPCG(seed, 0))
 	s := &sim{
 		journal: &journal{began: time.Now(), out: log, end: end, counts: map[string]int{}},
-		plan:    newPlan(rng, realTime), rng: rng, network: new(memnet.Network), images: map[*disk]*vfs.Mem{},
+		plan:    newPlan(seed, rng, realTime), rng: rng, network: new(memnet.Network), images: map[*disk]*vfs.Mem{},
 	}
 	s.lastStormEnd.Store(new(time.Now()))
 	s.spaceRanOut.Store(s.plan.has(nearlyFull))
@@ -92,6 +92,9 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 	if moved != nil {
 		moved.attachFolder()
 		s.storm()
+	}
+	if s.plan.has(slow) {
+		s.auditProgress()
 	}
 	for round := range s.plan.rounds {
 		if round == s.plan.zoneLossRound && zoneLoss.applies(s) {
@@ -278,6 +281,7 @@ func (s *sim) storm() {
 	if s.plan.has(iceberg) {
 		tables = s.createTables()
 	}
+	upload := s.newBulkUpload()
 	s.logf("storm", "begins, with the victim %v", x.victim)
 	freeDisks := func() {}
 	if s.plan.has(nearlyFull) {
@@ -289,6 +293,7 @@ func (s *sim) storm() {
 	for _, b := range s.buckets {
 		clients.Go(func() { b.work(ctx) })
 	}
+	clients.Go(upload.run)
 	var shared *sharedKeyRun
 	seed := s.rng.Uint64()
 	if s.plan.has(contention) {
@@ -316,6 +321,7 @@ func (s *sim) storm() {
 	}
 	clients.Wait()
 	s.recoverAndAudit(time.Now())
+	upload.audit()
 	if shared != nil {
 		s.checkSharedKeys(shared)
 	}
@@ -353,6 +359,7 @@ func (s *sim) suffer(d disaster) {
 	s.count("fault: " + d.name)
 	s.count("total: faults")
 	s.noteStages(true)
+	s.home.wasHarmed.Store(true)
 	d.strike(s, s.newRand())
 	if s.rng.IntN(2) == 0 {
 		s.count("fault: a storm during a recovery")

@@ -39,6 +39,8 @@ type request struct {
 	rest           bool        // if set, the request goes to the REST API, and target is its path
 	creds          credentials // if empty, root's credentials are used
 	beforeBody     func()      // if not nil, it is called before the body of the response is read
+	via            *machine    // if not nil, the gateway that gets the request
+	patient        bool        // if set, the client waits for patientRequestMax
 }
 
 // response is the result of a request, as the client sees it.
@@ -78,14 +80,36 @@ func (r *response) String() string {
 	return strings.TrimSpace(fmt.Sprint(r.status, " ", r.header.Get("x-amz-version-id")))
 }
 
+// unfinishedImport is in the message of the only 503 that the workload causes on purpose.
+const unfinishedImport = "the import of this key is unfinished"
+
 // send sends a request to one of the site's gateways.
 func (st *site) send(q request) *response {
-	ctx, cancel := context.WithTimeout(context.Background(), requestMax)
+	if q.via == nil {
+		q.via = st.gateway()
+	}
+	if !st.mustSucceed.Load() {
+		return st.exchange(q)
+	}
+	q.patient = true
+	began := time.Now()
+	r := st.exchange(q)
+	if r.failed() && !bytes.Contains(r.body, []byte(unfinishedImport)) {
+		st.failf("slowness alone fails %s %s at %s after %v: %s", q.method, q.target, q.via.name, time.Since(began), r)
+	}
+	return r
+}
+
+func (st *site) exchange(q request) *response {
+	limit := requestMax
+	if q.patient {
+		limit = patientRequestMax
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	gateway := st.gateway()
-	endpoint := gateway.s3URL()
+	endpoint := q.via.s3URL()
 	if q.rest {
-		endpoint = gateway.restURL()
+		endpoint = q.via.restURL()
 	}
 	req, err := http.NewRequestWithContext(ctx, q.method, endpoint+"/"+q.target, bytes.NewReader(q.body))
 	st.must(err, "making a request")

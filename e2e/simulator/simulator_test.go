@@ -117,7 +117,7 @@ func TestSimulator(t *testing.T) {
 	require.Empty(t, missing(), "these have never occurred")
 }
 
-func planOf(seed uint64) plan { return newPlan(rand.New(rand.NewPCG(seed, 0)), *realTime) }
+func planOf(seed uint64) plan { return newPlan(seed, rand.New(rand.NewPCG(seed, 0)), *realTime) }
 
 // isWanted reports whether the plan of a seed has everything that -sim.with names.
 func isWanted(seed uint64) bool {

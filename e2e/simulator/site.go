@@ -35,10 +35,17 @@ type site struct {
 	// disksDisturbed is set if a fault has hit a disk since the last audit. Only then may a process
 	// exit with a fatal error.
 	disksDisturbed atomic.Bool
+	// wasHarmed is set if a disaster or a fault of a disk has preceded the last audit, or one is
+	// under way.
+	wasHarmed atomic.Bool
+	// mustSucceed is set while a failed request fails the run.
+	mustSucceed atomic.Bool
+	handedOver  sync.Map // has the terms whose leader has begun a handover
 
 	mu              sync.Mutex
 	machines        []*machine
-	machinesCreated int // used to number the names of machines
+	machinesCreated int      // used to number the names of machines
+	unlimit         []func() // undoes limitLinks
 }
 
 // newSite creates the machines of a store with layout l. launchAll starts them.
@@ -76,6 +83,10 @@ func (st *site) newMachine(disks int, args ...string) *machine {
 		m.mountNew(fmt.Sprint("/d", i+1))
 	}
 	st.machines = append(st.machines, m)
+	if m.isSlow() {
+		m.logPlace()
+		st.limitLinks()
+	}
 	return m
 }
 
