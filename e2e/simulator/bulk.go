@@ -97,12 +97,13 @@ func (u *bulkUpload) audit() {
 		}
 		u.count(countBulkUpload)
 	}
-	u.emptyBulkBucket()
+	u.emptyBucket(bulkBucket)
 }
 
-func (s *sim) emptyBulkBucket() {
-	b := &bucket{sim: s, name: bulkBucket, primary: s.home}
+// emptyBucket frees all data of a bucket that the model does not track.
+func (s *sim) emptyBucket(name string) {
+	b := &bucket{sim: s, name: name, primary: s.home}
 	b.abortUploads()
 	b.removeAll("")
-	s.home.mustRun("undo", "purge", bulkBucket, "--yes")
+	s.home.mustRun("undo", "purge", name, "--yes")
 }

@@ -238,10 +238,7 @@ func (x *storm) delay() func() {
 }
 
 func (x *storm) reset() func() {
-	m := x.pickMachine()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.host.Reset()
+	x.pickMachine().resetConnections()
 	return nil
 }
 

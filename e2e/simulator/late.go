@@ -41,39 +41,74 @@ func (st *site) auditMissingRows() {
 	}
 }
 
-// auditErasureOfLateReplicas holds back the bytes from one follower to another, while objects are
-// written through the first, deleted and erased. Their bytes must not appear on a disk afterwards.
-func (s *sim) auditErasureOfLateReplicas() {
-	const bucket = "erased"
+// lateLink is a link between two followers whose bytes a test holds back.
+type lateLink struct {
+	*sim
+	leader, from, to *machine
+	release          func()
+}
+
+const lateBucket = "late"
+
+func (s *sim) auditLateReplicas() {
 	// A stripe has no late pieces.
 	if !s.home.clustered() || s.plan.code != "off" {
 		return
 	}
-	s.home.mustSend(request{method: http.MethodPut, target: bucket})
+	s.home.mustSend(request{method: http.MethodPut, target: lateBucket})
+	s.holdBackLink().auditErasure()
+	s.holdBackLink().auditLoss()
+	s.emptyBucket(lateBucket)
+}
+
+func (s *sim) holdBackLink() *lateLink {
 	leader := s.home.machineOf(mustCall(s.home, ops.Status, nil).Leader)
 	pair := pickSome(s.rng, filter(s.home.all(), func(m *machine) bool { return m != leader }), 2)
 	s.logf("fault", "the replicas from %s to %s are late", pair[0].name, pair[1].name)
 	release := s.block(func(from, to netip.Addr) bool { return from == pair[0].ip && to == pair[1].ip })
+	return &lateLink{s, leader, pair[0], pair[1], release}
+}
 
-	marker := fmt.Appendf(nil, "erased-%016x", s.rng.Uint64())
-	erased := true
+// write writes objects that contain marker through the near end of the link. It writes several,
+// because not every shard is at the far end. It reports whether all were acknowledged.
+func (l *lateLink) write(marker []byte) bool {
 	for i := range 3 {
-		target := fmt.Sprint(bucket, "/", i)
-		// The blobs of a failed write belong to no key, so an erasure leaves them.
-		erased = s.home.send(request{method: http.MethodPut, target: target, body: marked(s.rng.Uint64(), marker), via: pair[0]}).ok() && erased
-		s.home.mustSend(request{method: http.MethodDelete, target: target, via: leader})
+		q := request{method: http.MethodPut, target: fmt.Sprint(lateBucket, "/", i), body: marked(l.rng.Uint64(), marker), via: l.from}
+		if !l.home.send(q).ok() {
+			return false
+		}
 	}
-	s.home.onlyGateway.Store(leader)
-	erased = s.home.minikv("undo", "purge", bucket, "--erase", "--yes").code == 0 && erased
-	s.home.onlyGateway.Store(nil)
-	release()
-	if erased {
+	return true
+}
+
+// auditErasure erases objects before their late replicas arrive. Their bytes must not appear on a
+// disk afterwards.
+func (l *lateLink) auditErasure() {
+	marker := fmt.Appendf(nil, "erased-%016x", l.rng.Uint64())
+	written := l.write(marker) // an erasure leaves the blobs of a failed write
+	l.home.onlyGateway.Store(l.leader)
+	(&bucket{sim: l.sim, name: lateBucket, primary: l.home}).removeAll("")
+	erased := l.home.minikv("undo", "purge", lateBucket, "--erase", "--yes").code == 0
+	l.home.onlyGateway.Store(nil)
+	l.release()
+	if written && erased {
 		// The garbage collector would delete such a replica later, so look soon.
 		time.Sleep(5 * time.Second)
-		s.home.checkAbsent(marker)
-		s.count(countLateErasure)
+		l.home.checkAbsent(marker)
+		l.count(countLateErasure)
 	}
-	s.home.recover(false)
+	l.home.recover(false)
+}
+
+// auditLoss kills the gateway of late replicas, so that they never arrive. Repair must copy them.
+func (l *lateLink) auditLoss() {
+	l.write(nil)
+	l.from.kill()
+	l.to.resetConnections()
+	l.release()
+	time.Sleep(2 * settleTime) // repair first waits for them
+	l.home.recover(false)
+	l.home.auditMissingRows()
 }
 
 // marked returns incompressible data for one blob, with a marker in each KiB.

@@ -343,6 +343,12 @@ func (m *machine) endProcess(p *process, powerCut *vfs.Survival) {
 func (m *machine) kill()     { m.endProcess(nil, nil) }
 func (m *machine) cutPower() { m.endProcess(nil, randomSurvival()) }
 
+func (m *machine) resetConnections() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.host.Reset()
+}
+
 func (m *machine) running() *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -45,7 +45,7 @@ func (s *sim) auditProgress() {
 	}
 	s.count(countProgressAudit)
 	s.recoverAndAudit(time.Now())
-	s.auditErasureOfLateReplicas()
+	s.auditLateReplicas()
 }
 
 var handoverLine = regexp.MustCompile(`\thanding over leadership\t.*"term": ?(\d+)`)
