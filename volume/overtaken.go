@@ -21,7 +21,7 @@ const (
 	overtakenMax = 1 << 15
 )
 
-// overtaken is the set of the blobs that were recently deleted while this volume did not have them.
+// overtaken is the set of the blobs that were recently deleted for good.
 type overtaken struct {
 	mu           sync.RWMutex
 	newer, older map[object.BlobID]time.Time
@@ -46,16 +46,14 @@ func (o *overtaken) has(id object.BlobID) bool {
 	return ok && time.Since(deleted) < overtakenFor
 }
 
-// Delete is like store.Store.Delete. A volume of a cluster also refuses to prepare the blobs that
-// it does not have yet.
+// Delete is like store.Store.Delete. A volume of a cluster also refuses to prepare the blobs
+// afterwards. That includes those that it has, because repair may have overtaken their replicas.
 func (s *Server) Delete(ctx context.Context, ids ...object.BlobID) error {
 	if s.fences.byShard.Load() == nil {
 		return s.Store.Delete(ctx, ids...)
 	}
 	for _, id := range ids {
-		if _, _, err := s.Held(id); errs.Is(err, errs.BlobMissing) {
-			s.overtaken.add(id)
-		}
+		s.overtaken.add(id)
 	}
 	return s.Store.Delete(ctx, ids...)
 }

@@ -37,3 +37,13 @@ func TestBlobThatIsDeletedWhileItIsStoredIsDropped(t *testing.T) {
 	require.Equal(t, errs.Aborted, errs.KindOf(err))
 	require.Zero(t, state(t, s, id))
 }
+
+func TestBlobThatWasRepairedAndErasedBeforeItArrivesIsRefused(t *testing.T) {
+	s := open(t, vfs.NewMem())
+	defer s.Close()
+	must(t, s.Shards(4))
+	id := run(1).Blob(0)
+	prepare(t, s, id, 0)
+	must(t, s.Delete(ctx, id))
+	require.True(t, s.overtaken.has(id), "an erasure removes the store's own tombstone")
+}
