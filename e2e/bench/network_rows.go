@@ -125,9 +125,9 @@ func measureRoundTrips(ctx context.Context, c *cluster) (cells []string, err err
 	return cells, nil
 }
 
-// timeRequests has each client send its requests one after the other, and returns their median time.
-// The clients begin spread over a round trip. The first requests of each open connections, and do
-// not count.
+// timeRequests has each client send its requests one after the other, and returns their median
+// time. The clients begin spread over a round trip. The first requests of each open connections,
+// and do not count.
 func timeRequests(ctx context.Context, clients, each int, request func(context.Context, int) error) (time.Duration, error) {
 	const warmUp = 2
 	times := make([][]time.Duration, clients)

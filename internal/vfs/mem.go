@@ -42,10 +42,10 @@ func (m *Mem) SetCapacity(bytes int64) {
 	m.capacity = bytes
 }
 
-// SetSyncTime sets how long each later sync of a segment of the Raft log or of a volume takes. Those
-// are the syncs that requests wait for. Others take no time, because they may hold a sync.Mutex, and
-// simulated time stands still while a goroutine waits for one. Syncs do not delay each other, and a
-// crash before the end of one loses its data. Clones inherit the time.
+// SetSyncTime sets how long each later sync of a segment of the Raft log or of a volume takes.
+// Those are the syncs that requests wait for. Others take no time, because they may hold a
+// sync.Mutex, and simulated time stands still while a goroutine waits for one. Syncs do not delay
+// each other, and a crash before the end of one loses its data. Clones inherit the time.
 func (m *Mem) SetSyncTime(d time.Duration) { m.syncTime.Store(int64(d)) }
 
 // walk returns the parent directory of name and the last element of name, which is "" for the root.

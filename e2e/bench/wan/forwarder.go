@@ -112,8 +112,8 @@ func (f *Forwarder) Bytes() int64 {
 	return f.bytes
 }
 
-// TakeStall returns the longest time by which a lack of CPU time has delayed a packet since the last
-// call.
+// TakeStall returns the longest time by which a lack of CPU time has delayed a packet since the
+// last call.
 func (f *Forwarder) TakeStall() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package wan connects network namespaces by links with a delay, a rate and a buffer. It works on IP
-// packets, so TCP's slow start, congestion control and retransmissions are the kernel's own. It
+// Package wan connects network namespaces by links with a delay, a rate and a buffer. It works on
+// IP packets, so TCP's slow start, congestion control and retransmissions are the kernel's own. It
 // needs Linux, root and the program ip.
 //
 // Begin with New. The namespaces have no names and no route to anything else, and vanish with the

@@ -19,8 +19,8 @@ func (r Rate) Time(bytes int) time.Duration {
 }
 
 // Line connects a site to the rest of the network. All connections that cross it share its rates,
-// as TCP flows share a router: bulk transfers get equal shares and keep the buffer full, and a small
-// message waits for about the time of that buffer. Use Network.Disturb to add a latency.
+// as TCP flows share a router: bulk transfers get equal shares and keep the buffer full, and a
+// small message waits for about the time of that buffer. Use Network.Disturb to add a latency.
 type Line struct {
 	// Up and Down are the rates out of the site and into it. Zero means no limit.
 	Up, Down Rate
