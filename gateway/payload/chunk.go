@@ -12,8 +12,8 @@ const (
 	// chunkSealed is the size for reading 1 MiB of encrypted data. It holds 17 encrypted blocks, and
 	// one more block of space for decrypting them within the buffer (see sealedLayout).
 	chunkSealed = chunkLarge + 2*blockBytes
-	// chunkStripe holds a whole blob of the default size, also an encrypted one.
-	chunkStripe = 4<<20 + blockBytes
+	// chunkStripe holds a whole blob of the default size, also an encrypted one, and its padding.
+	chunkStripe = 4<<20 + 2*blockBytes
 )
 
 var chunkSizes = [...]int{chunkTiny, chunkSmall, chunkMiddle, chunkLarge, chunkSealed, chunkStripe}

@@ -37,7 +37,7 @@ type readOp struct {
 	n   int
 
 	blobLen int // stored length of the whole blob, which determines its stripe's shape
-	// far is set if links limit the read. It then waits in line, and prefers near parity.
+	// far is set if links limit the read. It then waits in line, and chooses a stripe's pieces.
 	far bool
 	// frames is set for a read from a compressed run. Of the other fields, only wanted is then used.
 	frames *frameRange

@@ -9,8 +9,8 @@ import (
 )
 
 // A few buffers keep the disks and a fast link busy. If a link's delay or rate limits the reads, a
-// Reader is far: it reads as much ahead as the link carries in two seconds, and reads stripes whole,
-// so that it can use the parity that is nearest.
+// Reader is far: it reads as much ahead as the link carries in four seconds, and reads stripes whole,
+// so that it can choose their pieces.
 
 const (
 	// aheadMax is the maximum number of reads that a Reader runs ahead with several volumes, unless it
@@ -25,7 +25,7 @@ const (
 	farBytesMax = 24 << 20
 )
 
-var farReadLimits = pace.WindowLimits{Target: 2 * time.Second, Min: 2 << 20, Start: farBytesMax, Max: farBytesMax}
+var farReadLimits = pace.WindowLimits{Target: 4 * time.Second, Min: 2 << 20, Start: farBytesMax, Max: farBytesMax}
 
 // readAhead is what a Reader has learned about the links to its volumes.
 type readAhead struct {

@@ -13,7 +13,7 @@ import (
 // own, and TCP fills a long link with a few connections that are always busy, but not with many that
 // keep starting again.
 
-var readLineLimits = pace.WindowLimits{Target: 500 * time.Millisecond, Min: 1, Start: 1, Max: farBytesMax}
+var readLineLimits = pace.WindowLimits{Target: 250 * time.Millisecond, Min: 1, Start: 1, Max: farBytesMax}
 
 // readLine holds the far reads from one volume.
 type readLine struct {

@@ -2,12 +2,14 @@ package payload
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/gateway/seal"
 	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/pace"
@@ -108,6 +110,49 @@ func TestReadLeavesAVolumeThatOthersOutpace(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, data, got)
 				require.Less(t, time.Since(began), 4*hedgeAfter, "one read from the sick volume takes 16 s or more")
+			})
+		})
+	}
+}
+
+// Far reads give the same bytes whichever pieces they choose, and whichever of those fail.
+func TestFarReadsDecodeTheNearestPieces(t *testing.T) {
+	for name, c := range map[string]struct {
+		code object.Code
+		key  *seal.Key
+		lost uint32
+	}{
+		"2+2":               {code: twoPlusTwo},
+		"padding":           {code: 0x32},
+		"encrypted":         {code: 0x32, key: storageKey},
+		"a near piece lost": {code: twoPlusTwo, lost: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cluster, data := codedCluster(c.code, c.code.Pieces(), 4<<20), randomBytes(25<<20+1)
+				isNear := func(volume uint32) bool { return volume <= 2 }
+				s := newStore(t, cluster, Options{Distance: func(v *metapb.VolumeRow) int { return int(min(v.Number/3, 1)) }})
+				_, run := put(t, s, data, WriteOptions{Code: c.code, Key: c.key})
+				cluster.linkAll(time.Millisecond, 0)
+				cluster.Layout().Volumes[0].Address = "n1:5001"
+				if c.lost != 0 {
+					clear(cluster.fakes[c.lost].blobs)
+				}
+				var farBytes atomic.Int64
+				cluster.forEachVolume(func(number uint32, v *fakeVolume) {
+					v.read = func(_ context.Context, _ object.BlobID, dst []byte) (bool, int, error) {
+						if !isNear(number) {
+							farBytes.Add(int64(len(dst)))
+						}
+						return false, 0, nil
+					}
+				})
+				requireRange(t, s, run, data, 0, len(data))
+				if c.lost == 0 { // the first stripe is read from its data pieces
+					k := c.code.Data()
+					require.Less(t, int(farBytes.Load()), len(data)*(k-2)/k+5<<20)
+					require.Zero(t, s.Counts().DegradedReads)
+				}
 			})
 		})
 	}

@@ -70,7 +70,8 @@ type Store struct {
 	sends sendWindows
 
 	proximity  proximity
-	readLines  sync.Map // the *readLine of each volume
+	choosing   sync.Mutex // see choosePieces
+	readLines  sync.Map   // the *readLine of each volume
 	lastRead   atomic.Pointer[readSample]
 	successors successors
 

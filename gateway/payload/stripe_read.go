@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"minikv/internal/errs"
@@ -26,24 +25,24 @@ type stripeRead struct {
 
 // slotState is the state of one piece of the stripe during a stripeRead.
 type slotState struct {
-	volumes []uint32 // volumes that may have the piece
-	avoided bool     // the piece's volume is down or slow
-	err     error    // set if reading the piece has failed
-	sums    []byte   // the piece's copy of the stripe's checksums; nil until read
-	// distance is that of the piece's volume. It is set only if the read is far.
-	distance int
-	data     []byte       // the whole data piece without its padding, if the read has fetched that
-	watch    *watchedRead // of the running read of the piece, or nil
+	volumes []uint32     // volumes that may have the piece
+	avoided bool         // the piece's volume is down or slow
+	err     error        // set if reading the piece has failed
+	sums    []byte       // the piece's copy of the stripe's checksums; nil until read
+	watch   *watchedRead // of the running read of the piece, or nil
 }
 
 // pieceRange is the part of a read that lies in one data piece.
 type pieceRange struct {
 	slot    int
+	source  int // the slot that is read
 	off     int // offset in the piece
 	at, n   int // offset and length in the destination buffer
 	fetched bool
-	spared  bool // the range is computed from a nearer parity piece
 }
+
+// hasParity reports whether a parity piece is read in place of the range; see choosePieces.
+func (g pieceRange) hasParity() bool { return g.source != g.slot }
 
 // fetchStripe is the equivalent of fetchFrom for an erasure-coded blob. It reads the range
 // concurrently from the data pieces that hold it, and reconstructs the parts that it could not
@@ -69,19 +68,16 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 	for at := 0; at < p.n; {
 		off := int(p.off) + at
 		g := pieceRange{slot: off / r.shape.Part, off: off % r.shape.Part, at: p.bufOffset + at}
-		g.n = min(p.n-at, r.shape.Part-g.off)
+		g.source, g.n = g.slot, min(p.n-at, r.shape.Part-g.off)
 		segments, at = append(segments, g), at+g.n
 	}
 	wholeBlob := p.n == p.blobLen && len(segments) == code.Data()
-	if wholeBlob && p.far && usable == len(group) {
-		r.preferNearParity(l, segments)
+	fitsPadding := p.bufOffset+code.Data()*r.shape.Part <= len(c.buf)
+	if p.far && wholeBlob && fitsPadding && usable >= code.Data() {
+		defer r.choosePieces(l, segments)()
 	}
 	c = r.readDirect(ctx, segments, c, usable < code.Data())
-	for _, g := range segments {
-		if g.fetched && wholeBlob {
-			r.slots[g.slot].data = c.buf[g.at:][:g.n]
-		}
-	}
+	r.decodeInPlace(ctx, segments, c.buf)
 	for _, g := range segments {
 		if g.fetched {
 			continue
@@ -89,32 +85,8 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 		if err := r.reconstruct(ctx, g.slot, g.off, c.buf[g.at:][:g.n]); err != nil {
 			return c, err
 		}
-		if !g.spared {
-			s.counts.degradedReads.Add(1)
-		}
 	}
 	return c, p.decrypt(c.buf)
-}
-
-// preferNearParity marks the farthest data pieces as spared, one for each parity piece that is
-// nearer. segments has the ranges of the whole blob.
-func (r *stripeRead) preferNearParity(l *metapb.Layout, segments []pieceRange) {
-	var data, parity []int
-	for slot := range r.slots {
-		r.slots[slot].distance = r.s.proximity.distanceOf(l, r.slots[slot].volumes[0])
-		if slot < len(segments) {
-			data = append(data, slot)
-		} else {
-			parity = append(parity, slot)
-		}
-	}
-	nearer := func(a, b int) int { return cmp.Compare(r.slots[a].distance, r.slots[b].distance) }
-	slices.SortStableFunc(parity, nearer)
-	slices.SortStableFunc(data, nearer)
-	slices.Reverse(data)
-	for i := 0; i < min(len(data), len(parity)) && nearer(parity[i], data[i]) < 0; i++ {
-		segments[data[i]].spared = true
-	}
 }
 
 // state returns the state of the running reads of pieces.
@@ -163,26 +135,24 @@ func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *c
 		sums []byte
 		err  error
 	}
-	withSums := slices.ContainsFunc(segments, func(g pieceRange) bool { return g.spared })
 	answers, running := make(chan answer, len(segments)), 0
 	for i := range segments {
 		g := &segments[i]
-		slot := r.slots[g.slot]
-		if g.spared || (slot.avoided && !all) {
+		slot := r.slots[g.source]
+		if slot.avoided && !all {
 			continue
 		}
-		id := r.id.Sibling(g.slot)
-		dst, off := c.buf[g.at:][:g.n], g.off
 		ctx, watch := watchRead(ctx, r.far)
-		r.slots[g.slot].watch = watch
+		r.slots[g.source].watch = watch
+		dst := c.buf[g.at:]
 		running++
 		go func() {
-			if withSums {
-				sums, err := r.readWithSums(ctx, slot.volumes, id, dst)
+			if g.hasParity() {
+				sums, err := r.readParity(ctx, slot.volumes, g.source, dst[:r.shape.Part])
 				answers <- answer{g, sums, err}
 				return
 			}
-			answers <- answer{g, nil, r.s.readSlot(ctx, slot.volumes, id, dst, off)}
+			answers <- answer{g, nil, r.s.readSlot(ctx, slot.volumes, r.id.Sibling(g.slot), dst[:g.n], g.off)}
 		}()
 	}
 	slow := time.NewTimer(r.s.hedge)
@@ -192,8 +162,9 @@ func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *c
 		case a := <-answers:
 			running--
 			a.g.fetched = a.err == nil
-			r.slots[a.g.slot].sums, r.slots[a.g.slot].err = a.sums, a.err
-			r.slots[a.g.slot].watch = nil
+			slot := &r.slots[a.g.source]
+			slot.sums, slot.err = a.sums, a.err
+			slot.watch = nil
 		case <-slow.C:
 			if patience := r.state().patience; patience > 0 && ctx.Err() == nil {
 				slow.Reset(patience)
@@ -202,7 +173,7 @@ func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *c
 			old := c.buf
 			c = c.replace()
 			for _, g := range segments {
-				slot := &r.slots[g.slot]
+				slot := &r.slots[g.source]
 				if g.fetched {
 					copy(c.buf[g.at:][:g.n], old[g.at:])
 				} else if slot.watch != nil && !slot.avoided {
@@ -213,21 +184,6 @@ func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *c
 		}
 	}
 	return c
-}
-
-// readWithSums fills dst from the start of a piece. It reads the piece's checksums at the same time,
-// which saves the reconstruction a round trip. sums is nil if only that has failed.
-func (r *stripeRead) readWithSums(ctx context.Context, volumes []uint32, id object.BlobID, dst []byte) (sums []byte, err error) {
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		buf := make([]byte, r.shape.SumsLen())
-		if r.s.readSlot(ctx, volumes, id, buf, r.shape.Part) == nil {
-			sums = buf
-		}
-	})
-	err = r.s.readSlot(ctx, volumes, id, dst, 0)
-	wg.Wait()
-	return sums, err
 }
 
 // avoid marks a piece as slow for this read, and its volume as suspected.
@@ -270,6 +226,7 @@ func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte)
 		}
 		dst, off = dst[n:], off+n
 	}
+	r.s.counts.degradedReads.Add(1)
 	return nil
 }
 
@@ -314,9 +271,6 @@ func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst [
 			queue = queue[1:]
 			chunks[slot] = newChunk(classFor(len(dst)), grant{})
 			state, buf := r.slots[slot], chunks[slot].buf[:len(dst)]
-			if state.data != nil {
-				clear(buf[copy(buf, state.data[min(off, len(state.data)):]):])
-			}
 			ctx, watch := watchRead(ctx, r.far)
 			r.slots[slot].watch = watch
 			go func() { answers <- r.readBlocks(ctx, slot, state, off, buf) }()
@@ -372,9 +326,9 @@ func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst [
 	return r.failure(false)
 }
 
-// candidates returns the slots that have not failed, in the order to read them: those that are
-// already fetched, those on healthy volumes from near to far, the wanted slot, and then those on slow
-// or down volumes. The wanted slot precedes the other slow ones because it alone is enough.
+// candidates returns the slots that have not failed, in the order to read them: those on healthy
+// volumes, then the wanted slot, and then those on slow or down volumes. The wanted slot precedes
+// the other slow ones because it alone is enough.
 func (r *stripeRead) candidates(want int) []int {
 	var slots []int
 	for slot := range r.slots {
@@ -388,19 +342,14 @@ func (r *stripeRead) candidates(want int) []int {
 			return 1
 		case r.slots[slot].avoided:
 			return 2
-		case r.slots[slot].data != nil:
-			return -1
 		}
 		return 0
 	}
-	slices.SortStableFunc(slots, func(a, b int) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(r.slots[a].distance, r.slots[b].distance))
-	})
+	slices.SortStableFunc(slots, func(a, b int) int { return cmp.Compare(rank(a), rank(b)) })
 	return slots
 }
 
-// readBlocks reads whole blocks of a piece, unless they were copied from state.data, and verifies
-// them against the piece's checksums.
+// readBlocks reads whole blocks of a piece, and verifies them against the piece's checksums.
 func (r *stripeRead) readBlocks(ctx context.Context, slot int, state slotState, off int, dst []byte) blocksRead {
 	id, a := r.id.Sibling(slot), blocksRead{slot: slot, sums: state.sums}
 	if a.sums == nil {
@@ -409,10 +358,8 @@ func (r *stripeRead) readBlocks(ctx context.Context, slot int, state slotState, 
 			return a
 		}
 	}
-	if state.data == nil {
-		if a.err = r.s.readSlot(ctx, state.volumes, id, dst, off); a.err != nil {
-			return a
-		}
+	if a.err = r.s.readSlot(ctx, state.volumes, id, dst, off); a.err != nil {
+		return a
 	}
 	if a.err = r.shape.Verify(a.sums, slot, off, dst); a.err != nil {
 		r.s.report(state.volumes[0], id, a.err)
