@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -96,8 +97,8 @@ func (h *homes) sentTo(n *inproc.Node) (bytes int64) {
 	return bytes
 }
 
-// The AWS CLI sends ten parts at once, and waits 60 s for each response. Two copies of them all take
-// longer than that, so the copies that the quorums need must go first.
+// The AWS CLI sends ten parts at once, and waits 60 s for each response. Two copies of them all
+// take longer than that, so the copies that the quorums need must go first.
 func TestParallelPartsOverASlowUplinkAreAnsweredInTime(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string][]string{"default": nil, "little memory": {"--body.budget=32MiB"}} {
@@ -260,5 +261,24 @@ func TestRepairOfSmallObjectsOverlapsRoundTrips(t *testing.T) {
 		began := time.Now()
 		require.Zero(t, site.Do(t, h.Site, ops.Repair, nil).Missing)
 		require.Less(t, time.Since(began), objects/16*roundTrip)
+	})
+}
+
+func TestLargeCommandFromAFollowerCrossesABusyLink(t *testing.T) {
+	t.Parallel()
+	site.Simulate(t, func(t *testing.T) {
+		h := startHomes(t, 3)
+		h.separate(200*time.Millisecond, h.Nodes...)
+		h.limit(8*memnet.Mbit, 100*memnet.Mbit) // the share of 20 Mbit/s beside two uploads
+		var keys []types.ObjectIdentifier
+		for i := range 1000 {
+			keys = append(keys, types.ObjectIdentifier{Key: new(fmt.Sprintf("%01000d", i))})
+		}
+		follower := site.At(h.Nodes[1], h.network.NewHost().Client())
+		_, err := follower.S3.DeleteObjects(t.Context(),
+			&s3.DeleteObjectsInput{Bucket: new(homesBucket), Delete: &types.Delete{Objects: keys}},
+			func(o *s3.Options) { o.RetryMaxAttempts = 1 })
+		require.NoError(t, err)
+		require.Less(t, h.network.Sent(h.Nodes[1].Host.IP, h.Nodes[0].Host.IP), int64(1500*len(keys)), "the command was sent again")
 	})
 }

@@ -23,6 +23,10 @@ import (
 // attempt ends sooner if another coordinator reports that it is the leader.
 const attemptMax = 2 * time.Second
 
+// commandByteTime lengthens the attempts to propose a large command. It allows for three crossings
+// of a busy link of 20 Mbit/s: to the leader, and on to two followers.
+const commandByteTime = 4 * time.Microsecond
+
 // CoordinatorConfig configures a CoordinatorClient. The zero value is valid.
 type CoordinatorConfig struct {
 	// AttemptMax is the timeout of one proposal or read at one coordinator. The default is two
@@ -98,7 +102,7 @@ func (c *CoordinatorClient) proposeAlone(ctx context.Context, cmd *metapb.Comman
 			return nil, errs.WrapKind(opOf(methodPropose), noLeaderKind(last, err), err)
 		}
 		var result metapb.Result
-		attempt, cancel := c.finder.attempt(ctx, addr, c.cfg.AttemptMax)
+		attempt, cancel := c.finder.attempt(ctx, addr, c.cfg.AttemptMax+time.Duration(proto.Size(cmd))*commandByteTime)
 		r, sent, err := c.callOnce(attempt, addr, methodPropose, cmd, &result)
 		cancel()
 		switch {

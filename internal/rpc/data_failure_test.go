@@ -252,7 +252,7 @@ func TestBitFlipInDataResponseIsDetected(t *testing.T) {
 // parseReadResponse runs the client's parser on b, as the response to a read of n bytes at offset
 // off of blob id.
 func parseReadResponse(b []byte, id object.BlobID, off uint64, n int) ([]byte, error) {
-	k := &dataCall{call: &call{method: methodReadAt}, conn: &dataConn{Conn: readerConn{in: bytes.NewReader(b)}}}
+	k := &dataCall{call: &call{method: methodReadAt, ctx: context.Background()}, conn: &dataConn{Conn: readerConn{in: bytes.NewReader(b)}}}
 	dst := make([]byte, n)
 	got, err := k.receive(id, off, dst)
 	return dst[:got], err
