@@ -17,43 +17,52 @@ import (
 const (
 	// overtakenFor is longer than a connection keeps bytes that it cannot deliver.
 	overtakenFor = 20 * time.Minute
-	// overtakenMax limits each of the two generations to a few MiB.
-	overtakenMax = 1 << 15
+	// overtakenMax limits each of the two generations to about 1 MiB.
+	overtakenMax = 50_000
 )
 
 // overtaken is the set of the blobs that were recently deleted for good.
 type overtaken struct {
 	mu           sync.RWMutex
-	newer, older map[object.BlobID]time.Time
+	newer, older deletions
 }
 
-func (o *overtaken) add(id object.BlobID) {
+// deletions is one generation of deleted blobs.
+type deletions struct {
+	ids         map[object.BlobID]struct{}
+	first, last time.Time
+}
+
+func (d *deletions) has(id object.BlobID) bool {
+	_, ok := d.ids[id]
+	return ok && time.Since(d.last) < overtakenFor
+}
+
+func (o *overtaken) add(ids []object.BlobID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.newer == nil || len(o.newer) >= overtakenMax {
-		o.older, o.newer = o.newer, map[object.BlobID]time.Time{}
+	now := time.Now()
+	for _, id := range ids {
+		if len(o.newer.ids) >= overtakenMax || now.Sub(o.newer.first) >= overtakenFor {
+			o.older = o.newer
+			o.newer = deletions{ids: map[object.BlobID]struct{}{}, first: now}
+		}
+		o.newer.ids[id] = struct{}{}
+		o.newer.last = now
 	}
-	o.newer[id] = time.Now()
 }
 
 func (o *overtaken) has(id object.BlobID) bool {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
-	deleted, ok := o.newer[id]
-	if !ok {
-		deleted, ok = o.older[id]
-	}
-	return ok && time.Since(deleted) < overtakenFor
+	return o.newer.has(id) || o.older.has(id)
 }
 
 // Delete is like store.Store.Delete. A volume of a cluster also refuses to prepare the blobs
 // afterwards. That includes those that it has, because repair may have overtaken their replicas.
 func (s *Server) Delete(ctx context.Context, ids ...object.BlobID) error {
-	if s.fences.byShard.Load() == nil {
-		return s.Store.Delete(ctx, ids...)
-	}
-	for _, id := range ids {
-		s.overtaken.add(id)
+	if s.fences.byShard.Load() != nil {
+		s.overtaken.add(ids)
 	}
 	return s.Store.Delete(ctx, ids...)
 }
