@@ -1561,6 +1561,7 @@ export type StatusCounts = {
 
 export type StatusDamage = {
   repairable: number;
+  on_their_way?: number;
   volumes?: Array<number>;
   pools?: Array<StatusPoolDamage>;
   unreadable: number;
