@@ -220,7 +220,8 @@ const (
 	// one round by this wait.
 	askOthersAfter = 25 * time.Millisecond
 	// A round begins by asking every voter, to find the fastest ones, once both askAllEvery and
-	// askAllRounds have passed. The count spares an idle leader, which has few rounds, the extra calls.
+	// askAllRounds have passed. The count spares an idle leader, which has few rounds, the extra
+	// calls.
 	askAllEvery  = 250 * time.Millisecond
 	askAllRounds = 16
 )

@@ -79,8 +79,7 @@ func (n *Node) attemptTransfer(limit time.Duration, f func() raft.Future) error 
 	term := n.raft.CurrentTerm()
 	n.transferredIn.Store(term)
 	err := n.waitFuture(limit, f)
-	// Raft reveals its own timeout only in the text of the error.
-	if errors.Is(err, errTimedOut) || (err != nil && err.Error() == "leadership transfer timeout") {
+	if errors.Is(err, errTimedOut) || isTransferTimeout(err) {
 		n.timedOut.Store(&timedOutTransfer{term, n.raft.LastIndex()})
 	}
 	return err
@@ -95,6 +94,12 @@ func (n *Node) mayBlockTransfer(id raft.ServerID) bool {
 		return false
 	}
 	return n.trans.links.to(id, last.term).lastAccepted() < last.lastIndex
+}
+
+// isTransferTimeout reports whether Raft has given up a leadership transfer for its own timeout. It
+// reveals that only in the text of the error.
+func isTransferTimeout(err error) bool {
+	return err != nil && err.Error() == "leadership transfer timeout"
 }
 
 // isTransferUnreachable reports whether a leadership transfer failed because its target could not

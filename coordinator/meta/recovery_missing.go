@@ -41,7 +41,9 @@ func (t *txn) addMissing(blob object.BlobID, volume, reason uint32, late bool) e
 			return err
 		}
 	}
-	return t.store(key, &metapb.MissingRow{Blob: blob[:], Volume: volume, SinceIndex: t.index, SinceMs: t.c.TimeMs, Reason: reason, Late: late})
+	return t.store(key, &metapb.MissingRow{
+		Blob: blob[:], Volume: volume, SinceIndex: t.index, SinceMs: t.c.TimeMs, Reason: reason, Late: late,
+	})
 }
 
 // dropMissing removes a missing row, which must exist.

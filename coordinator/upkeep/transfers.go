@@ -18,9 +18,9 @@ const (
 
 var transferLimits = pace.WindowLimits{Target: yieldAfter / 2, Min: 1 << 20, Start: 8 << 20, Max: 96 << 20}
 
-// Transfers fits the batches that volumes copy from each other to their links. Each receiving volume
-// has about a second of its measured rate in flight. If even one blob takes much longer, the copies
-// to it leave half of the time to the clients. It is safe for concurrent use.
+// Transfers fits the batches that volumes copy from each other to their links. Each receiving
+// volume has about a second of its measured rate in flight. If even one blob takes much longer, the
+// copies to it leave half of the time to the clients. It is safe for concurrent use.
 type Transfers struct {
 	// ClientsIdle, if not nil, reports whether there are no clients to yield to.
 	ClientsIdle func() bool

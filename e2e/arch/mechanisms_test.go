@@ -146,7 +146,8 @@ var textMatchers = []string{
 	// The text comes from a library, or from another kind of server.
 	"internal/rpc/raftnet.isUnreadSnapshot",
 	"cmd/minikv/bench.Error", "cmd/minikv/command.hint", "internal/config.explainYAML", "internal/ldap.tlsError",
-	"coordinator/consensus.isTransferUnreachable", "coordinator/consensus.unreachable", "internal/s3client.region",
+	"coordinator/consensus.isTransferTimeout", "coordinator/consensus.isTransferUnreachable",
+	"coordinator/consensus.unreachable", "internal/s3client.region",
 	// The text is only reworded or displayed.
 	"internal/monitor.parseConsoleLine", "internal/node/setup.refuse",
 }

@@ -147,7 +147,8 @@ type replicaRead struct {
 }
 
 // hedgedRead reads from the first candidate, and starts a read from the next one whenever a read
-// fails or all have stalled. Each concurrent read has its own chunk. The first successful read wins.
+// fails or all have stalled. Each concurrent read has its own chunk. The first successful read
+// wins.
 func (s *Store) hedgedRead(ctx context.Context, p readOp, c *chunk, candidates []uint32) (*chunk, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // cancels the reads that lost

@@ -26,7 +26,8 @@ func (v *fakeVolume) blobCount() int {
 	return len(v.blobs)
 }
 
-// P10: once a replica is known to be far, writes return at their quorum, and it still gets the blob.
+// P10: once a replica is known to be far, writes return at their quorum, and it still gets the
+// blob.
 func TestFarReplicaFinishesInTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const far = 150 * time.Millisecond

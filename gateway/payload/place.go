@@ -385,7 +385,7 @@ func (s *Store) recordCall(ctx context.Context, volume uint32, id object.BlobID,
 	switch {
 	case err == nil:
 		s.stored(volume)
-	case ctx.Err() != nil:
+	case ctx.Err() != nil && !errs.Is(err, errs.StorageFull): // that is an answer, however late
 		return errCallCanceled
 	default:
 		s.report(volume, id, err)
@@ -493,7 +493,8 @@ func (a *attempt) mayConfirm(volume uint32) bool {
 	return a.hasConfirmed(volume) || contains(a.pending, volume)
 }
 
-// decide sends the attempt's verdict, which makes its running calls late. The caller must hold w.mu.
+// decide sends the attempt's verdict, which makes its running calls late. The caller must hold
+// w.mu.
 func (a *attempt) decide(verdict error) {
 	a.decided = true
 	a.underWay.Store(true)

@@ -9,8 +9,8 @@ import (
 )
 
 // A few buffers keep the disks and a fast link busy. If a link's delay or rate limits the reads, a
-// Reader is far: it reads as much ahead as the link carries in four seconds, and reads stripes whole,
-// so that it can choose their pieces.
+// Reader is far: it reads as much ahead as the link carries in four seconds, and reads stripes
+// whole, so that it can choose their pieces.
 
 const (
 	// aheadMax is the maximum number of reads that a Reader runs ahead with several volumes, unless it

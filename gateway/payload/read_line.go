@@ -10,8 +10,8 @@ import (
 )
 
 // The reads of far Readers wait in line for each volume. Each running read has a connection of its
-// own, and TCP fills a long link with a few connections that are always busy, but not with many that
-// keep starting again.
+// own, and TCP fills a long link with a few connections that are always busy, but not with many
+// that keep starting again.
 
 var readLineLimits = pace.WindowLimits{Target: 250 * time.Millisecond, Min: 1, Start: 1, Max: farBytesMax}
 

@@ -16,7 +16,8 @@ const (
 	// outpacedFactor is how many times faster another read must have been. It is high because TCP
 	// shares a full link unevenly.
 	outpacedFactor = 16
-	// sampleBytesMin is the size from which a read's time says more about a link's rate than its delay.
+	// sampleBytesMin is the size from which a read's time says more about a link's rate than its
+	// delay.
 	sampleBytesMin = chunkMiddle
 	// remoteReadMax is the deadline of a read over a link. Its caller gives up sooner, after
 	// Options.VolumeTimeout of silence.

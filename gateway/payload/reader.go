@@ -27,8 +27,9 @@ import (
 //
 // It fetches at most 1 MiB at a time, and reads one buffer ahead. With several volumes, it reads
 // three buffers ahead, from different replicas, once the client has begun to consume data, and
-// more over a slow link (read_ahead.go). As memory gets scarce, it falls back to one buffer ahead, then to smaller buffers, and then to no
-// read-ahead. It reverses these steps when memory becomes available.
+// more over a slow link (read_ahead.go). As memory gets scarce, it falls back to one buffer ahead,
+// then to smaller buffers, and then to no read-ahead. It reverses these steps when memory becomes
+// available.
 type Reader struct {
 	holder
 	s    *Store

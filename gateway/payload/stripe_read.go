@@ -52,18 +52,8 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 	if !code.Valid() || len(group) != code.Pieces() {
 		return c, errs.E("payload.fetch", errs.Unavailable, "the cluster has no pool with the code %v", code)
 	}
-	r := &stripeRead{s: s, id: p.id, shape: stripe.Of(code, p.blobLen), slots: make([]slotState, len(group)), far: p.far}
-	usable, room := 0, make([]uint32, len(group))
-	for slot, row := range group {
-		volumes := readers(room[slot:slot:slot+1], row)
-		if len(volumes) > 1 && s.avoided(volumes[0]) && !s.avoided(volumes[1]) {
-			volumes[0], volumes[1] = volumes[1], volumes[0]
-		}
-		r.slots[slot] = slotState{volumes: volumes, avoided: len(volumes) == 0 || s.avoided(volumes[0])}
-		if !r.slots[slot].avoided {
-			usable++
-		}
-	}
+	r := &stripeRead{s: s, id: p.id, shape: stripe.Of(code, p.blobLen), far: p.far}
+	usable := r.findSlots(group)
 	segments := make([]pieceRange, 0, 2)
 	for at := 0; at < p.n; {
 		off := int(p.off) + at
@@ -87,6 +77,23 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 		}
 	}
 	return c, p.decrypt(c.buf)
+}
+
+// findSlots sets the volumes of each piece, and returns how many pieces are on healthy ones.
+func (r *stripeRead) findSlots(group []*metapb.ShardRow) (usable int) {
+	s, room := r.s, make([]uint32, len(group))
+	r.slots = make([]slotState, len(group))
+	for slot, row := range group {
+		volumes := readers(room[slot:slot:slot+1], row)
+		if len(volumes) > 1 && s.avoided(volumes[0]) && !s.avoided(volumes[1]) {
+			volumes[0], volumes[1] = volumes[1], volumes[0]
+		}
+		r.slots[slot] = slotState{volumes: volumes, avoided: len(volumes) == 0 || s.avoided(volumes[0])}
+		if !r.slots[slot].avoided {
+			usable++
+		}
+	}
+	return usable
 }
 
 // state returns the state of the running reads of pieces.

@@ -347,8 +347,8 @@ type Damage struct {
 	OneZone uint64 `protobuf:"varint,7,opt,name=one_zone,json=oneZone,proto3" json:"one_zone,omitempty"`
 	// The number of further ones whose replicas share a node, although their shard has others.
 	OneNode uint64 `protobuf:"varint,8,opt,name=one_node,json=oneNode,proto3" json:"one_node,omitempty"`
-	// The number of missing rows whose replicas are on their way. Only one_zone and one_node count them
-	// too.
+	// The number of missing rows whose replicas are on their way. Only one_zone and one_node count
+	// them too.
 	OnTheirWay    uint64 `protobuf:"varint,9,opt,name=on_their_way,json=onTheirWay,proto3" json:"on_their_way,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
