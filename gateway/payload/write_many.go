@@ -91,12 +91,12 @@ func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	callCtx, cancel := context.WithCancel(outlive(ctx)) // canceled only if the writes fail
+	first := writes[0]
+	first.ctx, first.cancel = context.WithCancel(outlive(ctx)) // for all writes; canceled only if they fail
 	attempts, calls := make([]*attempt, 0, len(writes)), map[uint32]*volumeCall{}
 	for _, w := range writes {
-		a, err := w.firstAttempt(callCtx, cancel, t)
+		a, err := w.firstAttempt(first.ctx, t)
 		if err != nil {
-			cancel()
 			return errs.Wrap(op, err) // nothing has been sent, so there is nothing to abort
 		}
 		attempts = append(attempts, a)
@@ -110,16 +110,16 @@ func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 		}
 	}
 	for number, c := range calls {
-		s.startVolumeCall(callCtx, number, c)
+		s.startVolumeCall(first.ctx, number, c)
 	}
 	if err := settleMany(ctx, attempts); err != nil {
-		cancel()
+		first.cancel()
 		for _, w := range writes {
 			w.Abort()
 		}
 		return errs.Wrap(op, err)
 	}
-	s.awaitStragglersMany(ctx, calls, writes[0].relocates)
+	s.awaitStragglersMany(ctx, calls, first.relocates)
 	return nil
 }
 
@@ -142,7 +142,7 @@ func (s *Store) startVolumeCall(ctx context.Context, volume uint32, c *volumeCal
 }
 
 // firstAttempt turns an inline body into a blob, and chooses the blob's id and thus its shard.
-func (w *Write) firstAttempt(ctx context.Context, cancel context.CancelFunc, t table) (*attempt, error) {
+func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
 	w.t = t
 	w.base = w.s.bases.next(poolNumber)
 	w.epoch = t.epoch()
@@ -150,7 +150,7 @@ func (w *Write) firstAttempt(ctx context.Context, cancel context.CancelFunc, t t
 	if w.cipherParams != nil {
 		w.blobBytes = int(object.SealableLen(uint64(w.blobBytes)))
 	}
-	w.ctx, w.cancel = ctx, cancel
+	w.ctx = ctx
 	b := &blob{size: int(w.size), stored: len(w.inline), refs: 1}
 	b.w, b.data = w, append(b.oneData[:0], w.inline)
 	w.inline = nil
