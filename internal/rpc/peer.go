@@ -246,10 +246,10 @@ func (p *Peer) admit(ctx context.Context, method string) (*call, error) {
 }
 
 // allow reports whether the circuit breaker lets a call through. After its pause, it admits one
-// call at a time, but any number of prepares: one of them can take minutes, and a refusal of the
-// others would leave their blobs out of a zone that has recovered.
+// call at a time, but any number of prepares and reads: one of them can take minutes, and the
+// others would meanwhile leave their blobs out of a zone that has recovered, or fail their clients.
 func (p *Peer) allow(method string) bool {
-	if method == methodPrepare || method == methodSmall {
+	if method == methodPrepare || method == methodSmall || method == methodReadAt {
 		return !p.circuit.isOpen()
 	}
 	return p.circuit.allow()
