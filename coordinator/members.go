@@ -49,6 +49,9 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	}
 	reply.Taken = c.admitName(l, r)
 	c.registry.Readers.Heard(r, reply.Taken != "", c.cfg.Clock.Now())
+	if r.Info.GetLeaving() {
+		c.RepairNow() // the node's gateway has dropped its late replicas
+	}
 	if reply.Taken != "" || r.Info.GetLeaving() {
 		return reply, nil
 	}

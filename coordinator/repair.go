@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ func (c *Coordinator) newRepair() *repair.Queue {
 	}
 	cfg := repair.Config{
 		Metadata: c.metadataAfterSearch(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
-		Transfers: &upkeep.Transfers{ClientsIdle: c.clientsAreIdle},
+		Transfers: &upkeep.Transfers{ClientsIdle: c.clientsAreIdle}, VolumeSilent: c.hasSilentVolume,
 	}
 	if cfg.Rate == 0 {
 		cfg.Rate, cfg.Clients = repair.RateDefault, &c.registry.Nodes
@@ -32,6 +33,13 @@ func (c *Coordinator) newRepair() *repair.Queue {
 }
 
 func (c *Coordinator) clientsAreIdle() bool { return c.registry.Nodes.Idle(c.cfg.Clock.Now()) }
+
+// hasSilentVolume reports whether a volume that has shards misses its heartbeats.
+func (c *Coordinator) hasSilentVolume() bool {
+	return slices.ContainsFunc(c.volumeStatuses(c.registry.Volumes.Layout(), nil), func(v VolumeStatus) bool {
+		return v.Shards > 0 && v.Health != Up
+	})
+}
 
 // newComparer returns the Comparer, which finds replicas that lack blobs without having a missing
 // row. It returns nil if Config.Care is nil.

@@ -46,7 +46,7 @@ func (v *view) damage(away []uint32, nowMs int64) (*metapb.Damage, error) {
 		if err := decodeRow(value, row); err != nil {
 			return false, err
 		}
-		if !IsOnItsWay(row, nowMs) || slices.Contains(away, x.volume) {
+		if !IsOnItsWay(row, nowMs) {
 			d.overdue[x.blob.Sibling(0)] = true
 		}
 		return true, nil
@@ -166,7 +166,8 @@ func (d *damageCount) countBlob(id object.BlobID, rows []missingAt) error {
 			}
 		}
 	}
-	if spare >= 0 && !d.overdue[id] {
+	isAway := func(volume uint32) bool { return slices.Contains(d.away, volume) }
+	if spare >= 0 && !d.overdue[id] && !slices.ContainsFunc(layout.Of(d.layout, id).GetMembers(), isAway) {
 		d.answer.OnTheirWay += uint64(len(rows))
 		return nil
 	}

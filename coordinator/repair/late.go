@@ -23,6 +23,13 @@ func (q *Queue) isLate(r *metapb.MissingRow) bool {
 	return meta.IsOnItsWay(r, q.cfg.Clock.Now().UnixMilli()) && r.SinceMs > q.demanded.UnixMilli()
 }
 
+// copyLateReplicas ends the wait for the late replicas of all writes so far.
+func (q *Queue) copyLateReplicas() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.demanded = q.cfg.Clock.Now()
+}
+
 // isDue reports whether a scan takes up a row.
 func (q *Queue) isDue(r *metapb.MissingRow) bool {
 	if !q.isLate(r) {

@@ -12,6 +12,8 @@ import (
 
 // putLate stores a blob whose first replica is on its way.
 func (c *cluster) putLate(n int) replica {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	id := c.put(n, 9).Blob(2)
 	r := replica{id, c.members(id)[0]}
 	c.lose(id, r.volume, object.Missing, true)
@@ -23,10 +25,11 @@ func (c *cluster) putLate(n int) replica {
 func TestLateReplicaIsLeftToItsGatewayForABoundedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
-		arrives := c.putLate(1)
-		c.putLate(2)
 		q, stop := c.start(t, 0)
 		defer stop()
+		time.Sleep(time.Millisecond)
+		arrives := c.putLate(1)
+		c.putLate(2)
 		time.Sleep(5 * time.Second)
 		require.Equal(t, 2, c.rows())
 
@@ -50,10 +53,10 @@ func TestLateReplicaIsLeftToItsGatewayForABoundedTime(t *testing.T) {
 func TestRequestedRepairCopiesLateReplicasAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3)
-		c.putLate(1)
 		q, stop := c.start(t, 0)
 		defer stop()
-		synctest.Wait()
+		time.Sleep(time.Millisecond)
+		c.putLate(1)
 		q.Nudge(true)
 		synctest.Wait()
 		require.Zero(t, c.rows())

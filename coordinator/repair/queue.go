@@ -46,6 +46,9 @@ type Config struct {
 	Rate     int64 // in bytes per second; 0 or less means no limit
 	// Clients, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces Rate.
 	Clients interface{ Idle(now time.Time) bool }
+	// VolumeSilent, if not nil, reports whether a volume has stopped responding. Late replicas are
+	// then copied at once, because their gateway may be gone too, and so may one of their two copies.
+	VolumeSilent func() bool
 	// Transfers paces the batches. If it is nil, they never yield to clients.
 	Transfers *upkeep.Transfers
 }
@@ -67,7 +70,7 @@ type Queue struct {
 	stuck     map[replica]time.Time // when to retry each replica that could not be repaired
 	denied    map[replica]refusal
 	nextCheck map[uint32]time.Time // when to ask each volume for its late replicas again
-	demanded  time.Time            // when an operator last asked for a repair, which overlooks no older row
+	demanded  time.Time            // late replicas of earlier writes are copied at once; see copyLateReplicas
 	stats     Stats
 	oldest    int64 // the time of the oldest row so far in this pass over all rows
 }
@@ -166,8 +169,8 @@ func (q *Queue) Nudge(retryFailed bool) {
 		q.mu.Lock()
 		clear(q.away)
 		clear(q.stuck)
-		q.demanded = q.cfg.Clock.Now()
 		q.mu.Unlock()
+		q.copyLateReplicas()
 	}
 	select {
 	case q.wake <- struct{}{}:
@@ -179,6 +182,7 @@ func (q *Queue) Nudge(retryFailed bool) {
 func (q *Queue) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	q.copyLateReplicas() // the former leader's gateway may be gone
 	last := ""
 	for {
 		err := q.scan(ctx, &wg)
@@ -206,6 +210,9 @@ func (q *Queue) Run(ctx context.Context) {
 // have none.
 func (q *Queue) scan(ctx context.Context, wg *sync.WaitGroup) error {
 	q.expireStuck()
+	if q.cfg.VolumeSilent != nil && q.cfg.VolumeSilent() {
+		q.copyLateReplicas()
+	}
 	if err := q.recount(ctx); err != nil {
 		return err
 	}

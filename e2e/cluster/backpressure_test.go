@@ -184,20 +184,72 @@ func (h *homes) cutGateway() (client *site.Site, undo func()) {
 	return site.At(h.Nodes[1], h.network.NewHost().Client()), undo
 }
 
-func TestLateReplicaOfADeadGatewayIsRepaired(t *testing.T) {
+// The status overlooks a late replica, and repair waits for it, only while all copies are up.
+func TestLateReplicaOfALostGatewayIsRepairedAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*inproc.Node) error{
+		"killed":  func(n *inproc.Node) error { n.Kill(); return nil },
+		"stopped": (*inproc.Node).Stop,
+	} {
+		t.Run(name, func(t *testing.T) {
+			site.Simulate(t, func(t *testing.T) {
+				h := startHomes(t, 3)
+				client, undo := h.cutGateway()
+				defer undo()
+				body := site.BodyOf(100_000)
+				site.Put(t, client.S3, homesBucket, "key", body)
+				written := time.Now()
+				require.EqualValues(t, 1, site.Do(t, h.Site, ops.Status, nil).Damage.OnTheirWay)
+				require.NoError(t, end(h.Nodes[1]))
+
+				site.AwaitStatus(t, h.Nodes[0], "the replica", func(a *ops.StatusAnswer) bool {
+					require.True(t, a.Damage == nil || a.Damage.OnTheirWay == 0, "only one copy is up")
+					return a.Counts.UnderReplicated == 0
+				})
+				require.Less(t, time.Since(written), object.LateReplicaWait/2)
+				require.NotEmpty(t, site.FilesWith(t, h.Nodes[2].FS, "/data", body[:1000]))
+			})
+		})
+	}
+}
+
+// After a volume's restart, one slow read from it must not make the gateway refuse the others.
+func TestReadsReachARestartedVolumeOverASlowLink(t *testing.T) {
 	t.Parallel()
 	site.Simulate(t, func(t *testing.T) {
-		h := startHomes(t, 3)
-		client, undo := h.cutGateway()
-		body := site.BodyOf(100_000)
-		site.Put(t, client.S3, homesBucket, "key", body)
-		require.EqualValues(t, 1, site.Do(t, h.Site, ops.Status, nil).Counts.UnderReplicated)
-		h.Nodes[1].Kill()
-
-		time.Sleep(object.LateReplicaWait + 10*time.Second)
-		require.NotEmpty(t, site.FilesWith(t, h.Nodes[2].FS, "/data", body[:1000]))
-		require.Zero(t, site.Do(t, h.Site, ops.Status, nil).Counts.UnderReplicated)
-		undo()
+		h := startHomes(t, 3, "--replication=1", "--inline.max=0")
+		objects := site.Contents{}
+		for i := range 12 {
+			objects[fmt.Sprint(i)] = site.BodyOf(500_000)
+		}
+		h.PutAll(t, homesBucket, objects)
+		readAll := func() error {
+			var reads errgroup.Group
+			for key := range objects {
+				reads.Go(func() error {
+					out, err := h.S3.GetObject(t.Context(), &s3.GetObjectInput{Bucket: new(homesBucket), Key: &key},
+						func(o *s3.Options) { o.RetryMaxAttempts = 1 })
+					if err != nil {
+						return err
+					}
+					return out.Body.Close()
+				})
+			}
+			return reads.Wait()
+		}
+		for _, n := range h.Nodes[1:] {
+			require.NoError(t, n.Stop())
+			for range 3 {
+				if readAll() == nil {
+					break // the node has none of the objects
+				}
+			}
+			undo := h.network.Limit(memnet.Line{Up: 8 * memnet.Mbit, Buffer: 50 * time.Millisecond}, n.Host.IP)
+			require.NoError(t, n.Open())
+			time.Sleep(2 * time.Second)
+			require.NoError(t, readAll())
+			undo()
+		}
 	})
 }
 
