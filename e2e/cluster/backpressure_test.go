@@ -219,15 +219,17 @@ func TestReadsReachARestartedVolumeOverASlowLink(t *testing.T) {
 	site.Simulate(t, func(t *testing.T) {
 		h := startHomes(t, 3, "--replication=1", "--inline.max=0")
 		objects := site.Contents{}
-		for i := range 12 {
-			objects[fmt.Sprint(i)] = site.BodyOf(500_000)
+		for i := range 60 { // so many that every volume has several
+			objects[fmt.Sprint(i)] = site.BodyOf(70_000)
 		}
 		h.PutAll(t, homesBucket, objects)
+		// The gateway is a follower's, because the leader's own calls would reach the volume first.
+		gateway, restarted := site.At(h.Nodes[1], h.network.NewHost().Client()), h.Nodes[2]
 		readAll := func() error {
 			var reads errgroup.Group
 			for key := range objects {
 				reads.Go(func() error {
-					out, err := h.S3.GetObject(t.Context(), &s3.GetObjectInput{Bucket: new(homesBucket), Key: &key},
+					out, err := gateway.S3.GetObject(t.Context(), &s3.GetObjectInput{Bucket: new(homesBucket), Key: &key},
 						func(o *s3.Options) { o.RetryMaxAttempts = 1 })
 					if err != nil {
 						return err
@@ -237,19 +239,14 @@ func TestReadsReachARestartedVolumeOverASlowLink(t *testing.T) {
 			}
 			return reads.Wait()
 		}
-		for _, n := range h.Nodes[1:] {
-			require.NoError(t, n.Stop())
-			for range 3 {
-				if readAll() == nil {
-					break // the node has none of the objects
-				}
-			}
-			undo := h.network.Limit(memnet.Line{Up: 8 * memnet.Mbit, Buffer: 50 * time.Millisecond}, n.Host.IP)
-			require.NoError(t, n.Open())
-			time.Sleep(2 * time.Second)
-			require.NoError(t, readAll())
-			undo()
+		require.NoError(t, restarted.Stop())
+		for range 3 {
+			require.Error(t, readAll())
 		}
+		h.network.Limit(memnet.Line{Up: 8 * memnet.Mbit, Buffer: 50 * time.Millisecond}, restarted.Host.IP)
+		require.NoError(t, restarted.Open())
+		time.Sleep(2 * time.Second)
+		require.NoError(t, readAll())
 	})
 }
 
