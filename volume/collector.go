@@ -178,8 +178,7 @@ func (s *Server) resolve(ctx context.Context, runs Runs, page []object.BlobInfo,
 	if err := s.Commit(ctx, commit...); err != nil && !errs.Is(err, errs.BlobMissing) && !errs.Is(err, errs.Aborted) {
 		return done, err
 	}
-	// A shard that has moved away may return, so its blobs must not be refused.
-	if err := s.Store.Delete(ctx, drop...); err != nil {
+	if err := s.Delete(ctx, drop...); err != nil {
 		return done, err
 	}
 	c, d := commit, drop // both lists are in the order of page

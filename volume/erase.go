@@ -41,7 +41,7 @@ func (s *Server) DropForgotten(ctx context.Context, runs Runs, undecided func(ob
 			}
 		}
 		s.SetHorizon(horizon)
-		if err := s.Delete(ctx, drop...); err != nil {
+		if err := s.DeleteForGood(ctx, drop...); err != nil {
 			return errs.Wrap(op, err)
 		}
 	}

@@ -58,13 +58,13 @@ func (o *overtaken) has(id object.BlobID) bool {
 	return o.newer.has(id) || o.older.has(id)
 }
 
-// Delete is like store.Store.Delete. A volume of a cluster also refuses to prepare the blobs
+// DeleteForGood is like Delete, but a volume of a cluster also refuses to prepare the blobs
 // afterwards. That includes those that it has, because repair may have overtaken their replicas.
-func (s *Server) Delete(ctx context.Context, ids ...object.BlobID) error {
+func (s *Server) DeleteForGood(ctx context.Context, ids ...object.BlobID) error {
 	if s.fences.byShard.Load() != nil {
 		s.overtaken.add(ids)
 	}
-	return s.Store.Delete(ctx, ids...)
+	return s.Delete(ctx, ids...)
 }
 
 // unlessOvertaken calls prepare, and returns errs.Aborted if one of its blobs was deleted before it
@@ -86,7 +86,7 @@ func (s *Server) dropOvertaken(ctx context.Context, ids []object.BlobID) (refusa
 		if !s.overtaken.has(id) {
 			continue
 		}
-		if err := s.Store.Delete(context.WithoutCancel(ctx), id); err != nil {
+		if err := s.Delete(context.WithoutCancel(ctx), id); err != nil {
 			return err
 		}
 		refusal = errs.E("volume.Prepare", errs.Aborted, "blob %s was deleted before it arrived", id)

@@ -15,7 +15,7 @@ func TestBlobThatArrivesAfterItsDeletionIsRefused(t *testing.T) {
 	defer s.Close()
 	must(t, s.Shards(4))
 	late, other := run(1).Blob(0), run(2).Blob(0)
-	must(t, s.Delete(ctx, late))
+	must(t, s.DeleteForGood(ctx, late))
 
 	_, err := s.Prepare(ctx, late, object.Epochs{}, [][]byte{[]byte("erased")})
 	require.Equal(t, errs.Aborted, errs.KindOf(err))
@@ -31,7 +31,7 @@ func TestBlobThatIsDeletedWhileItIsStoredIsDropped(t *testing.T) {
 	must(t, s.Shards(4))
 	id := run(1).Blob(0)
 	_, err := s.unlessOvertaken(ctx, []object.BlobID{id}, func() (bool, error) {
-		must(t, s.Delete(ctx, id))
+		must(t, s.DeleteForGood(ctx, id))
 		return s.Store.Prepare(ctx, id, object.Epochs{}, [][]byte{[]byte("erased")})
 	})
 	require.Equal(t, errs.Aborted, errs.KindOf(err))
@@ -44,6 +44,6 @@ func TestBlobThatWasRepairedAndErasedBeforeItArrivesIsRefused(t *testing.T) {
 	must(t, s.Shards(4))
 	id := run(1).Blob(0)
 	prepare(t, s, id, 0)
-	must(t, s.Delete(ctx, id))
+	must(t, s.DeleteForGood(ctx, id))
 	require.True(t, s.overtaken.has(id), "an erasure removes the store's own tombstone")
 }

@@ -72,10 +72,10 @@ func (h *homes) separate(roundTrip time.Duration, nodes ...*inproc.Node) {
 	})
 }
 
-// limit gives each node a line of its own.
-func (h *homes) limit(up, down memnet.Rate) {
+// limit gives each node a line of its own, with a downlink of 100 Mbit/s.
+func (h *homes) limit(up memnet.Rate) {
 	for _, ip := range h.IPs() {
-		h.network.Limit(memnet.Line{Up: up, Down: down, Buffer: 50 * time.Millisecond, Peers: h.IPs()}, ip)
+		h.network.Limit(memnet.Line{Up: up, Down: 100 * memnet.Mbit, Buffer: 50 * time.Millisecond, Peers: h.IPs()}, ip)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestParallelPartsOverASlowUplinkAreAnsweredInTime(t *testing.T) {
 				h := startHomes(t, 3, flags...)
 				term := h.awaitAllReplicas(t).Term
 				h.separate(40*time.Millisecond, h.Nodes...)
-				h.limit(20*memnet.Mbit, 100*memnet.Mbit)
+				h.limit(20 * memnet.Mbit)
 				part := site.BodyOf(8 << 20)
 				var parts errgroup.Group
 				for i := range 10 {
@@ -137,7 +137,7 @@ func TestOneUploadOverEqualLinksLeavesNothingToRepair(t *testing.T) {
 		const size = 48 << 20
 		h := startHomes(t, 3)
 		h.separate(100*time.Millisecond, h.Nodes...)
-		h.limit(100*memnet.Mbit, 100*memnet.Mbit)
+		h.limit(100 * memnet.Mbit)
 		took, err := h.timePut(t.Context(), "large", site.BodyOf(size))
 		require.NoError(t, err)
 		require.Less(t, took, (40 * memnet.Mbit).Time(size))
@@ -284,7 +284,7 @@ func TestCodedReadFillsItsLinkAndUsesNearParity(t *testing.T) {
 		body := site.BodyOf(64 << 20)
 		site.Put(t, h.S3, homesBucket, "large", body)
 		h.separate(100*time.Millisecond, h.Nodes...)
-		h.limit(100*memnet.Mbit, 100*memnet.Mbit)
+		h.limit(100 * memnet.Mbit)
 		before, began := h.sentTo(h.Nodes[0]), time.Now()
 		require.True(t, bytes.Equal(body, site.Get(t, h.S3, homesBucket, "large")))
 		require.Less(t, time.Since(began), (120 * memnet.Mbit).Time(len(body)))
@@ -318,7 +318,7 @@ func TestLargeCommandFromAFollowerCrossesABusyLink(t *testing.T) {
 	site.Simulate(t, func(t *testing.T) {
 		h := startHomes(t, 3)
 		h.separate(200*time.Millisecond, h.Nodes...)
-		h.limit(8*memnet.Mbit, 100*memnet.Mbit) // the share of 20 Mbit/s beside two uploads
+		h.limit(8 * memnet.Mbit) // the share of 20 Mbit/s beside two uploads
 		var keys []types.ObjectIdentifier
 		for i := range 1000 {
 			keys = append(keys, types.ObjectIdentifier{Key: new(fmt.Sprintf("%01000d", i))})

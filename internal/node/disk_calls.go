@@ -6,6 +6,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/rpc"
+	"minikv/volume"
 )
 
 // stalledCallsMax limits the concurrent reads and writes of a volume whose disk has stalled. Each
@@ -19,9 +20,16 @@ type diskVolume struct{ *localVolume }
 // blobs returns the implementation that serves the volume's reads and writes.
 func (v *localVolume) blobs() rpc.Volume {
 	if v.disk == nil {
-		return v.Server
+		return soleVolume{v.Server}
 	}
 	return diskVolume{v}
+}
+
+// soleVolume is the volume of a node that has one disk.
+type soleVolume struct{ *volume.Server }
+
+func (v soleVolume) Delete(ctx context.Context, ids ...object.BlobID) error {
+	return v.DeleteForGood(ctx, ids...)
 }
 
 // guardedCall runs f, unless the disk has stalled and already has stalledCallsMax calls. If the
@@ -51,5 +59,5 @@ func (v diskVolume) ReadAt(ctx context.Context, id object.BlobID, dst []byte, of
 }
 
 func (v diskVolume) Delete(ctx context.Context, ids ...object.BlobID) error {
-	return v.Server.Delete(ctx, ids...)
+	return v.Server.DeleteForGood(ctx, ids...)
 }

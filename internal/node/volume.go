@@ -163,7 +163,7 @@ func (v *localVolume) Delete(ctx context.Context, number uint32, ids ...object.B
 	if number != volumeNumber {
 		return errs.E("node.Delete", errs.BlobMissing, "there is no volume %d", number)
 	}
-	return v.Server.Delete(ctx, ids...)
+	return v.Server.DeleteForGood(ctx, ids...)
 }
 
 // runResolver implements volume.Runs. It asks the coordinator which runs are still referenced, for

@@ -165,7 +165,7 @@ func (v *volumes) Volume(number uint32) (objects.Volume, bool) {
 // Delete deletes blobs that the metadata no longer references from a volume.
 func (v *volumes) Delete(ctx context.Context, number uint32, ids ...object.BlobID) error {
 	if own := v.localByNumber(number); own != nil {
-		return own.Server.Delete(ctx, ids...)
+		return own.Server.DeleteForGood(ctx, ids...)
 	}
 	c, err := v.client(number)
 	if err != nil {
