@@ -219,7 +219,7 @@ func (b *backend) setVolumes(all []*localVolume) {
 	served := make([]rpc.LocalVolume, len(all))
 	for i, v := range all {
 		served[i] = rpc.LocalVolume{
-			Volume: v.blobs(), Care: &localRepairVolume{v, b.repairVolumes()},
+			Volume: v.served(), Care: &localRepairVolume{v, b.repairVolumes()},
 			Number: v.number.Load, Incarnation: v.incarnation(), Stats: v.statsReply,
 		}
 	}

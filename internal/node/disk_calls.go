@@ -20,6 +20,14 @@ type diskVolume struct{ *localVolume }
 // blobs returns the implementation that serves the volume's reads and writes.
 func (v *localVolume) blobs() rpc.Volume {
 	if v.disk == nil {
+		return v.Server
+	}
+	return diskVolume{v}
+}
+
+// served is like blobs, for the calls of other nodes, which include the leader's deletions.
+func (v *localVolume) served() rpc.Volume {
+	if v.disk == nil {
 		return soleVolume{v.Server}
 	}
 	return diskVolume{v}
