@@ -24,7 +24,7 @@ func (c *Coordinator) newRepair() *repair.Queue {
 	}
 	cfg := repair.Config{
 		Metadata: c.metadataAfterSearch(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
-		Transfers: &upkeep.Transfers{ClientsIdle: c.clientsAreIdle}, VolumeSilent: c.hasSilentVolume,
+		Transfers: &upkeep.Transfers{ClientsIdle: c.clientsAreIdle}, Heartbeats: volumeHeartbeats{c},
 	}
 	if cfg.Rate == 0 {
 		cfg.Rate, cfg.Clients = repair.RateDefault, &c.registry.Nodes
@@ -34,8 +34,12 @@ func (c *Coordinator) newRepair() *repair.Queue {
 
 func (c *Coordinator) clientsAreIdle() bool { return c.registry.Nodes.Idle(c.cfg.Clock.Now()) }
 
-// hasSilentVolume reports whether a volume that has shards misses its heartbeats.
-func (c *Coordinator) hasSilentVolume() bool {
+// volumeHeartbeats implements repair.Config.Heartbeats.
+type volumeHeartbeats struct{ c *Coordinator }
+
+// AnyMissed reports whether a volume that has shards misses its heartbeats.
+func (h volumeHeartbeats) AnyMissed() bool {
+	c := h.c
 	return slices.ContainsFunc(c.volumeStatuses(c.registry.Volumes.Layout(), nil), func(v VolumeStatus) bool {
 		return v.Shards > 0 && v.Health != Up
 	})

@@ -46,9 +46,9 @@ type Config struct {
 	Rate     int64 // in bytes per second; 0 or less means no limit
 	// Clients, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces Rate.
 	Clients interface{ Idle(now time.Time) bool }
-	// VolumeSilent, if not nil, reports whether a volume has stopped responding. Late replicas are
+	// Heartbeats, if not nil, reports whether a volume has stopped responding. Late replicas are
 	// then copied at once, because their gateway may be gone too, and so may one of their two copies.
-	VolumeSilent func() bool
+	Heartbeats interface{ AnyMissed() bool }
 	// Transfers paces the batches. If it is nil, they never yield to clients.
 	Transfers *upkeep.Transfers
 }
@@ -210,7 +210,7 @@ func (q *Queue) Run(ctx context.Context) {
 // have none.
 func (q *Queue) scan(ctx context.Context, wg *sync.WaitGroup) error {
 	q.expireStuck()
-	if q.cfg.VolumeSilent != nil && q.cfg.VolumeSilent() {
+	if q.cfg.Heartbeats != nil && q.cfg.Heartbeats.AnyMissed() {
 		q.copyLateReplicas()
 	}
 	if err := q.recount(ctx); err != nil {
