@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"minikv/e2e/bench/wan"
+	"minikv/e2e/internal/wan"
 	"minikv/internal/ops"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"minikv/e2e/bench/wan"
+	"minikv/e2e/internal/wan"
 	"minikv/internal/pace"
 )
 
