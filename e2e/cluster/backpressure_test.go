@@ -187,9 +187,9 @@ func (h *homes) cutGateway() (client *site.Site, undo func()) {
 // The status overlooks a late replica, and repair waits for it, only while all copies are up.
 func TestLateReplicaOfALostGatewayIsRepairedAtOnce(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*inproc.Node) error{
-		"killed":  func(n *inproc.Node) error { n.Kill(); return nil },
-		"stopped": (*inproc.Node).Stop,
+	for name, end := range map[string]func(*testing.T, *inproc.Node){
+		"killed":  func(_ *testing.T, n *inproc.Node) { n.Kill() },
+		"stopped": func(t *testing.T, n *inproc.Node) { require.NoError(t, n.Stop()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			site.Simulate(t, func(t *testing.T) {
@@ -200,7 +200,7 @@ func TestLateReplicaOfALostGatewayIsRepairedAtOnce(t *testing.T) {
 				site.Put(t, client.S3, homesBucket, "key", body)
 				written := time.Now()
 				require.EqualValues(t, 1, site.Do(t, h.Site, ops.Status, nil).Damage.OnTheirWay)
-				require.NoError(t, end(h.Nodes[1]))
+				end(t, h.Nodes[1])
 
 				site.AwaitStatus(t, h.Nodes[0], "the replica", func(a *ops.StatusAnswer) bool {
 					require.True(t, a.Damage == nil || a.Damage.OnTheirWay == 0, "only one copy is up")
