@@ -52,8 +52,9 @@ func TestRecoveredPeerGetsConcurrentPrepares(t *testing.T) {
 	require.False(t, p.allow(methodPrepare))
 
 	now = now.Add(circuitMax)
+	require.True(t, p.allow(methodStat))
+	require.False(t, p.allow(methodStat))
 	require.True(t, p.allow(methodReadAt))
-	require.False(t, p.allow(methodReadAt))
 	require.True(t, p.allow(methodPrepare))
 	require.True(t, p.allow(methodSmall))
 }
