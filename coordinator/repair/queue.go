@@ -47,7 +47,7 @@ type Config struct {
 	// Clients, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces Rate.
 	Clients interface{ Idle(now time.Time) bool }
 	// Heartbeats, if not nil, reports whether a volume has stopped responding. Late replicas are
-	// then copied at once, because their gateway may be gone too, and so may one of their two copies.
+	// then copied at once, because their gateway or one of their two copies may be gone too.
 	Heartbeats interface{ AnyMissed() bool }
 	// Transfers paces the batches. If it is nil, they never yield to clients.
 	Transfers *upkeep.Transfers

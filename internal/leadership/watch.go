@@ -47,5 +47,5 @@ func (w *Watch) Due(c Cluster, now time.Time) bool {
 	return false
 }
 
-// Postpone makes the present reason start anew, for example because no voter was fit to take over.
+// Postpone restarts the timer of the current reason, for example if no voter was fit to take over.
 func (w *Watch) Postpone(now time.Time) { w.since = now }
