@@ -34,6 +34,11 @@ const (
 	latenessMax   = 4
 )
 
+// moveWaitFactor lengthens stragglerWait for a replica of a moving shard, to more than the longest
+// supported round trip and sync. A move ends only at a moment when its replicas lack no blob, so a
+// steady load would starve it otherwise.
+const moveWaitFactor = 4
+
 // errCallCanceled is the result of a call that the gateway has given up. It does not count against
 // the volume.
 var errCallCanceled = errs.E("payload.place", errs.Canceled, "the call to the volume was canceled")
@@ -196,12 +201,29 @@ func outlive(request context.Context) context.Context {
 // Deadline implements context.Context. Without a deadline, a call would get that of its method.
 func (o *outliving) Deadline() (time.Time, bool) { return o.request.Deadline() }
 
-// isWorthAwaiting reports whether a write that has its quorums waits briefly for a volume.
-func (s *Store) isWorthAwaiting(volume uint32) bool {
-	return !s.late.isUsuallyLate(volume) && !s.suspected(volume) && !s.slow(volume)
+// waitFor returns how long a write that has its quorums waits for the late calls to a volume.
+// holdsUpMove says that a missing row for one of them would keep the move of a shard from ending.
+func (s *Store) waitFor(volume uint32, holdsUpMove bool) time.Duration {
+	switch {
+	case s.suspected(volume):
+		return 0
+	case holdsUpMove:
+		return moveWaitFactor * s.stragglers
+	case s.late.isUsuallyLate(volume) || s.slow(volume):
+		return 0
+	}
+	return s.stragglers
 }
 
-// awaitedInVain records that a volume has not responded within stragglerWait.
+// holdsUpMove reports whether a volume that stays in the attempt's shard has yet to confirm the
+// blob, while that shard moves. The caller must hold w.mu.
+func (a *attempt) holdsUpMove(volume uint32) bool {
+	isMember := func(v uint32) bool { return contains(a.row.Members, v) }
+	moves := len(a.row.Joining) > 0 || slices.ContainsFunc(a.row.Leaving, isMember)
+	return moves && contains(a.pending, volume) && !contains(a.row.Leaving, volume)
+}
+
+// awaitedInVain records that a volume has not responded within the time of waitFor.
 func (s *Store) awaitedInVain(volume uint32) {
 	s.late.markUsuallyLate(volume)
 	s.suspect(volume)
@@ -211,17 +233,20 @@ func (s *Store) awaitedInVain(volume uint32) {
 // writes on equal links leave no missing rows.
 func (w *Write) awaitStragglers(ctx context.Context) {
 	w.mu.Lock()
+	var longest time.Duration
 	for _, l := range w.lanes {
-		l.awaited = l.pending > 0 && w.awaits(l.number)
+		wait := w.waitFor(l)
+		l.awaited = wait > 0
+		longest = max(longest, wait)
 	}
-	if !slices.ContainsFunc(w.lanes, (*lane).isAwaited) {
+	if longest == 0 {
 		w.mu.Unlock()
 		return
 	}
 	arrived := make(chan struct{})
 	w.arrived = arrived
 	w.mu.Unlock()
-	t := time.NewTimer(w.s.stragglers)
+	t := time.NewTimer(longest)
 	defer t.Stop()
 	select {
 	case <-arrived:
@@ -239,15 +264,13 @@ func (w *Write) awaitStragglers(ctx context.Context) {
 	}
 }
 
-// awaits reports whether awaitStragglers waits for a volume. A shard's move cannot finish while a
-// replica lacks blobs, so writes to it also wait for far and slow volumes. The caller must hold
-// w.mu.
-func (w *Write) awaits(volume uint32) bool {
-	if w.s.isWorthAwaiting(volume) {
-		return true
+// waitFor is Store.waitFor for the calls of a lane. The caller must hold w.mu.
+func (w *Write) waitFor(l *lane) time.Duration {
+	if l.pending == 0 {
+		return 0
 	}
-	moves := func(a *attempt) bool { return a != nil && len(a.row.Joining) > 0 }
-	return !w.s.suspected(volume) && slices.ContainsFunc(w.attempts, moves)
+	holdsUpMove := func(a *attempt) bool { return a != nil && a.holdsUpMove(l.number) }
+	return w.s.waitFor(l.number, slices.ContainsFunc(w.attempts, holdsUpMove))
 }
 
 func (l *lane) isAwaited() bool { return l.awaited && l.pending > 0 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/object"
+	"minikv/proto/metapb"
 )
 
 // newestCluster returns a cluster of three replicas whose format level has late replicas.
@@ -137,5 +138,57 @@ func TestBatchReachesAFarReplicaInTheBackground(t *testing.T) {
 		require.Equal(t, []uint32{3}, written.Shards[0].Confirmations[0].Late)
 		time.Sleep(time.Second)
 		require.Equal(t, 1, c.fakes[3].blobCount())
+	})
+}
+
+// A move ends only at a moment when no replica that stays has a missing row. Under a steady load,
+// that moment would never come if each write left a row for a far replica.
+func TestWritesToAMovingShardWaitForAFarReplica(t *testing.T) {
+	const far = 2 * stragglerWait
+	single := func(t *testing.T, s *Store) *Write {
+		w, _ := mustWrite(t, s, body(100))
+		return w
+	}
+	batch := func(t *testing.T, s *Store) *Write {
+		w, err := s.Small(body(100), WriteOptions{})
+		require.NoError(t, err)
+		require.NoError(t, s.WriteMany(t.Context(), []*Write{w}))
+		return w
+	}
+	for name, tc := range map[string]struct {
+		joining, leaving []uint32
+		awaited          bool
+	}{
+		"it stays":         {joining: []uint32{4}, leaving: []uint32{1}, awaited: true},
+		"it leaves":        {joining: []uint32{4}, leaving: []uint32{3}},
+		"the move is over": {leaving: []uint32{4}},
+	} {
+		for _, write := range []func(*testing.T, *Store) *Write{single, batch} {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(4, 3, 1, 1<<20)
+				c.Layout().Shards[0] = &metapb.ShardRow{Epoch: 3, Members: []uint32{1, 2, 3}, Joining: tc.joining, Leaving: tc.leaving}
+				c.moveAway(3, far)
+				s := zoneStore(t, c, Options{})
+				for range 3 {
+					written, err := write(t, s).Written(t.Context())
+					require.NoError(t, err)
+					require.Equal(t, tc.awaited, contains(written.Shards[0].Confirmations[0].Volumes, 3), name)
+				}
+			})
+		}
+	}
+}
+
+func TestHangingReplicaOfAMovingShardDelaysOneWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(4, 3, 1, 1<<20)
+		c.Layout().Shards[0] = &metapb.ShardRow{Epoch: 3, Members: []uint32{1, 2, 3}, Joining: []uint32{4}, Leaving: []uint32{1}}
+		c.fakes[3].prepare = hanging
+		s := zoneStore(t, c, Options{})
+		began := time.Now()
+		for range 3 {
+			mustWrite(t, s, body(100))
+		}
+		require.Equal(t, time.Second, time.Since(began))
 	})
 }

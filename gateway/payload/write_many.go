@@ -2,7 +2,9 @@ package payload
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -240,19 +242,32 @@ func (s *Store) awaitStragglersMany(ctx context.Context, calls map[uint32]*volum
 	for _, c := range calls {
 		s.late.add(c.call)
 	}
-	wait, cancel := context.WithTimeout(ctx, s.stragglers)
-	defer cancel()
+	began := time.Now()
 	for number, c := range calls {
-		awaited := s.isWorthAwaiting(number) || (relocates && !s.suspected(number))
-		if !awaited {
+		wait := s.waitFor(number, c.holdsUpMove(number))
+		if relocates && !s.suspected(number) {
+			wait = max(wait, s.stragglers)
+		}
+		if wait == 0 {
 			continue
 		}
 		select {
 		case <-c.done:
-		case <-wait.Done():
+		case <-ctx.Done():
+			return
+		case <-time.After(wait - time.Since(began)):
 		}
-		if ctx.Err() == nil && s.late.isRunning(c.call) {
+		if s.late.isRunning(c.call) {
 			s.awaitedInVain(number)
 		}
 	}
+}
+
+// holdsUpMove is attempt.holdsUpMove for any blob of the call.
+func (c *volumeCall) holdsUpMove(volume uint32) bool {
+	return slices.ContainsFunc(c.attempts, func(a *attempt) bool {
+		a.w.mu.Lock()
+		defer a.w.mu.Unlock()
+		return a.holdsUpMove(volume)
+	})
 }
