@@ -111,6 +111,9 @@ func measureRoundTrips(ctx context.Context, c *cluster) (cells []string, err err
 		}
 	}
 	c.setRoundTrips(farRoundTrip, c.nodes...)
+	if err := warmUpGateways(ctx, gateways); err != nil {
+		return nil, err
+	}
 	for _, load := range roundTripLoads {
 		var trips []float64
 		for _, n := range gateways {
@@ -123,6 +126,18 @@ func measureRoundTrips(ctx context.Context, c *cluster) (cells []string, err err
 		cells = append(cells, fmt.Sprintf("%.1f / %.1f", trips[0], trips[1]))
 	}
 	return cells, nil
+}
+
+// warmUpGateways writes through each node for some seconds, so that a store adapts to its links.
+func warmUpGateways(ctx context.Context, gateways []*node) error {
+	const clients, requests = 8, 8
+	for _, n := range gateways {
+		_, err := timeRequests(ctx, clients, requests, func(ctx context.Context, _ int) error { return n.putNew(ctx, 100) })
+		if err != nil {
+			return fmt.Errorf("warm-up: %w", err)
+		}
+	}
+	return nil
 }
 
 // timeRequests has each client send its requests one after the other, and returns their median
