@@ -14,8 +14,8 @@ import (
 
 // These constants set the timing of the duties that expire objects.
 const (
-	// walkPause is the pause between two pages of 1,000 rows in the lifecycle scan. It keeps the CPU
-	// cost low, and 100 million rows take about 3 hours.
+	// walkPause is the pause after a full page of 1,000 rows in the lifecycle scan; less work gives a
+	// shorter one. It keeps the CPU cost low, and 100 million rows take about 3 hours.
 	walkPause         = 100 * time.Millisecond
 	walkBacklogFactor = 10          // multiplies walkPause while the deletion queue has a backlog
 	walkIdle          = time.Minute // pause between checks for the start of a new day
@@ -37,7 +37,7 @@ func (c *Coordinator) expiryDuties() []upkeep.Duty {
 		more, err := w.Step(ctx, c.expiryTime())
 		next = idle
 		if more && err == nil {
-			next = pause
+			next = time.Duration(w.Work() * float64(pause))
 			if c.backlog.Load() {
 				next *= walkBacklogFactor
 			}

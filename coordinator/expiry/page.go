@@ -2,6 +2,7 @@ package expiry
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"minikv/coordinator/meta"
@@ -12,24 +13,54 @@ import (
 // page collects the lifecycle actions that are due for one page of a bucket's versions or uploads.
 type page struct {
 	*Walker
-	rules *lifecycle.Rules
-	now   time.Time
-	items []*metapb.ExpireItem
-	next  *metapb.Walk // the scan's position after this page
+	rules      *lifecycle.Rules
+	now        time.Time
+	items      []*metapb.ExpireItem
+	next       *metapb.Walk // the scan's position after this page
+	lastPrefix string       // the prefix at which the page ends
 }
 
-// read examines the next page of versions or uploads, and reports whether more follow.
+// read examines the next page of the versions or uploads that the rules cover, and reports whether
+// more follow. A page may span several prefixes.
 func (p *page) read(ctx context.Context) (more bool, err error) {
+	prefixes, readPrefix := p.rules.VersionPrefixes(), p.readVersions
 	if p.walk.Uploads {
-		return p.readUploads(ctx)
+		prefixes, readPrefix = p.rules.UploadPrefixes(), p.readUploads
 	}
+	for _, prefix := range prefixes {
+		from := new(metapb.Walk)
+		switch {
+		case isPassed(prefix, p.skipTo), isPassed(prefix, p.walk.After):
+			continue
+		case strings.HasPrefix(p.walk.After, prefix):
+			from = p.walk
+		}
+		p.lastPrefix = prefix
+		if p.work >= pageRows {
+			return true, nil
+		}
+		limit := uint32(pageRows - p.work)
+		p.work += queryRows
+		if more, err := readPrefix(ctx, prefix, from, limit); more || err != nil {
+			return more, err
+		}
+	}
+	return false, nil
+}
+
+// isPassed reports whether all keys with a prefix sort before key.
+func isPassed(prefix, key string) bool { return prefix < key && !strings.HasPrefix(key, prefix) }
+
+// readVersions examines up to limit versions under a prefix, after the position from.
+func (p *page) readVersions(ctx context.Context, prefix string, from *metapb.Walk, limit uint32) (more bool, err error) {
 	a, err := p.Metadata.Read(ctx, &metapb.Query{Asker: asker, Q: &metapb.Query_ListVersions{ListVersions: &metapb.ListVersionsQuery{
-		Bucket: p.walk.Bucket, After: p.walk.After, AfterVersion: p.walk.AfterId, Limit: pageRows,
+		Bucket: p.walk.Bucket, Prefix: prefix, After: from.After, AfterVersion: from.AfterId, Limit: limit,
 	}}})
 	if err != nil {
 		return false, err
 	}
 	entries := a.GetListVersions().GetEntries()
+	p.work += len(entries)
 	for i, e := range entries {
 		// This can be wrong for the last entry of a page. Apply checks again that a delete marker has no
 		// older versions.
@@ -83,13 +114,15 @@ func (p *page) checkVersion(e *metapb.VersionEntry, lastOfKey bool) {
 
 func (p *page) isDue(d lifecycle.Due) bool { return !d.At.IsZero() && !d.At.After(p.now) }
 
-func (p *page) readUploads(ctx context.Context) (more bool, err error) {
+// readUploads is like readVersions for incomplete multipart uploads.
+func (p *page) readUploads(ctx context.Context, prefix string, from *metapb.Walk, limit uint32) (more bool, err error) {
 	a, err := p.Metadata.Read(ctx, &metapb.Query{Asker: asker, Q: &metapb.Query_ListUploads{ListUploads: &metapb.ListUploadsQuery{
-		Bucket: p.walk.Bucket, KeyMarker: p.walk.After, UploadIdMarker: p.walk.AfterId, Limit: pageRows,
+		Bucket: p.walk.Bucket, Prefix: prefix, KeyMarker: from.After, UploadIdMarker: from.AfterId, Limit: limit,
 	}}})
 	if err != nil {
 		return false, err
 	}
+	p.work += len(a.GetListUploads().GetEntries())
 	for _, e := range a.GetListUploads().GetEntries() {
 		u := e.Upload
 		if p.isDue(p.rules.Upload(p.Day, u.Key, time.UnixMilli(u.InitiatedMs))) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,7 +69,10 @@ func (b *oneBucket) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, er
 			Documents: []*metapb.Document{{Document: []byte("<LifecycleConfiguration>" + b.rules + "</LifecycleConfiguration>")}},
 		}}
 	case *metapb.Query_ListVersions:
-		rest := b.versions[1+slices.IndexFunc(b.versions, func(e *metapb.VersionEntry) bool {
+		rest := slices.DeleteFunc(slices.Clone(b.versions), func(e *metapb.VersionEntry) bool {
+			return !strings.HasPrefix(e.Key, q.ListVersions.Prefix)
+		})
+		rest = rest[1+slices.IndexFunc(rest, func(e *metapb.VersionEntry) bool {
 			return e.Key == q.ListVersions.After && slices.Equal(e.Row.Version, q.ListVersions.AfterVersion)
 		}):]
 		a.A = &metapb.Answer_ListVersions{ListVersions: &metapb.ListVersionsAnswer{Entries: rest[:min(1, len(rest))], Truncated: len(rest) > 1}}

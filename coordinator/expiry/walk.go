@@ -22,7 +22,10 @@ import (
 
 const (
 	pageRows  = 1000
-	savePages = 100 // the position is stored after this many pages without a due action
+	queryRows = 10 // a query counts as much work as this many rows
+	// fewBuckets is the size of the first query for the next bucket with rules, which is often near.
+	fewBuckets = 8
+	savePages  = 100 // the position is stored after this many pages without a due action
 )
 
 // Walker scans buckets for lifecycle actions that are due. It is not safe for concurrent use, and
@@ -35,7 +38,14 @@ type Walker struct {
 	walk       *metapb.Walk // the scan's position; nil until it is read from the metadata
 	unsaved    int          // pages scanned since the position was last stored
 	noncurrent noncurrentCount
+	// skipTo is the prefix at which the scan continues. The position alone does not show that the scan
+	// has passed prefixes without keys.
+	skipTo string
+	work   int // of the latest step, in rows
 }
+
+// Work returns the work of the latest Step, as a fraction of a full page.
+func (w *Walker) Work() float64 { return min(float64(w.work)/pageRows, 1) }
 
 // noncurrentCount counts the noncurrent versions of a key that the scan has passed, across pages.
 type noncurrentCount struct {
@@ -46,6 +56,7 @@ type noncurrentCount struct {
 // Step scans one page, and reports whether more work is waiting.
 func (w *Walker) Step(ctx context.Context, now time.Time) (more bool, err error) {
 	const op = "expiry.Step"
+	w.work = queryRows
 	if w.walk == nil {
 		a, err := w.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
 		if err != nil || meta.ExpiryPaused(a.GetStats()) {
@@ -88,12 +99,13 @@ func (w *Walker) begin(ctx context.Context, now time.Time) (bool, error) {
 // nextBucket returns the name of the first bucket with lifecycle rules that sorts after the given
 // name, or "" if there is none.
 func (w *Walker) nextBucket(ctx context.Context, after string) (string, error) {
-	for {
-		q := &metapb.ListBucketsQuery{After: after, Limit: pageRows}
+	for limit := uint32(fewBuckets); ; limit = pageRows {
+		q := &metapb.ListBucketsQuery{After: after, Limit: limit}
 		a, err := w.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: q}})
 		if err != nil {
 			return "", err
 		}
+		w.work += len(a.GetListBuckets().GetBuckets())
 		for _, b := range a.GetListBuckets().GetBuckets() {
 			after = b.Name
 			if b.Expires {
@@ -128,12 +140,16 @@ func (w *Walker) scanPage(ctx context.Context, now time.Time) error {
 	}
 	p := page{Walker: w, rules: rules, now: now, next: &metapb.Walk{
 		Day: w.walk.Day, Bucket: w.walk.Bucket, Uploads: w.walk.Uploads, StartedMs: w.walk.StartedMs,
+		After: w.walk.After, AfterId: w.walk.AfterId,
 	}}
 	more, err := p.read(ctx)
 	if err != nil {
 		return err
 	}
 	b := a.GetGetConfig().Bucket
+	if !more {
+		p.lastPrefix = ""
+	}
 	if !more && !w.walk.Uploads {
 		p.next = &metapb.Walk{Day: w.walk.Day, Bucket: w.walk.Bucket, Uploads: true, StartedMs: w.walk.StartedMs}
 		more = true
@@ -145,7 +161,7 @@ func (w *Walker) scanPage(ctx context.Context, now time.Time) error {
 	}
 	return w.save(ctx, &metapb.Expire{
 		Bucket: &metapb.BucketRef{Name: b.Name, Id: b.Id, Revision: b.Revision}, Items: p.items, Walk: p.next,
-	})
+	}, p.lastPrefix)
 }
 
 // skipBucket moves the scan on to the next bucket.
@@ -154,7 +170,7 @@ func (w *Walker) skipBucket(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	return w.save(ctx, &metapb.Expire{Walk: next})
+	return w.save(ctx, &metapb.Expire{Walk: next}, "")
 }
 
 // positionAfterBucket returns the position at the start of the next bucket with lifecycle rules, or
@@ -169,10 +185,10 @@ func (w *Walker) positionAfterBucket(ctx context.Context, now time.Time) (*metap
 }
 
 // save proposes the actions of a page together with the new position. A page without actions is
-// proposed only every savePages pages, or at the end of a bucket. If the bucket or its
+// proposed only every savePages pages, or at the end of the scan. If the bucket or its
 // configuration has changed, the position stays, so the page is scanned again.
-func (w *Walker) save(ctx context.Context, e *metapb.Expire) error {
-	if w.unsaved++; len(e.Items) > 0 || w.unsaved >= savePages || e.Walk.Bucket != w.walk.Bucket {
+func (w *Walker) save(ctx context.Context, e *metapb.Expire, skipTo string) error {
+	if w.unsaved++; len(e.Items) > 0 || w.unsaved >= savePages || e.Walk.Bucket == "" {
 		_, err := upkeep.Propose(ctx, w.Metadata, "expiry.Step", &metapb.Command{By: w.By, Op: &metapb.Command_Expire{Expire: e}})
 		if errs.Is(err, errs.StaleIAM) || errs.Is(err, errs.StaleBucket) || errs.Is(err, errs.NoSuchBucket) {
 			w.noncurrent = noncurrentCount{}
@@ -183,6 +199,6 @@ func (w *Walker) save(ctx context.Context, e *metapb.Expire) error {
 		}
 		w.unsaved = 0
 	}
-	w.walk = e.Walk
+	w.walk, w.skipTo = e.Walk, skipTo
 	return nil
 }

@@ -175,6 +175,48 @@ func (r *Rules) Upload(day Day, key string, initiated time.Time) (due Due) {
 	return due
 }
 
+// VersionPrefixes returns the prefixes of all keys whose versions a rule may act on. They are
+// sorted, and none begins with another.
+func (r *Rules) VersionPrefixes() []string {
+	return r.prefixes(func(rule *Rule) bool {
+		transitions := len(rule.Transitions) + len(rule.NoncurrentTransitions)
+		return rule.Expiration != nil || rule.Noncurrent != nil || transitions > 0
+	})
+}
+
+// UploadPrefixes is like VersionPrefixes for incomplete multipart uploads.
+func (r *Rules) UploadPrefixes() []string {
+	return r.prefixes(func(rule *Rule) bool { return rule.Abort != nil })
+}
+
+func (r *Rules) prefixes(acts func(*Rule) bool) (outer []string) {
+	var all []string
+	for rule := range r.enabled() {
+		if acts(rule) {
+			all = append(all, rule.prefix())
+		}
+	}
+	slices.Sort(all)
+	for _, p := range all {
+		if len(outer) == 0 || !strings.HasPrefix(p, outer[len(outer)-1]) {
+			outer = append(outer, p)
+		}
+	}
+	return outer
+}
+
+// prefix returns a prefix of all keys that the rule matches.
+func (r *Rule) prefix() string {
+	prefix := r.Prefix
+	for f := r.Filter; prefix == nil && f != nil; f = f.And {
+		prefix = f.Prefix
+	}
+	if prefix == nil {
+		return ""
+	}
+	return *prefix
+}
+
 // DateFormat is the layout of dates in lifecycle documents.
 const DateFormat = "2006-01-02T15:04:05.000Z"
 
