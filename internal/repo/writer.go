@@ -3,6 +3,7 @@ package repo
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -104,9 +105,10 @@ func (w *Writer) buildOn(ctx context.Context, manifest File) (ok bool, err error
 	return true, nil
 }
 
-// CheckPacks reads back a percentage of the packs, in rotation, so that CopyBlobs replaces damaged
-// ones. It also reads the files that are known to be damaged, which an operator may have put back.
-func (w *Writer) CheckPacks(ctx context.Context, percent int) error {
+// CheckPacks reads back a percentage of the packs, rounded up, in rotation, so that CopyBlobs
+// replaces damaged ones. It also reads the files that are known to be damaged, which an operator may
+// have put back.
+func (w *Writer) CheckPacks(ctx context.Context, percent float64) error {
 	for _, name := range w.state.head.Damaged {
 		if err := w.check(ctx, File{Name: name, Size: w.state.files[name]}); err != nil {
 			return err
@@ -114,7 +116,7 @@ func (w *Writer) CheckPacks(ctx context.Context, percent int) error {
 	}
 	packs := w.base.Catalog.Packs
 	next, _ := slices.BinarySearchFunc(packs, w.catalog.Checked+"\x00", func(p File, name string) int { return strings.Compare(p.Name, name) })
-	for i := range (len(packs)*percent + 99) / 100 {
+	for i := range int(math.Ceil(float64(len(packs)) * percent / 100)) {
 		pack := packs[(next+i)%len(packs)]
 		if err := w.check(ctx, pack); err != nil {
 			return err

@@ -44,9 +44,15 @@ const (
 	// outagesMax is the number of reads in a row that may find no volume of a shard. The pass then
 	// skips that shard, because each such read can take the whole timeout.
 	outagesMax = 3
-	// checkPercent is the share of the packs that each backup reads back.
+	// checkPercent is the share of the packs that a backup reads back; see scheduledCheckPercent.
 	checkPercent = 1
 )
+
+// scheduledCheckPercent returns checkPercent for backups at an interval. Those that are more frequent
+// than daily share it.
+func scheduledCheckPercent(every time.Duration) float64 {
+	return checkPercent * min(every.Hours()/24, 1)
+}
 
 // job is the state of one backup.
 type job struct {
@@ -55,7 +61,7 @@ type job struct {
 	repository *repo.Repository
 	store      *payload.Store
 	options    repo.WriteOptions
-	check      int // the percentage of the packs that the next pass reads back
+	check      float64 // the percentage of the packs that the next pass reads back
 	passTime   time.Duration
 
 	unreadable, disturbed int // how many passes have ended for these reasons
@@ -65,7 +71,13 @@ type job struct {
 	damaged               []ops.RepoDamagedBackup
 }
 
-func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress ops.Progress) (answer *ops.RepoBackupAnswer, err error) {
+func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress ops.Progress) (*ops.RepoBackupAnswer, error) {
+	return s.makeBackup(ctx, q, progress, checkPercent)
+}
+
+// makeBackup makes a backup that reads back the given percentage of the packs, unless q asks for all.
+func (s *Service) makeBackup(ctx context.Context, q *ops.RepoBackupRequest, progress ops.Progress,
+	percent float64) (answer *ops.RepoBackupAnswer, err error) {
 	if q.DropDamaged && s.cluster().GetKeep() {
 		return nil, errs.E("", errs.Conflict, "the store was restored, and deletes no backup until you run minikv resume")
 	}
@@ -76,7 +88,7 @@ func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress
 			return err
 		}
 		defer r.Close()
-		j := &job{Service: s, activity: a, repository: r, store: payload.NewStore(s.Volumes, s.Reads), check: checkPercent,
+		j := &job{Service: s, activity: a, repository: r, store: payload.NewStore(s.Volumes, s.Reads), check: percent,
 			passTime: cmp.Or(s.PassTime, passTimeFirst), options: repo.WriteOptions{
 				Keep: s.settings.Keep, Lock: s.settings.Lock, DropDamaged: q.DropDamaged, DropOnly: q.DropOnly, Now: s.Now,
 				Limit: pace.New(nil, s.settings.Limit), PackBytes: s.PackBytes, Counts: &a.Counts,

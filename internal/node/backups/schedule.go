@@ -49,7 +49,7 @@ func (s *Service) lead(ctx context.Context) {
 			s.refresh(ctx)
 		case scheduled && !next.After(s.Now()):
 			// The result is logged, and shown by the status.
-			_, _ = s.backup(ctx, new(ops.RepoBackupRequest), func(any) error { return nil })
+			_, _ = s.makeBackup(ctx, new(ops.RepoBackupRequest), func(any) error { return nil }, scheduledCheckPercent(s.settings.Every))
 		}
 	}
 }
