@@ -426,3 +426,14 @@ func TestLargestObjectCompletes(t *testing.T) {
 	require.Equal(t, uint32(object.PartsMax), a.Parts[0].Number)
 	require.Equal(t, uint64(object.ObjectBytesMax-object.PartBytesMax), a.Parts[0].Offset)
 }
+
+func TestLikelyPartIsTheRightOneOrItsPredecessor(t *testing.T) {
+	for _, parts := range []uint32{1, 2, 3, 1000, object.PartsMax} {
+		for _, last := range []uint64{1, partSize} {
+			row := &metapb.ObjectRow{Parts: parts, Size: uint64(parts-1)*partSize + last}
+			for offset := uint64(0); offset < row.Size; offset += partSize/2 - 1 {
+				require.LessOrEqual(t, uint32(offset/partSize)+1-likelyPart(row, offset), uint32(1), "%d parts, offset %d", parts, offset)
+			}
+		}
+	}
+}

@@ -3,6 +3,7 @@ package meta
 import (
 	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
@@ -53,18 +54,15 @@ func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, err
 	if !q.WantParts || len(r.Row.BodyId) == 0 {
 		return r, nil
 	}
-	// Without a part number, the page begins at the part that holds the first requested byte.
-	from := q.PartNumber
-	if from == 0 {
-		offset := q.Offset
-		if q.OffsetFromEnd {
-			offset = r.Row.Size - min(q.Offset, r.Row.Size)
-		}
-		if from, err = partAt(v.s, r.Row.BodyId, offset); err != nil {
-			return nil, err
-		}
+	if q.PartNumber > 0 {
+		r.Parts, r.MoreParts, err = partsFrom(v.s, r.Row.BodyId, q.PartNumber, q.PartsLimit)
+		return r, err
 	}
-	r.Parts, r.MoreParts, err = partsFrom(v.s, r.Row.BodyId, from, q.PartsLimit)
+	offset := q.Offset
+	if q.OffsetFromEnd {
+		offset = r.Row.Size - min(q.Offset, r.Row.Size)
+	}
+	r.Parts, r.MoreParts, err = partsAt(v.s, r.Row, offset, q.PartsLimit)
 	return r, err
 }
 
@@ -77,6 +75,37 @@ func (v *view) refuseInternalID(b *metapb.BucketRow, q *metapb.GetObjectQuery) e
 		return refuse(errs.StaleIAM, "the version was imported, which the gateway's program is too old to know: update it")
 	}
 	return err
+}
+
+// likelyPart returns the part that contains the byte at offset, or the one before it, if the parts
+// are numbered without gaps and all but the last have one size.
+func likelyPart(row *metapb.ObjectRow, offset uint64) uint32 {
+	if row.Parts == 0 || offset >= row.Size {
+		return 1
+	}
+	return 1 + uint32(float64(offset)/float64(row.Size)*float64(row.Parts-1))
+}
+
+// guessedPartsMax is the longest page of parts that is read on a guess, and may so be read in vain.
+const guessedPartsMax = 8
+
+// partsAt returns a page of an object's parts that begins with the one that contains the byte at
+// offset. Most objects need only one seek for a short page.
+func partsAt(r kv.Reader, row *metapb.ObjectRow, offset uint64, limit uint32) (parts []*metapb.PartRow, more bool, err error) {
+	if limit > 1 && limit <= guessedPartsMax {
+		if parts, more, err = partsFrom(r, row.BodyId, likelyPart(row, offset), limit); err != nil {
+			return nil, false, err
+		}
+		contains := func(p *metapb.PartRow) bool { return p.Offset <= offset && offset-p.Offset < p.Size }
+		if i := slices.IndexFunc(parts, contains); i == 0 || i == 1 {
+			return parts[i:], more, nil
+		}
+	}
+	from, err := partAt(r, row.BodyId, offset)
+	if err != nil {
+		return nil, false, err
+	}
+	return partsFrom(r, row.BodyId, from, limit)
 }
 
 // partAt returns the number of the part of a completed body that contains the byte at offset, which
@@ -117,9 +146,9 @@ func partAt(r kv.Reader, body []byte, offset uint64) (number uint32, err error) 
 // partsFrom returns up to limit parts of a body, beginning with the part number from. It stops
 // early once they have slicesMax slices in total.
 func partsFrom(r kv.Reader, body []byte, from, limit uint32) (parts []*metapb.PartRow, more bool, err error) {
-	most, slices := int(clampLimit(limit, partsLimitDefault, partsLimitMax)), 0
+	most, sliceCount := int(clampLimit(limit, partsLimitDefault, partsLimitMax)), 0
 	err = scan(r, partKey(body, from), prefixEnd(tableKey(tableParts, body)), func(_, v []byte) (bool, error) {
-		if len(parts) == most || slices >= slicesMax {
+		if len(parts) == most || sliceCount >= slicesMax {
 			more = true
 			return false, nil
 		}
@@ -127,7 +156,7 @@ func partsFrom(r kv.Reader, body []byte, from, limit uint32) (parts []*metapb.Pa
 		if err := decodeRow(v, p); err != nil {
 			return false, err
 		}
-		slices += len(p.Slices)
+		sliceCount += len(p.Slices)
 		parts = append(parts, p)
 		return true, nil
 	})

@@ -29,12 +29,13 @@ type GetRequest struct {
 	// PartNumber selects one part, from 1 to 10,000. Zero selects none.
 	PartNumber uint32
 	// WantBody hints that data will be read, starting at Offset. If FromEnd is set, Offset counts back
-	// from the end.
+	// from the end. Length is the number of bytes, or 0 if that is unknown.
 	WantBody bool
 	// Customer is the request's SSE-C key, or nil.
 	Customer []byte
 	Offset   uint64
 	FromEnd  bool
+	Length   uint64
 	// ReadOptions names the account that the read's memory is charged to, and how to interrupt a
 	// stalled client.
 	payload.ReadOptions
@@ -89,7 +90,7 @@ func (o *Objects) stat(ctx context.Context, req GetRequest) (*Object, error) {
 		q.PartNumber = req.PartNumber
 	case req.WantBody:
 		q.WantInline = true
-		q.WantParts, q.PartsLimit = true, firstPartsPage
+		q.WantParts, q.PartsLimit = true, partsFor(req.Length)
 		q.Offset, q.OffsetFromEnd = req.Offset, req.FromEnd
 	}
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetObject{GetObject: q}})
@@ -108,6 +109,15 @@ func (o *Objects) stat(ctx context.Context, req GetRequest) (*Object, error) {
 		obj.Part = g.Parts[0]
 	}
 	return obj, nil
+}
+
+// partsFor returns how many part rows to read with the object's row, for a range of a length that
+// may be 0 if it is unknown.
+func partsFor(length uint64) uint32 {
+	if length == 0 {
+		return firstPartsPage
+	}
+	return uint32(min(length/object.PartBytesMin+2, firstPartsPage))
 }
 
 // Open reads the row of an object version, authorizes ask against it, and returns a Reader for its

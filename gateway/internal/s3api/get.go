@@ -66,7 +66,7 @@ func (r *objectRead) request(body bool) objects.GetRequest {
 	// The object's size is not known yet, so the range is only a hint of where reading will begin.
 	if body && r.rangeText != "" {
 		if span, partial, err := s3.ResolveRange(r.rangeText, math.MaxInt64); err == nil && partial {
-			req.Offset = span.Offset
+			req.Offset, req.Length = span.Offset, span.Length
 			if strings.HasPrefix(strings.TrimPrefix(r.rangeText, "bytes="), "-") {
 				req.FromEnd, req.Offset = true, span.Length
 			}
