@@ -135,8 +135,10 @@ func (f *guardFile) Truncate(size int64) error {
 
 func (f *guardFile) Stat() (vfs.FileInfo, error) { return guarded(f.g, f.raw.Stat) }
 
-// Prefetch does nothing, because it is only a hint, and could block on a hung disk.
-func (f *guardFile) Prefetch(int64, int64) error { return nil }
+func (f *guardFile) Prefetch(off, length int64) error {
+	_, err := guarded(f.g, func() (int, error) { return 0, f.raw.Prefetch(off, length) })
+	return err
+}
 
 func (f *guardFile) Fd() uintptr { return f.raw.Fd() }
 

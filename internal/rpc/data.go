@@ -31,7 +31,7 @@ import (
 //	 8  u32  number of the volume, or 0 for any
 //	12  u32  length of the blob (prepare), or number of bytes to read
 //	16  16B  blob id
-//	32  u64  cluster epoch (prepare)
+//	32  u64  cluster epoch (prepare), or object.ReadEnd (read), which releases up to 0.5.0 ignore
 //	40  u64  shard epoch (prepare)
 //	48  u64  offset (read)
 //	56  32B  incarnation of the volume in hexadecimal, or zeros for any
@@ -81,6 +81,7 @@ type dataRequest struct {
 	id     object.BlobID
 	epochs object.Epochs
 	offset uint64
+	end    uint64 // of a read; see object.ReadEnd
 }
 
 // dataMethods maps each kind of data request to the gRPC method whose rule applies to it.
@@ -102,6 +103,9 @@ func (q *dataRequest) put(b []byte) {
 	le.PutUint32(b[12:], q.length)
 	copy(b[16:32], q.id[:])
 	le.PutUint64(b[32:], q.epochs.Cluster)
+	if q.kind == dataRead {
+		le.PutUint64(b[32:], q.end)
+	}
 	le.PutUint64(b[40:], q.epochs.Shard)
 	le.PutUint64(b[48:], q.offset)
 	copy(b[56:56+incarnationLen], q.ref.Incarnation)
@@ -139,6 +143,9 @@ func parseDataRequest(b []byte) (dataRequest, error) {
 		id:     object.BlobID(b[16:32]),
 		epochs: object.Epochs{Cluster: le.Uint64(b[32:]), Shard: le.Uint64(b[40:])},
 		offset: le.Uint64(b[48:]),
+	}
+	if q.kind == dataRead {
+		q.end, q.epochs.Cluster = q.epochs.Cluster, 0
 	}
 	if q.length == 0 || q.length > BlobMax || q.offset > BlobMax {
 		return dataRequest{}, errs.E(op, errs.Invalid, "%d bytes at %d", q.length, q.offset)

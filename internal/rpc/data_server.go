@@ -340,7 +340,7 @@ func (c *dataServerConn) skip(left int) bool {
 func (c *dataServerConn) read(ctx context.Context, q *dataRequest) bool {
 	off := q.offset
 	ctx, span := tracing.Start(ctx, "volume.read") // one span for the whole read, not one for each piece
-	err := c.readTo(tracing.Detach(ctx), q, &off)
+	err := c.readTo(withReadEnd(tracing.Detach(ctx), q.offset+uint64(q.length), q.end), q, &off)
 	span.Int("minikv.bytes", int64(off-q.offset)).End(err)
 	switch {
 	case err == nil:

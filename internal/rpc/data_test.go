@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -367,5 +368,26 @@ func TestAnIdleDataConnectionIsClosed(t *testing.T) {
 		_, err = c.Read(make([]byte, 1))
 		require.Error(t, err)
 		require.False(t, errors.Is(err, os.ErrDeadlineExceeded), "%v", err)
+	}
+}
+
+func TestVolumeLearnsWhereAReadEnds(t *testing.T) {
+	v, c := volumePair(t, nil)
+	connectGRPC(t, c)
+	_, err := c.Prepare(t.Context(), blobID(1), object.Epochs{}, [][]byte{randomBytes(2 << 20)})
+	require.NoError(t, err)
+	var got atomic.Int64
+	v.mu.Lock()
+	v.before = func(ctx context.Context) error {
+		got.Store(object.ReadEnd(ctx))
+		return nil
+	}
+	v.mu.Unlock()
+	for _, length := range []int64{smallMax, 1 << 20} { // over gRPC, and over a data connection
+		for end, want := range map[int64]int64{0: 100 + length, 2 << 20: 2 << 20} {
+			_, err := c.ReadAt(object.WithReadEnd(t.Context(), end), blobID(1), make([]byte, length), 100)
+			require.NoError(t, err)
+			require.Equal(t, want, got.Load())
+		}
 	}
 }

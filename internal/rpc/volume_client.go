@@ -193,7 +193,8 @@ func (c *VolumeClient) readAt(ctx context.Context, id object.BlobID, dst []byte,
 		return 0, callStatus{kind: errs.KindOf(err)}, err
 	}
 	progress := connected(ctx)
-	if err = k.send(&volumepb.ReadRequest{Id: id[:], Offset: uint64(off), Length: uint32(len(dst))}); err == nil {
+	request := &volumepb.ReadRequest{Id: id[:], Offset: uint64(off), Length: uint32(len(dst)), End: uint32(object.ReadEnd(ctx))}
+	if err = k.send(request); err == nil {
 		err = k.stream.CloseSend()
 	}
 	got := 0

@@ -203,6 +203,7 @@ func (s *volumeServer) readAt(ctx context.Context, ss grpc.ServerStream) error {
 		_, err := v.Volume.ReadAt(ctx, id, nil, int64(req.Offset))
 		return err
 	}
+	ctx = withReadEnd(ctx, req.Offset+uint64(req.Length), uint64(req.End))
 	for off, end := req.Offset, req.Offset+uint64(req.Length); off < end; {
 		// Frames end at block boundaries, so that the volume verifies no block twice. They are small,
 		// so that the caller sees progress on a slow link.
@@ -214,6 +215,12 @@ func (s *volumeServer) readAt(ctx context.Context, ss grpc.ServerStream) error {
 		off += uint64(n)
 	}
 	return nil
+}
+
+// withReadEnd tells the volume, which gets a request in small pieces, where the request ends, or
+// where its caller will stop reading if that is further.
+func withReadEnd(ctx context.Context, requestEnd, callerEnd uint64) context.Context {
+	return object.WithReadEnd(ctx, int64(min(max(requestEnd, callerEnd), BlobMax)))
 }
 
 // sendPiece reads up to want bytes of a blob and sends them as one frame. It sends nothing at the

@@ -167,10 +167,12 @@ func (x *PrepareReply) GetDurable() bool {
 }
 
 type ReadRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 16 bytes
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Length        uint32                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 16 bytes
+	Offset uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length uint32                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
+	// The offset up to which the caller will go on reading, or 0. The volume may read that far ahead.
+	End           uint32 `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,6 +224,13 @@ func (x *ReadRequest) GetOffset() uint64 {
 func (x *ReadRequest) GetLength() uint32 {
 	if x != nil {
 		return x.Length
+	}
+	return 0
+}
+
+func (x *ReadRequest) GetEnd() uint32 {
+	if x != nil {
+		return x.End
 	}
 	return 0
 }
@@ -1722,11 +1731,12 @@ const file_volume_proto_rawDesc = "" +
 	"\x06crc32c\x18\x06 \x01(\aR\x06crc32c\x12\x12\n" +
 	"\x04data\x18\a \x01(\fR\x04data\"(\n" +
 	"\fPrepareReply\x12\x18\n" +
-	"\adurable\x18\x01 \x01(\bR\adurable\"M\n" +
+	"\adurable\x18\x01 \x01(\bR\adurable\"_\n" +
 	"\vReadRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\rR\x06length\"!\n" +
+	"\x06length\x18\x03 \x01(\rR\x06length\x12\x10\n" +
+	"\x03end\x18\x04 \x01(\rR\x03end\"!\n" +
 	"\aBlobIDs\x12\x16\n" +
 	"\x06packed\x18\x01 \x01(\fR\x06packed\"\x06\n" +
 	"\x04Done\"\x99\x01\n" +

@@ -7,6 +7,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/vfs"
 	"minikv/volume/record"
 )
 
@@ -26,6 +27,13 @@ var scratchPool = sync.Pool{New: func() any {
 // It verifies every block that it touches. If one is damaged, it returns errs.Corrupt with the
 // segment and offset, and the contents of dst must not be used.
 func (f *File) ReadAt(id object.BlobID, at int64, length int, dst []byte, off int64) (int, error) {
+	return f.ReadRun(id, at, length, dst, off, 0)
+}
+
+// ReadRun is like ReadAt for a caller that will go on reading up to the offset end of the blob. If
+// the data is not cached, it asks the disk for all of that at once, so that a hard disk does not
+// seek to other readers in between.
+func (f *File) ReadRun(id object.BlobID, at int64, length int, dst []byte, off, end int64) (int, error) {
 	if off >= int64(length) {
 		return 0, nil
 	}
@@ -36,7 +44,10 @@ func (f *File) ReadAt(id object.BlobID, at int64, length int, dst []byte, off in
 	if length <= record.BlockLen {
 		return f.readSmall(id, at, length, dataOff, dst, off, (*scratch)[:dataOff+length])
 	}
-	return f.readLarge(id, at, length, dst, off, *scratch)
+	r := blockReader{f: f, id: id, length: length, data: at + int64(dataOff)}
+	endBlock := record.Blocks(int(min(max(end, off+int64(len(dst))), int64(length))))
+	r.end = r.data + int64(min(endBlock*record.BlockLen, length))
+	return r.readLarge(at, dst, off, *scratch)
 }
 
 // readSmall reads a blob of at most one block. It fetches the record's header, checksum table and
@@ -57,21 +68,21 @@ func (f *File) readSmall(id object.BlobID, at int64, length, dataOff int, dst []
 
 // readLarge reads from a blob of several blocks. It reads the header and checksum table first.
 // Whole blocks are then read directly into dst, and partial blocks through scratch.
-func (f *File) readLarge(id object.BlobID, at int64, length int, dst []byte, off int64, scratch []byte) (int, error) {
-	tableEnd := record.HeaderLen + 4*record.Blocks(length)
+func (r *blockReader) readLarge(at int64, dst []byte, off int64, scratch []byte) (int, error) {
+	f := r.f
+	tableEnd := record.HeaderLen + 4*record.Blocks(r.length)
 	head := scratch[record.BlockLen : record.BlockLen+tableEnd]
-	if err := f.read(head, at); err != nil {
+	read := f.read
+	if off < record.BlockLen { // the run begins with the header
+		read = r.readInRun
+	}
+	if err := read(head, at); err != nil {
 		return 0, err
 	}
-	if err := f.checkHeader(head, id, at, length); err != nil {
+	if err := f.checkHeader(head, r.id, at, r.length); err != nil {
 		return 0, err
 	}
-	r := blockReader{
-		f: f, id: id, length: length,
-		data:  at + int64(f.Layout().DataOff(length)),
-		table: head[record.HeaderLen:tableEnd],
-		mask:  record.Mask(f.Seed, uint64(at), id),
-	}
+	r.table, r.mask = head[record.HeaderLen:tableEnd], record.Mask(f.Seed, uint64(at), r.id)
 	done := 0
 	for done < len(dst) {
 		n, err := r.readNext(dst[done:], int(off)+done, scratch[:record.BlockLen])
@@ -91,6 +102,30 @@ type blockReader struct {
 	data   int64 // offset of the data in the file
 	table  []byte
 	mask   uint32
+
+	end        int64 // offset in the file up to which the caller will read
+	prefetched bool
+}
+
+// prefetchStep is the most bytes in one advice. Linux shortens a longer one to the largest request
+// of the device.
+const prefetchStep = 512 << 10
+
+// readInRun fills b from the file offset off. If that has to wait for the disk, it first requests
+// everything up to r.end.
+func (r *blockReader) readInRun(b []byte, off int64) error {
+	isLast := off+int64(len(b)) >= r.end
+	if r.prefetched || isLast {
+		return r.f.read(b, off)
+	}
+	if vfs.ReadCached(r.f.r, b, off) == len(b) {
+		return nil
+	}
+	r.prefetched = true
+	for at := off; at < r.end; at += prefetchStep {
+		_ = r.f.r.Prefetch(at, min(prefetchStep, r.end-at)) // only advice; the read reports a failure
+	}
+	return r.f.read(b, off)
 }
 
 // readNext reads from offset off of the blob. It reads as many whole blocks as fit into dst or, if
@@ -121,7 +156,7 @@ func (r *blockReader) readVerified(b []byte, first int) error {
 	for len(b) > 0 {
 		hot := b[:min(len(b), verifyStep)]
 		b = b[len(hot):]
-		if err := r.f.read(hot, r.data+int64(first)*record.BlockLen); err != nil {
+		if err := r.readInRun(hot, r.data+int64(first)*record.BlockLen); err != nil {
 			return err
 		}
 		if bad := record.Verify(hot, r.table, first, r.mask); bad >= 0 {

@@ -310,7 +310,11 @@ func (st *Store) readAt(ctx context.Context, id object.BlobID, dst []byte, off i
 		return 0, st.missingError(op, id, err)
 	}
 	st.meter.begin(&st.meter.Reads)
-	n, err := s.ReadAt(id, e.Off(), e.Length(), dst, off)
+	var end int64
+	if e.Length() > record.BlockLen {
+		end = object.ReadEnd(ctx)
+	}
+	n, err := s.ReadRun(id, e.Off(), e.Length(), dst, off, end)
 	st.meter.end(&st.meter.Reads, n)
 	s.Release()
 	st.counters.reads.Add(1)

@@ -49,7 +49,7 @@ func (l *log) write(g *batch) (durable bool, err error) {
 	if allocated || largest {
 		_ = l.st.checkSpace() // grows the ballast before the data; the janitor reports a failure
 	}
-	a := l.active
+	a, began := l.active, time.Now()
 	g.finish(a.Seed, a.Pos(), a.Synced(), l.st.nextSequence)
 	pad := a.Padding(g.used)
 	err = a.AppendPadded(pad, g.buffers(l.layout, pad)...)
@@ -76,6 +76,7 @@ func (l *log) write(g *batch) (durable bool, err error) {
 		return false, err
 	}
 	l.st.counters.groups.Add(1)
+	l.noteGroupTime(g.used, time.Since(began))
 	l.needsMark = true
 	return true, nil
 }

@@ -229,6 +229,7 @@ func (st *Store) tidy(ctx context.Context) error {
 	st.probeHoles()
 	st.findUnlinked(false)
 	st.retryFailingLogs(ctx)
+	st.large.dropLongBatches()
 	smallSpareErr := st.small.dropOversizedSpare()
 	largeSpareErr := st.large.dropOversizedSpare()
 	// Only sealed segments are compacted, trimmed and punched.

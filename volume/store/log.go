@@ -27,8 +27,8 @@ type log struct {
 	kind   segment.Kind
 	layout record.Layout
 	// size is the size in bytes up to which a batch takes further records. A batch is larger only if
-	// its first record needs that.
-	size int
+	// its first record needs that. While the disk is slow, longSize replaces it; see group_size.go.
+	size, longSize int
 
 	mu              sync.Mutex
 	owned           bool          // a goroutine owns the log and may write to it
@@ -47,9 +47,11 @@ type log struct {
 	// for more writers.
 	wantRecords int
 	nextWake    time.Time // when the committer's timer fires; zero if none is set
+	neededLong  time.Time // when a group last needed more than size; zero without long buffers
 
 	spareNeeded  atomic.Bool  // a write is waiting for the spare that is being created
 	capacity     atomic.Int64 // size in bytes of the segment that became active last
+	slowness     atomic.Int32 // see slownessUsual
 	largestGroup atomic.Int64 // size in bytes of the largest group above usualBlob, or 0
 	health       writeHealth
 	wake         chan struct{}
@@ -69,7 +71,8 @@ type log struct {
 func newLog(st *Store, kind segment.Kind, size int) *log {
 	return &log{
 		st: st, kind: kind, layout: record.Layout{Align: kind.Align()}, size: int(st.o.memoryCap(int64(size), 64)),
-		wake: make(chan struct{}, 1), stopped: make(chan struct{}),
+		longSize: int(st.o.memoryCap(longGroupFactor*int64(size), 64)),
+		wake:     make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 }
 
@@ -186,10 +189,14 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 			return nil, 0, errClosed
 		}
 		// An empty batch takes a record of any size, so it is replaced if its buffer is too small.
-		if l.filling == nil || (l.filling.used == 0 && size > len(l.filling.buf)) {
-			l.filling = newBatch(max(l.size, size), l.st.o.zeroCopyMin)
+		if wanted := max(l.batchBytes(), size); l.filling == nil || (l.filling.used == 0 && wanted > len(l.filling.buf)) {
+			l.filling = newBatch(wanted, l.st.o.zeroCopyMin)
 		}
-		if l.filling.used == 0 || l.filling.used+size <= l.groupMax() {
+		if l.filling.used == 0 {
+			break
+		}
+		l.noteGroupBytes(l.filling.used + size)
+		if l.filling.used+size <= min(l.groupMax(), len(l.filling.buf)) {
 			break
 		}
 		if err := l.waitRoom(ctx); err != nil {
@@ -205,16 +212,6 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 	b.sync = b.sync || it.wait == waitSynced
 	b.ready = b.ready || it.wait != waitNone
 	return b, at, nil
-}
-
-// groupShare limits a group to 1/groupShare of its segment and of the volume's data, above 1 MiB. A
-// start after a crash copies the last group, so the ballast must have room for it.
-const groupShare = 16
-
-// groupMax returns the size in bytes up to which a batch takes further records.
-func (l *log) groupMax() int {
-	share := min(l.capacity.Load(), l.st.lastDisk().data) / groupShare
-	return int(min(int64(l.size), max(share, mib)))
 }
 
 // waitRoom waits until the full batch has been taken for a commit. The caller must hold l.mu, which
