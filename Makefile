@@ -178,11 +178,11 @@ arch: ## check the import rules and the style rules of e2e/arch
 	$(GO) test ./e2e/arch
 
 # The assembly is generated in a copy, because other builds may read the original meanwhile.
-MD5LANES = internal/digest/md5lanes
-generated: bin/testreport ## check that proto/metapb, the MD5 assembly and the generated pages of docs/reference are current
-	@copy=$$(mktemp -d) && trap 'rm -rf "$$copy"' EXIT && cp -R $(MD5LANES)/asmgen $(MD5LANES)/md5lanes.go "$$copy" && \
-	$(GO) generate "$$copy/md5lanes.go" && cmp "$$copy/blocks_amd64.s" $(MD5LANES)/blocks_amd64.s || \
-	{ echo "$(MD5LANES)/blocks_amd64.s is stale: run go generate there"; exit 1; }
+HASHLANES = internal/digest/hashlanes
+generated: bin/testreport ## check that proto/metapb, the assembly of the hashes and the generated pages of docs/reference are current
+	@copy=$$(mktemp -d) && trap 'rm -rf "$$copy"' EXIT && cp -R $(HASHLANES)/asmgen $(HASHLANES)/hashlanes.go "$$copy" && \
+	$(GO) generate "$$copy/hashlanes.go" && cmp "$$copy/blocks_amd64.s" $(HASHLANES)/blocks_amd64.s || \
+	{ echo "$(HASHLANES)/blocks_amd64.s is stale: run go generate there"; exit 1; }
 	GO=$(GO) bin/testreport -vet=off ./internal/tools/... ./cmd/internal/reference
 
 bench: binary bin/minikv-09fae68 ## benchmark clusters and single processes against a release and other servers; see docs/benchmarks.md

@@ -15,6 +15,7 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
+	"minikv/gateway/payload"
 	"minikv/gateway/rates"
 	"minikv/internal/ldap"
 	"minikv/internal/monitor"
@@ -94,6 +95,7 @@ type Options struct {
 	// them.
 	BodyBudgetBytes int64
 	BodyBudgetWait  time.Duration
+	BodySpoolBytes  int64
 	InlineMax       int
 	Staging         objects.Staging
 	Compression     object.Compression
@@ -170,6 +172,7 @@ type Backend struct {
 	Away, Full   func(volume uint32) bool           // see objects.Options
 	Claimed      func(volume uint32) bool           // see objects.Options
 	Unsynced     bool                               // see objects.Options
+	Spool        payload.SpoolDir                   // see objects.Options
 	OnBadReplica func(volume uint32, blob object.BlobID, err error)
 }
 

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"minikv/gateway/accesslog"
 	"minikv/gateway/door"
@@ -92,12 +94,19 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 			StoreLosses: g.unacceptedTakeoverLosses, ShareElsewhere: f.ShareElsewhere,
 		})
 	}
+	spoolWarnings := rate.Sometimes{Interval: 10 * time.Minute}
 	g.Objects = objects.New(g.Origins, backend.Volumes, objects.Options{
 		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt,
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,
 		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay, Compression: opt.Compression, CodedBytesMin: opt.CodedBytesMin,
 		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow, Away: backend.Away, Full: backend.Full,
 		Claimed: backend.Claimed, Unsynced: backend.Unsynced,
+		Spool: backend.Spool, SpoolBytes: opt.BodySpoolBytes,
+		OnSpoolError: func(err error) {
+			spoolWarnings.Do(func() {
+				g.log.Warn("cannot spool the bodies of slow clients, so they keep their memory", zap.Error(err))
+			})
+		},
 		OnInlineRefused: func(err error) {
 			g.log.Warn("small objects are stored on volumes until all coordinators support inline.max", zap.Error(err))
 		},
@@ -153,6 +162,7 @@ func (g *Gateway) samples() []telemetry.Sample {
 		watch.Sample(g.s3Watches, g.restWatches),
 		telemetry.GatewayBodyBytes.Sample(float64(m.Writes), "in"),
 		telemetry.GatewayBodyBytes.Sample(float64(m.Reads), "out"),
+		telemetry.GatewaySpoolBytes.Sample(float64(m.Spool)),
 		telemetry.GatewayBodiesStalled.Sample(float64(m.Stalled)),
 		telemetry.GatewayDownloadsStalled.Sample(float64(m.StalledReads)),
 		telemetry.GatewayStripesWritten.Sample(float64(c.Stripes)),

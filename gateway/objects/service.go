@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"io"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,11 @@ type Options struct {
 	// BudgetBytes limits the memory for incoming bodies. Outgoing bodies get an additional half of
 	// this amount. Zero means 256 MiB, or a quarter of the process's memory limit if that is less.
 	BudgetBytes int64
+	// Spool, SpoolBytes and OnSpoolError configure the disk space for slow clients; see
+	// payload.Options.
+	Spool        payload.SpoolDir
+	SpoolBytes   int64
+	OnSpoolError func(error)
 	// BudgetWait is how long a body waits for memory before it fails with errs.SlowDown. Zero means 30
 	// s.
 	BudgetWait time.Duration
@@ -104,6 +110,9 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 		store: payload.NewStore(placement{meta, volumes}, payload.Options{
 			BudgetBytes:   opt.BudgetBytes,
 			BudgetWait:    opt.BudgetWait,
+			Spool:         opt.Spool,
+			SpoolBytes:    opt.SpoolBytes,
+			OnSpoolError:  opt.OnSpoolError,
 			CodedBytesMin: opt.CodedBytesMin,
 			VolumeTimeout: opt.VolumeTimeout,
 			OnBadReplica:  opt.OnBadReplica,
@@ -133,6 +142,16 @@ func (o *Objects) Memory() payload.Memory { return o.store.Memory() }
 // as a whole; see payload.Store.Hold.
 func (o *Objects) Hold(ctx context.Context, account string, interrupt func(), n int64) (*payload.Held, error) {
 	return o.store.Hold(ctx, account, interrupt, n)
+}
+
+// Receive lets a request body wait for a slow client before Hold; see payload.Store.Receive.
+func (o *Objects) Receive(ctx context.Context, d payload.Document, r io.Reader, limit, heldBytes int64) (io.Reader, func(), error) {
+	return o.store.Receive(ctx, d, r, limit, heldBytes)
+}
+
+// Send writes a response without holding its memory for a slow client; see payload.Store.Send.
+func (o *Objects) Send(w io.Writer, d payload.Document, body []byte, moved func()) error {
+	return o.store.Send(w, d, body, moved)
 }
 
 // placement adapts Metadata and Volumes to the interface that package payload needs.

@@ -31,6 +31,10 @@ type Budget struct {
 	stalls atomic.Uint64 // number of holders that were interrupted for stalling
 	// slowReleases counts the blobs that slow links have delivered; see noteSlowRelease.
 	slowReleases atomic.Uint64
+	// spare is the part of the limit that is only for small buffers. slowBytes is the memory of the
+	// readers that keep to one such buffer.
+	spare     int64
+	slowBytes atomic.Int64
 
 	mu          sync.Mutex
 	free        int64 // free bytes in the common part
@@ -431,5 +435,18 @@ func (b *Budget) pressure() int {
 	if b.limit == 0 {
 		return 4
 	}
-	return int(max(0, min(4, 4*(b.limit-b.free-b.reserveFree)/b.limit)))
+	return int(max(0, min(4, 4*b.contestedBytes()/(b.limit-b.spare))))
+}
+
+// inDemand reports whether half of the common part would be in use with more bytes.
+func (b *Budget) inDemand(more int64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.contestedBytes()+more >= (b.limit-b.spare-b.reserveSize)/2
+}
+
+// contestedBytes returns the bytes in use, without those of the slow readers that fit into the spare
+// part. The caller must hold b.mu.
+func (b *Budget) contestedBytes() int64 {
+	return b.limit - b.free - b.reserveFree - min(b.slowBytes.Load(), b.spare)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"sync/atomic"
 
@@ -29,7 +30,10 @@ type framer struct {
 	body   bodyReader
 	hasher *digest.Hasher
 	codec  *frame.Codec
+	class  int // of chunk
 	chunk  *chunk
+	// partial is the result of the latest readFrame; see unreadFrame.
+	partial []byte
 	// progress is the transfer counter of the blob being filled. The framer adds the client's
 	// uncompressed bytes to it, so that a highly compressible upload does not look stalled.
 	progress *atomic.Int64
@@ -58,22 +62,19 @@ func (w *Write) compress(ctx context.Context, f *bodyReader) (*framer, error) {
 	z.budget = w.s.framing
 	z.account = w.account
 	z.interrupt = w.interrupt
-	class := classFor(object.FrameBytes)
+	z.class = classFor(object.FrameBytes)
 	if f.size >= 0 {
-		class = min(class, classFor(int(min(f.size, chunkLarge))))
+		z.class = min(z.class, classFor(int(min(f.size, chunkLarge))))
 	}
-	paid, ok := z.budget.tryAcquire(&z.holder, int64(chunkSizes[class]))
-	if !ok {
-		if f.small() {
-			return nil, nil // a small body must not wait behind large ones (P6)
-		}
-		var err error
-		if paid, err = z.budget.acquire(ctx, &z.holder, int64(chunkSizes[class])); err != nil {
-			return nil, err
-		}
+	if paid, ok := z.budget.tryAcquire(&z.holder, int64(chunkSizes[z.class])); ok {
+		z.chunk = newChunk(z.class, paid)
+	} else if f.small() {
+		return nil, nil // a small body must not wait behind large ones (P6)
+	} else if err := z.acquire(ctx); err != nil {
+		return nil, err
 	}
-	z.chunk = newChunk(class, paid)
-	first, err := z.readFrame()
+	f.intake.setFramer(z)
+	first, err := z.readFirstFrame(f.intake)
 	if err != nil {
 		return z, err
 	}
@@ -82,6 +83,7 @@ func (w *Write) compress(ctx context.Context, f *bodyReader) (*framer, error) {
 		z.put(first[:copy(first, data)], false)
 	})
 	if !compressed {
+		f.intake.setFramer(nil)
 		f.r = &replayReader{z: z, first: bytes.NewReader(first)}
 		if z.body.ended {
 			f.size = int64(len(first))
@@ -89,11 +91,41 @@ func (w *Write) compress(ctx context.Context, f *bodyReader) (*framer, error) {
 		return z, nil
 	}
 	w.frames = z
-	*f = bodyReader{r: z, h: f.h, size: -1, encrypted: f.encrypted, skipHash: true}
+	*f = bodyReader{r: z, h: f.h, size: -1, encrypted: f.encrypted, skipHash: true, intake: f.intake}
 	if z.body.ended {
 		f.size = int64(z.length) + object.FrameOffsetBytes
 	}
 	return z, nil
+}
+
+// acquire waits for the framer's buffer.
+func (z *framer) acquire(ctx context.Context) error {
+	paid, err := z.budget.acquire(ctx, &z.holder, int64(chunkSizes[z.class]))
+	if err != nil {
+		return err
+	}
+	z.chunk = newChunk(z.class, paid)
+	return nil
+}
+
+// readFirstFrame is readFrame for the time before the upload has a blob. in may be nil.
+func (z *framer) readFirstFrame(in *intake) ([]byte, error) {
+	for {
+		first, err := z.readFrame()
+		if !errors.Is(err, errSlowClient) {
+			return first, err
+		}
+		if err := in.setAside(z.ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// unreadFrame returns the bytes that readFrame had got when it returned errSlowClient. It will read
+// them again.
+func (z *framer) unreadFrame() []byte {
+	z.body.bytesRead -= uint64(len(z.partial))
+	return z.partial
 }
 
 // readFrame reads the next frame of the body into the buffer. The result is empty only at the end
@@ -111,6 +143,7 @@ func (z *framer) readFrame() ([]byte, error) {
 			z.progress.Add(n)
 		}
 	})
+	z.partial = buf[:n]
 	if err != nil {
 		return buf[:n], err
 	}
@@ -183,7 +216,7 @@ func (z *framer) release() {
 	if z != nil && z.chunk != nil {
 		z.budget.unregister(&z.holder)
 		z.chunk.release()
-		z.chunk = nil
+		z.chunk, z.partial = nil, nil
 	}
 }
 

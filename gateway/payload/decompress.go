@@ -18,6 +18,7 @@ const offsetsMax = 2048
 type frameRange struct {
 	blobs    runBlobs
 	from, to uint64 // byte range of the frames in the compressed stream
+	end      uint64 // offset in the stream up to which the reader will soon read; see readOp.end
 	off      uint64 // offset of the first requested byte in the uncompressed body
 	length   uint64 // length of the whole uncompressed body
 }
@@ -32,6 +33,7 @@ type frameOffsets struct {
 // possible, the read ends at a frame boundary, so that no frame is decompressed twice.
 func (p *plan) planFrames(ctx context.Context, n uint64, limit int) (readOp, error) {
 	within := p.off % object.FrameBytes
+	soon := min(n, runBuffers*uint64(limit))
 	n = min(n, uint64(limit), max(1, uint64(limit)/object.FrameBytes)*object.FrameBytes-within)
 	r := &frameRange{blobs: p.blobs, off: p.off, length: p.run.Length}
 	var err error
@@ -44,6 +46,7 @@ func (p *plan) planFrames(ctx context.Context, n uint64, limit int) (readOp, err
 	if r.from >= r.to || r.to > p.blobs.length {
 		return readOp{}, errs.E("payload.plan", errs.Corrupt, "the frame offsets of run %v are damaged", p.blobs.base)
 	}
+	r.end = min(p.knownFrameOffset(object.FrameCount(p.off+soon)), p.blobs.length)
 	return readOp{frames: r, wanted: int(n)}, nil
 }
 
@@ -77,6 +80,19 @@ func (p *plan) frameOffset(ctx context.Context, number uint64) (uint64, error) {
 	return binary.LittleEndian.Uint64(o.list[(number-o.first)*width:]), nil
 }
 
+// knownFrameOffset is like frameOffset, but returns 0 if it would have to read the offset.
+func (p *plan) knownFrameOffset(number uint64) uint64 {
+	const width = object.FrameOffsetBytes
+	o, count := &p.offsets, object.FrameCount(p.run.Length)
+	switch {
+	case number == count:
+		return p.blobs.length - count*width
+	case number-o.first < uint64(len(o.list))/width:
+		return binary.LittleEndian.Uint64(o.list[(number-o.first)*width:])
+	}
+	return 0
+}
+
 // fetchFrames reads frames and decompresses the requested bytes into dst.
 func (s *Store) fetchFrames(ctx context.Context, fr *frameRange, dst []byte) error {
 	r, err := s.openStream(ctx, fr.blobs, fr.from, fr.to)
@@ -84,6 +100,7 @@ func (s *Store) fetchFrames(ctx context.Context, fr *frameRange, dst []byte) err
 		return err
 	}
 	defer r.close()
+	r.end = fr.end
 	for off := fr.off; len(dst) > 0; {
 		number, skip := off/object.FrameBytes, int(off%object.FrameBytes)
 		size := int(min(object.FrameBytes, fr.length-number*object.FrameBytes))
@@ -101,6 +118,7 @@ type streamReader struct {
 	s       *Store
 	blobs   runBlobs
 	off, to uint64 // the range of the stream that is not fetched yet
+	end     uint64 // see frameRange.end
 	paid    grant  // covers fetched, joined and whole
 	fetched *chunk
 	rest    []byte // the unread bytes in fetched
@@ -167,6 +185,9 @@ func (r *streamReader) next(ctx context.Context, n int) ([]byte, error) {
 		p, err := r.blobs.planRead(r.off, r.to-r.off, len(r.fetched.buf))
 		if err != nil {
 			return nil, err
+		}
+		if r.end > r.to {
+			p.end = r.blobs.runEnd(r.off, r.end-r.off)
 		}
 		if r.fetched, err = r.s.fetch(ctx, p, r.fetched); err != nil {
 			return nil, err

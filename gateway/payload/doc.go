@@ -35,6 +35,10 @@
 //     made no progress for 3 s. Blobs prefer the shards that can reach it (spread.go).
 //   - P10: The calls to replicas outside the quorum outlive their write. They hold at most a quarter
 //     of the budget for uploads, and are dropped when an upload waits for memory (late.go).
+//   - P11: While memory is in demand, a slow client holds one small buffer. A slow upload waits in
+//     the spool for the rest of its blob (intake.go), and so do large documents (document.go). The
+//     spool is encrypted and authenticated with keys in memory. If it is absent, full or failing, the
+//     data stays in memory under P5 and P6.
 //
 // A body is compressed, split into blobs, encrypted and erasure-coded, in that order. A blob's
 // parity counts as part of its memory. Compression, decompression and the reconstruction of pieces

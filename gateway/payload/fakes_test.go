@@ -24,6 +24,8 @@ type fakeVolume struct {
 	aborted   map[object.BlobID]bool
 	epochs    map[object.BlobID]object.Epochs
 	calls     int // number of calls of Prepare and ReadAt
+	// announced has the highest object.ReadEnd of each blob, and readTo the end of its furthest read.
+	announced, readTo map[object.BlobID]int64
 
 	unsynced bool
 	prepare  func(ctx context.Context, id object.BlobID, ep object.Epochs) error // if not nil, runs before a blob is stored and can fail the call
@@ -33,7 +35,7 @@ type fakeVolume struct {
 func newFakeVolume() *fakeVolume {
 	return &fakeVolume{
 		blobs: map[object.BlobID][]byte{}, committed: map[object.BlobID]bool{}, aborted: map[object.BlobID]bool{},
-		epochs: map[object.BlobID]object.Epochs{},
+		epochs: map[object.BlobID]object.Epochs{}, announced: map[object.BlobID]int64{}, readTo: map[object.BlobID]int64{},
 	}
 }
 
@@ -81,6 +83,8 @@ func (v *fakeVolume) ReadAt(ctx context.Context, id object.BlobID, dst []byte, o
 	v.calls++
 	hook := v.read
 	b, ok := v.blobs[id]
+	v.announced[id] = max(v.announced[id], object.ReadEnd(ctx))
+	v.readTo[id] = max(v.readTo[id], off+int64(len(dst)))
 	v.mu.Unlock()
 	if hook != nil {
 		if handled, n, err := hook(ctx, id, dst); handled {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"minikv/internal/digest/md5lanes"
+	"minikv/internal/digest/hashlanes"
 	"minikv/internal/object"
 )
 
@@ -35,13 +35,13 @@ func TestABlobIsWrittenWithoutWaitingForItsMD5(t *testing.T) {
 		s := newStore(t, c, Options{})
 		s.placing.add(time.Second)
 		for range runtime.NumCPU() {
-			idle := &md5lanes.Stream{Hash: md5.New(), Scheduler: s.md5}
+			idle := &hashlanes.Stream{Hash: md5.New(), Scheduler: s.md5}
 			idle.Feed([]byte{0})
 			idle.Wait()
 			defer idle.Close()
 		}
 		var watched watchedHash
-		first := &md5lanes.Stream{Hash: &watched, Scheduler: s.md5, Delay: time.Hour}
+		first := &hashlanes.Stream{Hash: &watched, Scheduler: s.md5, Delay: time.Hour}
 		first.Feed([]byte{0})
 		defer first.Close()
 		synctest.Wait()

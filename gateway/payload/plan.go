@@ -37,6 +37,8 @@ type readOp struct {
 	n   int
 
 	blobLen int // stored length of the whole blob, which determines its stripe's shape
+	// end is the offset up to which the reader will soon read the blob, or 0; see object.WithReadEnd.
+	end int64
 	// far is set if links limit the read. It then waits in line, and chooses a stripe's pieces.
 	far bool
 	// frames is set for a read from a compressed run. Of the other fields, only wanted is then used.
@@ -118,6 +120,10 @@ func (p *plan) nextRead(ctx context.Context, limit int) (out readOp, err error) 
 	return out, err
 }
 
+// runBuffers limits how many buffers of a reader a disk reads ahead. Slow clients have small ones,
+// so that many of them do not push each other's data out of the page cache.
+const runBuffers = 16
+
 // planRead plans a read of at most n bytes at offset off, for a buffer of limit bytes. A read never
 // spans two blobs. If the buffer holds at least one block, the read ends at a block boundary where
 // possible, so that no block is verified twice. off must not decrease between calls.
@@ -130,6 +136,7 @@ func (b *runBlobs) planRead(off, n uint64, limit int) (readOp, error) {
 	blob := min(b.size, b.length-index*b.size) // length of this blob
 	out := readOp{id: id, off: int64(within), blobLen: int(blob), blob: uint32(index)}
 	n = min(n, blob-within)
+	out.end = b.runEnd(off, min(n, runBuffers*uint64(limit)))
 	if b.cipher == nil {
 		n = min(n, uint64(limit))
 		if limit >= blockBytes {
@@ -151,6 +158,15 @@ func (b *runBlobs) planRead(off, n uint64, limit int) (readOp, error) {
 	out.bufOffset = at
 	out.skip, out.wanted = int(skip), int(n)
 	return out, nil
+}
+
+// runEnd returns readOp.end for n bytes at offset off, of which it counts those in the first blob.
+func (b *runBlobs) runEnd(off, n uint64) int64 {
+	end := min(off%b.size+n, b.size)
+	if b.cipher != nil {
+		end = object.SealedLen(end)
+	}
+	return int64(end)
 }
 
 // nextSlice advances to the next slice, and validates the fields that the offset calculations rely

@@ -96,7 +96,7 @@ func (a *readAhead) becomeFar() {
 // costs little.
 func (r *Reader) mayReadAhead() bool {
 	switch p := r.budget.pressure(); {
-	case r.plan.left == 0 || p >= highPressure || r.stream != nil:
+	case r.plan.left == 0 || p >= highPressure || r.slowed || r.stream != nil:
 		return false
 	case p > 0 || !r.multiVolume:
 		return len(r.ahead) < 1

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"minikv/gateway/seal"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/testenv"
@@ -402,10 +403,10 @@ func TestFiveGiBPlan(t *testing.T) {
 	require.Equal(t, 5<<10, pieces)
 }
 
-// While a client consumes one buffer of a large body, the next three are being read from different
-// volumes. During the first buffer, only one is read ahead. Closing the reader midway leaks no
-// memory.
-func TestReadAheadUsesSeveralVolumes(t *testing.T) {
+// While a client consumes one buffer of a large body, the next three are being read, those of one
+// blob from one volume. During the first buffer, only one is read ahead. Closing the reader midway
+// leaks no memory.
+func TestReadAheadWithSeveralVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3, 1, 8<<20)
 		for v := range uint32(3) {
@@ -446,8 +447,7 @@ func TestReadAheadUsesSeveralVolumes(t *testing.T) {
 			require.NoError(t, err)
 			synctest.Wait()
 			mu.Lock()
-			slices.Sort(reading)
-			require.Equal(t, []uint32{1, 2, 3}, reading)
+			require.Equal(t, slices.Repeat(reading[:1], 3), reading)
 			close(held)
 			held, reading = nil, nil
 			mu.Unlock()
@@ -465,4 +465,55 @@ func TestReadAheadUsesSeveralVolumes(t *testing.T) {
 		s.Close()
 		require.Zero(t, s.Memory().Reads)
 	})
+}
+
+// A volume learns how far its blob or piece will be read, and never that it is more than the range.
+func TestReadsTellVolumesWhereTheyEnd(t *testing.T) {
+	const size = 6 << 20
+	random := testenv.Rand(t)
+	code, err := object.NewCode(2, 2)
+	require.NoError(t, err)
+	data := body(size)
+	for i := 0; i < size; i += 64 << 10 {
+		clear(data[i:][:16<<10]) // so that it compresses
+	}
+	for trial := range 24 {
+		opt := WriteOptions{Size: size, Compress: trial&1 != 0}
+		c, read := newCluster(3, 3, 4, 4<<20), ReadOptions{}
+		if trial&2 != 0 {
+			opt.Key = storageKey
+			read.Keys = func(_ context.Context, c *metapb.Cipher) (*seal.Cipher, error) { return storageKey.Open(c) }
+		}
+		if trial&4 != 0 {
+			opt.Code = code
+			c = codedCluster(code, 4, 4<<20)
+		}
+		s := newStore(t, c, Options{})
+		s.hedge = time.Minute
+		w, err := s.Write(t.Context(), bytes.NewReader(data), opt)
+		require.NoError(t, err)
+		written, err := w.Written(t.Context())
+		require.NoError(t, err)
+		off, n := uint64(0), uint64(size)
+		if trial >= 8 {
+			n = 1 + random.Uint64N(1<<random.IntN(23))
+			off = random.Uint64N(size - n)
+		}
+		r, err := s.NewReader(t.Context(), OneSlice(written.Run, off, n), n, read)
+		require.NoError(t, err)
+		_, err = r.WriteTo(io.Discard)
+		require.NoError(t, err)
+		require.NoError(t, r.Close())
+
+		var announced int64
+		c.forEachVolume(func(_ uint32, v *fakeVolume) {
+			for id, end := range v.announced {
+				require.LessOrEqual(t, end, v.readTo[id], "trial %d", trial)
+				announced = max(announced, end)
+			}
+		})
+		if n == size {
+			require.GreaterOrEqual(t, announced, int64(3<<19), "trial %d", trial)
+		}
+	}
 }

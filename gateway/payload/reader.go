@@ -29,7 +29,7 @@ import (
 // three buffers ahead, from different replicas, once the client has begun to consume data, and
 // more over a slow link (read_ahead.go). As memory gets scarce, it falls back to one buffer ahead,
 // then to smaller buffers, and then to no read-ahead. It reverses these steps when memory becomes
-// available.
+// available. A slow client keeps to one small buffer once memory has been in demand (P11).
 type Reader struct {
 	holder
 	s    *Store
@@ -42,6 +42,8 @@ type Reader struct {
 	off         int            // bytes of head already consumed
 	multiVolume bool           // the store has several volumes, which can read in parallel
 	links       readAhead
+	pace        clientPace
+	slowed      bool   // the client is slow, and has only one small buffer
 	err         error  // once set, every later read returns it
 	onClose     func() // called by Close; may be nil
 
@@ -195,7 +197,7 @@ func (s *Store) NewInlineReader(ctx context.Context, row *metapb.InlineRow, off,
 func (r *Reader) wantClass() int {
 	class := classLarge
 	switch p := r.budget.pressure(); {
-	case p >= highPressure:
+	case p >= highPressure || r.slowed:
 		class = 1
 	case p >= 2:
 		class = 2
@@ -317,9 +319,7 @@ func (r *Reader) WriteTo(w io.Writer) (int64, error) {
 		if len(data) > stallBytes && r.budget.pressure() > 0 { // small writes make the progress of a slow client visible
 			data = data[:stallBytes]
 		}
-		r.busy.Store(false)
-		n, err := w.Write(data)
-		r.busy.Store(true)
+		n, err := r.writeToClient(w, data)
 		if n < 0 || n > len(data) {
 			return total, io.ErrShortWrite
 		}
@@ -333,6 +333,31 @@ func (r *Reader) WriteTo(w io.Writer) (int64, error) {
 		}
 	}
 	return total, nil
+}
+
+// writeToClient is the only place where a Reader waits for its client.
+func (r *Reader) writeToClient(w io.Writer, data []byte) (int, error) {
+	r.busy.Store(false)
+	defer r.busy.Store(true)
+	if uint64(len(data)) == r.left {
+		return w.Write(data)
+	}
+	began := time.Now()
+	n, err := w.Write(data)
+	r.pace.add(n, time.Since(began))
+	r.setSlowed(r.pace.slow && (r.slowed || r.budget.inDemand(0)))
+	return n, err
+}
+
+func (r *Reader) setSlowed(slowed bool) {
+	switch {
+	case slowed == r.slowed:
+	case slowed:
+		r.budget.slowBytes.Add(chunkSmall)
+	default:
+		r.budget.slowBytes.Add(-chunkSmall)
+	}
+	r.slowed = slowed
 }
 
 // wrapWriteError turns a write error into errs.Timeout if the reader was interrupted because its
@@ -372,6 +397,7 @@ func (r *Reader) OnClose(f func()) { r.onClose = f }
 // that read returns. Close always returns nil.
 func (r *Reader) Close() error {
 	r.budget.unregister(&r.holder)
+	r.setSlowed(false)
 	for _, f := range append(r.ahead, r.head) {
 		switch {
 		case f == nil:

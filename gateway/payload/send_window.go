@@ -80,7 +80,7 @@ func (a *attempt) sendInTurn(ctx context.Context, l *lane, c *replicaCall, data 
 		return false, err
 	}
 	if transfer.Measure() > remoteSendLimits.Target/2 {
-		s.writes.noteSlowRelease()
+		s.noteSlowRelease()
 	}
 	return false, nil
 }

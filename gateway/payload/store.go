@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"minikv/gateway/internal/frame"
-	"minikv/internal/digest/md5lanes"
+	"minikv/internal/digest/hashlanes"
 	"minikv/internal/memlimit"
 	"minikv/internal/object"
 	"minikv/internal/pace"
@@ -50,8 +50,10 @@ type Store struct {
 	// erasure-coded pieces.
 	framing, unframing, decoding *Budget
 
+	spool *spool // nil if slow clients stay in memory
+
 	codec *frame.Codec
-	md5   *md5lanes.Scheduler
+	md5   *hashlanes.Scheduler
 
 	bases baseGenerator
 	hints *hintSender
@@ -116,8 +118,10 @@ func (m *expiringSet) has(volume uint32) bool {
 
 // NewStore returns a Store that uses the volumes of p. The caller must close it.
 func NewStore(p Placement, opt Options) *Store {
+	var spareReadBytes int64
 	if opt.BudgetBytes <= 0 {
 		opt.BudgetBytes = max(memlimit.Cap(budgetBytesDefault, 4), budgetBytesMin)
+		spareReadBytes = spareReadBytesFor(memlimit.Available())
 	}
 	if opt.BudgetWait <= 0 {
 		opt.BudgetWait = budgetWaitDefault
@@ -130,7 +134,7 @@ func NewStore(p Placement, opt Options) *Store {
 		opt:         opt,
 		writes:      NewBudget(opt.BudgetBytes, reserveBytes, opt.BudgetWait),
 		smallWrites: NewBudget(opt.BudgetBytes/smallBudgetDivisor, 0, opt.BudgetWait),
-		reads:       NewBudget(opt.BudgetBytes/2, 0, opt.BudgetWait),
+		reads:       NewBudget(opt.BudgetBytes/2+spareReadBytes, 0, opt.BudgetWait),
 		smallReads:  NewBudget(opt.BudgetBytes/smallBudgetDivisor, 0, opt.BudgetWait),
 		documents:   NewBudget(opt.BudgetBytes/2, 0, opt.BudgetWait),
 		proximity:   proximity{distance: opt.Distance},
@@ -139,7 +143,7 @@ func NewStore(p Placement, opt Options) *Store {
 		unframing: NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
 		decoding:  NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
 
-		codec: frame.NewCodec(), md5: md5lanes.NewScheduler(),
+		codec: frame.NewCodec(), md5: hashlanes.NewMD5Scheduler(),
 
 		stragglers: stragglerWait, hedge: hedgeAfter, stripeWait: stripeWait, stripeHang: stripeHang,
 
@@ -147,9 +151,17 @@ func NewStore(p Placement, opt Options) *Store {
 		late:    lateCalls{bytesMax: opt.BudgetBytes / lateBudgetDivisor, volumes: map[uint32]*lateVolume{}},
 		sends:   sendWindows{windows: map[sendLine]*pace.Window{}},
 	}
-	s.reads.headroom = readHeadroomDivisor
+	s.reads.headroom, s.reads.spare = readHeadroomDivisor, spareReadBytes
+	s.spool = newSpool(opt, s.writes)
 	s.hints = newHintSender(p.Volume, opt.VolumeTimeout)
 	return s
+}
+
+// spareReadBytesFor returns the memory for downloads that have only one small buffer, beyond their
+// budget. It is an eighth of what the process may use above 1 GiB, up to a buffer for each of 16,384
+// connections.
+func spareReadBytesFor(available int64) int64 {
+	return min(max(available-1<<30, 0)/8, 16<<10*chunkSmall)
 }
 
 // Close waits for the store's goroutines, except for calls that hang (P7), and sends the queued
@@ -167,15 +179,29 @@ type Memory struct {
 	Writes, Reads int64  // bytes in use for uploads and documents, and for downloads
 	Stalled       uint64 // uploads interrupted for stalling while other requests waited
 	StalledReads  uint64 // downloads interrupted for stalling while other requests waited
+	Spool         int64  // bytes of disk space that are reserved for the data of slow clients
 }
 
 // Memory returns the current memory usage and stall counts.
 func (s *Store) Memory() Memory {
-	return Memory{
+	m := Memory{
+		Spool:        s.spool.reservedBytes(),
 		Writes:       s.writes.Used() + s.smallWrites.Used() + s.framing.Used() + s.documents.Used(),
 		Reads:        s.reads.Used() + s.smallReads.Used() + s.unframing.Used() + s.decoding.Used(),
 		Stalled:      s.writes.stalls.Load() + s.smallWrites.stalls.Load() + s.framing.stalls.Load() + s.documents.stalls.Load(),
 		StalledReads: s.reads.stalls.Load() + s.smallReads.stalls.Load(),
+	}
+	if s.spool != nil {
+		m.Stalled += s.spool.slots.stalls.Load()
+	}
+	return m
+}
+
+// noteSlowRelease records that a slow link has delivered a blob; see Budget.noteSlowRelease.
+func (s *Store) noteSlowRelease() {
+	s.writes.noteSlowRelease()
+	if s.spool != nil {
+		s.spool.slots.noteSlowRelease()
 	}
 }
 

@@ -21,6 +21,7 @@ type stripeRead struct {
 	shape stripe.Shape
 	slots []slotState
 	far   bool // see readOp.far
+	end   int  // see readOp.end
 }
 
 // slotState is the state of one piece of the stripe during a stripeRead.
@@ -52,7 +53,7 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 	if !code.Valid() || len(group) != code.Pieces() {
 		return c, errs.E("payload.fetch", errs.Unavailable, "the cluster has no pool with the code %v", code)
 	}
-	r := &stripeRead{s: s, id: p.id, shape: stripe.Of(code, p.blobLen), far: p.far}
+	r := &stripeRead{s: s, id: p.id, shape: stripe.Of(code, p.blobLen), far: p.far, end: int(p.end)}
 	usable := r.findSlots(group)
 	segments := make([]pieceRange, 0, 2)
 	for at := 0; at < p.n; {
@@ -72,7 +73,7 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *
 		if g.fetched {
 			continue
 		}
-		if err := r.reconstruct(ctx, g.slot, g.off, c.buf[g.at:][:g.n]); err != nil {
+		if err := r.reconstruct(r.withEnd(ctx, g.slot, g.off), g.slot, g.off, c.buf[g.at:][:g.n]); err != nil {
 			return c, err
 		}
 	}
@@ -112,6 +113,15 @@ func (r *stripeRead) forgetReads() {
 	for i := range r.slots {
 		r.slots[i].watch = nil
 	}
+}
+
+// withEnd tells the volume how far the data of a slot will be read, if that is beyond the offset.
+func (r *stripeRead) withEnd(ctx context.Context, slot, offset int) context.Context {
+	end := min(r.end-slot*r.shape.Part, r.shape.Part)
+	if end <= offset {
+		return ctx
+	}
+	return object.WithReadEnd(ctx, int64(end))
 }
 
 // readSlot fills dst from one piece, and tries the volumes in order until one succeeds.
@@ -159,7 +169,7 @@ func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *c
 				answers <- answer{g, sums, err}
 				return
 			}
-			answers <- answer{g, nil, r.s.readSlot(ctx, slot.volumes, r.id.Sibling(g.slot), dst[:g.n], g.off)}
+			answers <- answer{g, nil, r.s.readSlot(r.withEnd(ctx, g.slot, g.off+g.n), slot.volumes, r.id.Sibling(g.slot), dst[:g.n], g.off)}
 		}()
 	}
 	slow := time.NewTimer(r.s.hedge)

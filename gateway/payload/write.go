@@ -33,7 +33,7 @@ type WriteOptions struct {
 	Account string
 	// Interrupt must make a blocked read of the body, or the next read, fail soon. It is called when
 	// the client has stalled for stallAfter while other requests wait for memory. It must not block.
-	// If it is nil, a stalled upload is not interrupted.
+	// If it is nil, the body has no client: it is neither interrupted nor spooled.
 	Interrupt func()
 }
 
@@ -143,6 +143,7 @@ func (s *Store) write(ctx context.Context, r io.Reader, opt WriteOptions, origin
 	defer h.Release()
 	h.ShareMD5(s.md5)
 	f := &bodyReader{r: r, h: h, size: opt.Size, sizeMax: opt.SizeMax, inlineMax: opt.InlineMax, encrypted: w.cipher != nil}
+	f.readSize = preferredReadSize(r)
 	z, err := w.writeBody(ctx, f, &opt)
 	if err != nil {
 		w.cancel()
@@ -161,6 +162,10 @@ func (w *Write) writeBody(ctx context.Context, f *bodyReader, opt *WriteOptions)
 	if err := f.peek(); err != nil {
 		return nil, err
 	}
+	if err := w.admit(ctx, f); err != nil {
+		return nil, err
+	}
+	defer f.intake.close()
 	if opt.Compress {
 		if z, err = w.compress(ctx, f); err != nil {
 			z.release()

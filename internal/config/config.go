@@ -150,6 +150,7 @@ type Config struct {
 
 	MemoryLimit     int64 // soft limit of the Go heap; 0 derives it from the cgroup's limit
 	BodyBudget      int64
+	BodySpool       int64
 	BlobSize        int64
 	InlineMax       int
 	InlineAuto      bool   // inline.max is auto; InlineMax is then 0

@@ -260,6 +260,9 @@ var settings = []*setting{
 	{key: "body.budget", typ: "size", def: "auto", group: groupLimits, allowed: "auto (256MiB, or a quarter of the memory limit if that is less) or a size from 16MiB to 64GiB",
 		usage: "total memory for buffering request bodies",
 		set:   fieldSetter(func(c *Config) *int64 { return &c.BodyBudget }, sizeIn(16<<20, 64<<30, true))},
+	{key: "body.spool", typ: "size", def: "auto", group: groupLimits, allowed: "auto (64 times body.budget) or a size from 0 to 4TiB",
+		usage: "disk space in the data directories where the bodies of slow clients wait, encrypted; 0 keeps them in memory",
+		set:   fieldSetter(func(c *Config) *int64 { return &c.BodySpool }, sizeAutoOrOff(4<<40))},
 
 	{key: "blob.size", typ: "size", def: "4MiB", group: groupAdvanced, allowed: "a size from 64KiB to 8MiB",
 		usage: "maximum size of the blobs that objects are split into; fixed when the store is created",

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/digest/md5lanes"
+	"minikv/internal/digest/hashlanes"
 )
 
 // hashWorker is a background goroutine that computes all digests of a Hasher except MD5. Release
@@ -75,7 +75,7 @@ func (h *Hasher) Mark() (wait func()) {
 
 // ShareMD5 lets the hasher compute its MD5 in SIMD lanes together with the other streams of a
 // scheduler. Call it before Feed.
-func (h *Hasher) ShareMD5(with *md5lanes.Scheduler) { h.md5.Scheduler = with }
+func (h *Hasher) ShareMD5(with *hashlanes.Scheduler) { h.md5.Scheduler = with }
 
 // AllowDelay lets the MD5 of fed data start up to d later, unless a caller waits for it. That saves
 // CPU time if other streams arrive in the meantime and share the SIMD lanes. Call it before Feed.

@@ -26,6 +26,9 @@ func Bytes() int64 { return debug.SetMemoryLimit(-1) }
 // runtime, so it is not for code that every request runs.
 func Cap(bytes, divisor int64) int64 { return min(bytes, Bytes()/divisor) }
 
+// Available returns the memory limit, or the memory of the machine if that is known to be less.
+func Available() int64 { return min(Bytes(), machineBytes()) }
+
 // Reserve waits for at most reserveWait, and checks for room at intervals of reservePoll.
 const (
 	reserveWait = 30 * time.Second

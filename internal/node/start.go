@@ -75,7 +75,8 @@ func (n *Node) gatewayOptions() gateway.Options {
 		RingSlots: n.ringSlots(), RingKeyPath: n.dir.RingKeyPath(),
 		Encrypt: c.Encrypt, CustomerKeysPlain: c.CustomerKeysPlaintext,
 
-		BodyBudgetBytes: c.BodyBudget, InlineMax: c.InlineMax, WriteLimit: n.writeLimit(), LifecycleDay: c.LifecycleDay,
+		BodyBudgetBytes: c.BodyBudget, BodySpoolBytes: c.BodySpool,
+		InlineMax: c.InlineMax, WriteLimit: n.writeLimit(), LifecycleDay: c.LifecycleDay,
 		Staging: objects.Staging{
 			NewStores: c.StagesNewStores(), AllStores: c.StagingMode == "on",
 			Max: c.StagingMax, InlineMax: c.InlineMaxWhileStaging(), BacklogBytes: uint64(c.StagingBacklog),
@@ -143,6 +144,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *node
 		Volumes: store, Operations: store.operations, Ready: store.ready, Status: n.status,
 		Distance: store.distance, Slow: store.slow, Away: store.away, Full: store.full, Claimed: store.claimed,
 		OnBadReplica: store.badReplica,
+		Spool:        &spoolDir{b: store, path: n.dir.Path},
 		Unsynced:     n.cfg.Fsync != "always",
 	}, nil
 }

@@ -41,6 +41,8 @@ var (
 
 	GatewayBodyBytes = gatewayMetrics.add(Gauge, "minikv_gateway_body_bytes",
 		"Memory in bytes held by request bodies and listings (in), and by downloads (out).", "direction")
+	GatewaySpoolBytes = gatewayMetrics.add(Gauge, "minikv_gateway_spool_bytes",
+		"Disk space in bytes that is reserved for the bodies of slow clients.")
 	GatewayBodiesStalled = gatewayMetrics.add(Counter, "minikv_gateway_bodies_stalled_total",
 		"Uploads aborted because they stalled while other requests waited for memory.")
 	GatewayDownloadsStalled = gatewayMetrics.add(Counter, "minikv_gateway_downloads_stalled_total",

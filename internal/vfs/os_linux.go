@@ -67,6 +67,12 @@ func onBtrfs(f *os.File) bool {
 	return unix.Fstatfs(int(f.Fd()), &fs) == nil && uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC
 }
 
+// IsInMemory reports whether a directory of the operating system is known to be on a tmpfs.
+func IsInMemory(dir string) bool {
+	var fs unix.Statfs_t
+	return unix.Statfs(dir, &fs) == nil && uint32(fs.Type) == unix.TMPFS_MAGIC
+}
+
 // These are the ioctl(2) requests BTRFS_IOC_START_SYNC and BTRFS_IOC_WAIT_SYNC.
 const btrfsStartCommit, btrfsAwaitCommit = 0x80089418, 0x40089416
 

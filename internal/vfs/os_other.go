@@ -16,4 +16,7 @@ func (f plainFile) SyncTo(int64) (bool, error)   { return true, f.Sync() }
 func (plainFile) Preallocate(int64, int64) error { return nil }
 func (plainFile) Prefetch(int64, int64) error    { return nil }
 
+// IsInMemory reports whether a directory of the operating system is known to be on a tmpfs.
+func IsInMemory(string) bool { return false }
+
 func disableReadahead([]byte) {}

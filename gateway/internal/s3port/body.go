@@ -104,11 +104,23 @@ func (c *Call) OpenBody(op *s3.Operation, sizeMax int64) (*Body, error) {
 	if b.Sums, err = c.Checksums(op); err != nil {
 		return nil, err
 	}
-	if b.Reader, err = c.Auth.BodyReader(c.Wire()); err != nil {
+	if b.Reader, err = c.verifyingReader(b.Size); err != nil {
 		return nil, err
 	}
 	b.chunked, _ = b.Reader.(*sigv4.ChunkedReader)
 	return b, nil
+}
+
+// lanesBytesMin is the size up to which a signed body has too little data to fill lanes.
+const lanesBytesMin = 64 << 10
+
+// verifyingReader returns the reader that checks the signature of a body of the given size.
+func (c *Call) verifyingReader(size int64) (io.Reader, error) {
+	short := size >= 0 && size <= lanesBytesMin
+	if c.Port.sha256 == nil || short {
+		return c.Auth.BodyReader(c.Wire())
+	}
+	return c.Auth.BodyReaderWith(c.Wire(), c.Port.sha256)
 }
 
 // Checksums parses the request's Content-MD5 and checksum headers. op is nil for protocols other
@@ -210,7 +222,17 @@ func (b *Body) ReadAll(c *Call, limit int) ([]byte, error) {
 	if b.Size > int64(limit) {
 		return nil, errBodyTooLong(limit)
 	}
-	body, err := request.ReadHeld(b.Reader, b.Size, int64(limit), func(size int64) (_ *payload.Held, err error) {
+	expected := b.Size
+	if expected < 0 {
+		expected = int64(limit)
+	}
+	document := payload.Document{Account: c.Account.ID(), Interrupt: c.interruptBody}
+	received, done, err := c.Port.Objects.Receive(c.HTTP.Context(), document, b.Reader, expected, budgetFactor*expected)
+	defer done()
+	if err != nil {
+		return nil, err
+	}
+	body, err := request.ReadHeld(received, b.Size, int64(limit), func(size int64) (_ *payload.Held, err error) {
 		if c.held == nil {
 			c.held, err = c.Port.Objects.Hold(c.HTTP.Context(), c.Account.ID(), c.interruptBody, budgetFactor*size)
 		}

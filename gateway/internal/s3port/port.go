@@ -32,6 +32,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
 	"minikv/gateway/s3"
+	"minikv/internal/digest/hashlanes"
 	"minikv/internal/monitor"
 	"minikv/internal/ops"
 	"minikv/sigv4"
@@ -104,7 +105,8 @@ type Port struct {
 
 	protocols []Protocol
 	pipeline  request.Pipeline
-	hostID    []string // the value of x-amz-id-2, which identifies this process
+	hostID    []string             // the value of x-amz-id-2, which identifies this process
+	sha256    *hashlanes.Scheduler // nil if the processor gains nothing from lanes
 }
 
 // New returns a Port that passes each request to the first protocol that matches it. The last
@@ -113,6 +115,7 @@ func New(cfg Config, protocols []Protocol) *Port {
 	var id [48]byte
 	rand.Read(id[:]) // never fails
 	p := &Port{Config: cfg, protocols: protocols, hostID: []string{base64.StdEncoding.EncodeToString(id[:])}}
+	p.sha256 = hashlanes.NewSHA256Scheduler()
 	errorLog, _ := zap.NewStdLogAt(cfg.Log, zap.DebugLevel) // fails only for an unknown level
 	p.Door = door.NewPort(&http.Server{
 		Handler:                      p,

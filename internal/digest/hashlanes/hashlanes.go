@@ -1,16 +1,17 @@
-// Package md5lanes computes the MD5 sums of concurrent streams in background goroutines, up to
-// eight streams in parallel in the lanes of SIMD registers. A Stream is one MD5 computation, and a
-// Scheduler assigns streams to workers; begin with Stream.Feed.
+// Package hashlanes computes the MD5 or SHA-256 sums of concurrent streams in background
+// goroutines, up to eight streams in parallel in the lanes of SIMD registers. A Stream is one
+// computation, and a Scheduler assigns streams to workers; begin with Stream.Feed.
 //
-// Each step of MD5 depends on the previous one, so a single stream cannot use SIMD. Eight streams
-// in lanes take up to 1.5 times as long as one stream takes with crypto/md5. Lanes therefore save
-// CPU time, but slow a stream down if it could have had a core of its own. Two rules follow:
+// Each step of such a hash depends on the previous one, so a single stream cannot use SIMD. Eight
+// streams in lanes take up to 1.5 times as long as one stream takes with the standard library. Lanes
+// therefore save CPU time, but slow a stream down if it could have had a core of its own. Two rules
+// follow:
 //
-//   - Each stream gets its own worker, which uses crypto/md5, until half of the cores are hashing.
+//   - Each stream gets its own worker, which uses no lanes, until half of the cores are hashing.
 //     The other half is needed to receive and store the data. Further streams share workers.
 //   - A stream waits for others to fill the lanes only if its user does not need the result yet
 //     (Stream.Delay), and only until the user waits for the result.
-package md5lanes
+package hashlanes
 
 import (
 	"hash"
@@ -20,7 +21,7 @@ import (
 	"time"
 )
 
-//go:generate go run -C asmgen . -out ../blocks_amd64.s -pkg md5lanes
+//go:generate go run -C asmgen . -out ../blocks_amd64.s -pkg hashlanes
 
 const (
 	// stepBytes is how much of each stream a worker hashes before it looks for new streams.
@@ -30,15 +31,24 @@ const (
 	lanesWanted = 4
 )
 
-// bestKernel returns the fastest kernel that passes its self-test. The tests run only once.
-var bestKernel = sync.OnceValue(func() kernel { return choose(supported(), kernel.selfTest) })
+// These return the fastest kernel that passes its self-test. The tests run only once.
+var (
+	bestMD5    = sync.OnceValue(func() kernel { return choose(supportedMD5(), kernel.selfTest) })
+	bestSHA256 = sync.OnceValue(func() kernel {
+		if hasSHAExtensions() {
+			return scalar
+		}
+		return choose(supportedSHA256(), kernel.selfTest)
+	})
+)
 
-// Stream writes data to a crypto/md5 hash in the background. It is not safe for concurrent use.
+// Stream writes data to a hash in the background. The hash must be from crypto/md5 or crypto/sha256,
+// whichever its Scheduler is for. A Stream is not safe for concurrent use.
 type Stream struct {
 	Hash hash.Hash // must not be used between Feed and Wait
 
 	// Scheduler runs this stream together with others. If it is nil at the first Feed, the stream gets
-	// its own scheduler.
+	// its own scheduler for MD5.
 	Scheduler *Scheduler
 
 	// Delay is how long fed data may wait for other streams to fill the lanes. Set it if the caller
@@ -59,7 +69,7 @@ type piece struct {
 // returned.
 func (s *Stream) Feed(p []byte) {
 	if s.Scheduler == nil {
-		s.Scheduler = NewScheduler()
+		s.Scheduler = NewMD5Scheduler()
 	}
 	s.Scheduler.feed(s, p)
 }
@@ -125,10 +135,22 @@ type Scheduler struct {
 	changed chan struct{} // closed to wake the waiting workers; nil if none is waiting
 }
 
-// NewScheduler returns a scheduler that uses half of the cores before streams share workers.
-func NewScheduler() *Scheduler {
+// NewMD5Scheduler returns a scheduler for hashes from crypto/md5.
+func NewMD5Scheduler() *Scheduler { return newScheduler(bestMD5()) }
+
+// NewSHA256Scheduler returns a scheduler for hashes from crypto/sha256, or nil if lanes would not be
+// faster on this processor.
+func NewSHA256Scheduler() *Scheduler {
+	if bestSHA256() == scalar {
+		return nil
+	}
+	return newScheduler(bestSHA256())
+}
+
+// newScheduler returns a scheduler that uses half of the cores before streams share workers.
+func newScheduler(k kernel) *Scheduler {
 	cores := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
-	return &Scheduler{kernel: bestKernel(), cores: max(1, cores/2)}
+	return &Scheduler{kernel: k, cores: max(1, cores/2)}
 }
 
 // signal wakes the workers that are waiting for more streams. The caller must hold q.mu.

@@ -1,4 +1,4 @@
-module minikv/internal/digest/md5lanes/asmgen
+module minikv/internal/digest/hashlanes/asmgen
 
 go 1.26.8
 

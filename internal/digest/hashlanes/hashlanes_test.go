@@ -1,4 +1,4 @@
-package md5lanes
+package hashlanes
 
 import (
 	"crypto/md5"
@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"minikv/internal/testenv"
 )
 
 func randomBytes(n int) []byte {
@@ -20,20 +22,57 @@ func randomBytes(n int) []byte {
 	return data
 }
 
-// FuzzKernels compares each kernel that this processor supports with crypto/md5. Each pair of bytes
-// in cuts describes one lane: the number of bytes that are hashed beforehand, and the offset of the
-// lane's message in data.
+// allSupported returns every kernel that this processor can run, also if it would not be chosen.
+func allSupported() []kernel { return append(supportedMD5(), supportedSHA256()...) }
+
+func sum(k kernel, data []byte) []byte {
+	h := k.newHash()
+	h.Write(data)
+	return h.Sum(nil)
+}
+
+func TestWriteAllMatchesTheStandardLibrary(t *testing.T) {
+	r, data := testenv.Rand(t), randomBytes(256<<10)
+	for _, k := range append(allSupported(), scalar) {
+		q := newScheduler(k)
+		for range 100 {
+			var hashes []hash.Hash
+			var pieces, messages [][]byte
+			for range 1 + r.IntN(12) {
+				message := data[r.IntN(100):][:r.IntN(1<<r.IntN(18))]
+				before := r.IntN(min(len(message), 200) + 1)
+				h := k.newHash()
+				h.Write(message[:before])
+				hashes, pieces = append(hashes, h), append(pieces, message[before:])
+				messages = append(messages, message)
+			}
+			q.WriteAll(hashes, pieces)
+			for i, h := range hashes {
+				require.Equal(t, sum(k, messages[i]), h.Sum(nil), "kernel %d, piece %d", k, i)
+			}
+		}
+	}
+}
+
+func TestSHA256UsesLanesOnlyWhereTheyWin(t *testing.T) {
+	wins := len(supportedSHA256()) > 0 && !hasSHAExtensions()
+	require.Equal(t, wins, NewSHA256Scheduler() != nil)
+}
+
+// FuzzKernels compares each kernel that this processor supports with the standard library. Each
+// pair of bytes in cuts describes one lane: the number of bytes that are hashed beforehand, and the
+// offset of the lane's message in data.
 func FuzzKernels(f *testing.F) {
 	f.Add([]byte("abc"), []byte{0, 0, 1, 1})
 	f.Add(randomBytes(128), []byte{0, 0, 63, 0, 64, 1})
 	f.Add(randomBytes(3000), randomBytes(2*lanes))
 	f.Fuzz(func(t *testing.T, data, cuts []byte) {
-		for _, k := range supported() {
+		for _, k := range allSupported() {
 			var hashes, want []hash.Hash
 			var pieces [][]byte
 			for i := range min(lanes, len(cuts)/2) {
 				before, message := data[:min(len(data), int(cuts[2*i]))], data[min(len(data), int(cuts[2*i+1])):]
-				hashes, want, pieces = append(hashes, md5.New()), append(want, md5.New()), append(pieces, message)
+				hashes, want, pieces = append(hashes, k.newHash()), append(want, k.newHash()), append(pieces, message)
 				hashes[i].Write(before)
 				want[i].Write(before)
 				want[i].Write(message)
@@ -50,8 +89,8 @@ func FuzzKernels(f *testing.F) {
 }
 
 func TestKernelsPassTheKnownAnswerTest(t *testing.T) {
-	t.Log("kernels of this processor (1: AVX2, 2: AVX-512):", supported())
-	for _, k := range supported() {
+	t.Log("kernels of this processor (1: MD5 with AVX2, 2: MD5 with AVX-512, 3: SHA-256):", allSupported())
+	for _, k := range allSupported() {
 		require.True(t, k.selfTest(), "kernel %d", k)
 	}
 }
@@ -65,13 +104,13 @@ func TestAKernelThatFailsIsNotUsed(t *testing.T) {
 
 func TestConcurrentStreams(t *testing.T) {
 	data := randomBytes(512 << 10)
-	for _, k := range append(supported(), scalar) {
+	for _, k := range append(allSupported(), scalar) {
 		for _, cores := range []int{1, 4} {
 			q := &Scheduler{kernel: k, cores: cores}
 			var wg sync.WaitGroup
 			for seed := range uint64(20) {
 				wg.Go(func() {
-					r, s := rand.New(rand.NewPCG(seed, 0)), &Stream{Hash: md5.New(), Scheduler: q, Delay: time.Duration(seed%3) * time.Millisecond}
+					r, s := rand.New(rand.NewPCG(seed, 0)), &Stream{Hash: k.newHash(), Scheduler: q, Delay: time.Duration(seed%3) * time.Millisecond}
 					for range 4 {
 						body := data[r.IntN(len(data)):]
 						for rest := body; len(rest) > 0; {
@@ -85,7 +124,7 @@ func TestConcurrentStreams(t *testing.T) {
 							}
 						}
 						s.Close()
-						assert.Equal(t, md5.Sum(body), [md5.Size]byte(s.Hash.Sum(nil)), "kernel %d, seed %d", k, seed)
+						assert.Equal(t, sum(k, body), s.Hash.Sum(nil), "kernel %d, seed %d", k, seed)
 						s.Hash.Reset()
 					}
 				})
@@ -168,12 +207,12 @@ func TestDelays(t *testing.T) {
 
 func BenchmarkKernels(b *testing.B) {
 	data := randomBytes(lanes * stepBytes)
-	for _, k := range append(supported(), scalar) {
+	for _, k := range append(allSupported(), scalar) {
 		for _, n := range []int{2, lanes} {
 			b.Run(fmt.Sprintf("kernel=%d/streams=%d", k, n), func(b *testing.B) {
 				hashes, pieces, memory := make([]hash.Hash, n), make([][]byte, n), new(scratch)
 				for i := range hashes {
-					hashes[i] = md5.New()
+					hashes[i] = k.newHash()
 				}
 				b.SetBytes(int64(n) * stepBytes)
 				for b.Loop() {

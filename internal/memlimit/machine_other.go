@@ -1,0 +1,5 @@
+//go:build !linux
+
+package memlimit
+
+func machineBytes() int64 { return None }
