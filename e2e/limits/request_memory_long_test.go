@@ -4,10 +4,12 @@ package limits
 
 import (
 	"cmp"
+	"context"
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/xml"
 	"fmt"
 	"io"
 	"maps"
@@ -31,6 +33,7 @@ import (
 	"minikv/gateway/rest"
 	"minikv/gateway/s3"
 	"minikv/internal/ops"
+	"minikv/internal/pace"
 	"minikv/sigv4"
 )
 
@@ -48,7 +51,40 @@ type flood struct {
 	service                 string // that of the signature; s3 if empty
 	header                  http.Header
 	anonymous               bool
-	want                    int // if not 0, a status that some caller must get
+	want                    int  // if not 0, a status that some caller must get
+	slow                    bool // the callers pause in each body
+}
+
+// slowBody pauses for a second at each third of its first 3 MiB or its length.
+type slowBody struct {
+	io.ReadCloser
+	ctx        context.Context
+	step, left int
+	pauses     int
+}
+
+func (q *flood) paced(ctx context.Context, body io.ReadCloser, length int64) io.ReadCloser {
+	if !q.slow || length <= 0 {
+		return body
+	}
+	step := int(min(length, 3<<20)/3 + 1)
+	return &slowBody{ReadCloser: body, ctx: ctx, step: step, left: step}
+}
+
+func (b *slowBody) Read(p []byte) (int, error) {
+	if b.pauses == 3 {
+		return b.ReadCloser.Read(p)
+	}
+	if b.left == 0 {
+		if err := pace.Sleep(b.ctx, time.Second); err != nil {
+			return 0, err
+		}
+		b.left = b.step
+		b.pauses++
+	}
+	n, err := b.ReadCloser.Read(p[:min(len(p), b.left)])
+	b.left -= n
+	return n, err
 }
 
 // flooder sends requests as root, so that no refusal keeps a body from being decoded.
@@ -93,6 +129,7 @@ func (f flooder) sender(t *testing.T, q flood) func() (*http.Response, error) {
 	return func() (*http.Response, error) {
 		r := signed.Clone(t.Context())
 		r.Body, _ = signed.GetBody() // cannot fail for a string
+		r.Body = q.paced(t.Context(), r.Body, r.ContentLength)
 		return f.client.Do(r)
 	}
 }
@@ -146,7 +183,7 @@ func (f flooder) run(t *testing.T, q flood) map[int]int {
 			callers.Go(func() {
 				if resp, err := send(); err == nil {
 					statuses[i] = resp.StatusCode
-					_, _ = io.Copy(io.Discard, resp.Body)
+					_, _ = io.Copy(io.Discard, q.paced(t.Context(), resp.Body, resp.ContentLength))
 					resp.Body.Close()
 				}
 			})
@@ -333,6 +370,33 @@ func TestLargestBodiesKeepTheMemoryLimit(t *testing.T) {
 	f.s3Floods(t, each)
 	f.restFloods(t, each)
 	f.must(t, "POST", f.REST+"/admin/v1/objects/find", `{"bucket":"data"}`) // no reservation has leaked
+}
+
+// TestSlowClientsKeepTheMemoryLimit floods each way to upload or download objects with callers that
+// pause. All of them must be served.
+func TestSlowClientsKeepTheMemoryLimit(t *testing.T) {
+	f := startFlooder(t)
+	data := strings.Repeat("0123456789", 300_000)
+	var created struct{ UploadId string }
+	require.NoError(t, xml.Unmarshal(f.must(t, "POST", f.S3+"/data/parts?uploads=", ""), &created))
+	f.must(t, "POST", f.REST+"/batch", batchOf(2, 1, 900_000))
+	for _, q := range []flood{
+		{name: "PutObject", method: "PUT", url: f.S3 + "/data/large", body: data},
+		{name: "UploadPart", method: "PUT", url: f.S3 + "/data/parts?partNumber=1&uploadId=" + created.UploadId, body: data},
+		f.formFlood(t),
+		{name: "GetObject", method: "GET", url: f.S3 + "/data/large"},
+		{name: "REST put", method: "PUT", url: f.REST + "/large", body: data},
+		{name: "REST get", method: "GET", url: f.REST + "/large"},
+		{name: "batch of puts", method: "POST", url: f.REST + "/batch", body: batchOf(3, 2, 900_000)},
+		{name: "batch of gets", method: "POST", url: f.REST + "/batch", body: `[{"op":"get","key":"long/k0"},{"op":"get","key":"long/k1"}]`},
+	} {
+		t.Run(q.name, func(t *testing.T) {
+			q.slow = true
+			for status := range f.run(t, q) {
+				assert.Equal(t, 2, status/100, "some callers got %d", status)
+			}
+		})
+	}
 }
 
 func TestLongestResponsesKeepTheMemoryLimit(t *testing.T) {

@@ -99,7 +99,7 @@ func expectedCounts(realTime bool) (names []string) {
 	}
 	names = append(names, workInStorms+workPunched, countCutWhileFreeing, countSlowDownload, countCrowdedOverwrite)
 	if !realTime {
-		names = append(names, countProgressAudit, countBulkUpload, countLateErasure)
+		names = append(names, countProgressAudit, countBulkUpload, countLateErasure, countSpooledUpload)
 	}
 	for _, op := range slices.Concat(operations, churnOperations) {
 		names = append(names, "operation: "+op.name)

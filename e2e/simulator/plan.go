@@ -62,6 +62,7 @@ const (
 	zones        feature = "zones"
 	slow         feature = "slow"
 	onlySlow     feature = "only slow"
+	slowClients  feature = "slow clients"
 )
 
 var features = []feature{
@@ -75,12 +76,13 @@ const farJump = 400 * 24 * time.Hour
 // plan holds the choices that a seed makes for a run.
 type plan struct {
 	layout
-	features map[feature]bool
-	faults   map[string]bool // the enabled faults and disasters, by name
-	rounds   int
-	fsync    string // the fsync setting of the home site
-	backups  backupPlan
-	speeds   speedPlan
+	features  map[feature]bool
+	faults    map[string]bool // the enabled faults and disasters, by name
+	rounds    int
+	fsync     string // the fsync setting of the home site
+	backups   backupPlan
+	speeds    speedPlan
+	phoneRand *rand.Rand
 
 	restBucket    string
 	zones         string // see zonedLayout
@@ -142,6 +144,7 @@ func newPlan(seed uint64, rng *rand.Rand, realTime bool) plan {
 		return p
 	}
 	p.drawSpeeds(seed)
+	p.drawSlowClients(seed)
 	return p
 }
 
@@ -197,6 +200,7 @@ func (p *plan) settings() []string {
 		"--down-after=10s", "--rebalance.delay=1m", "--lifecycle.day=" + lifecycleDay.String(), "--changes.keep=1d",
 		"--customer-keys-plaintext", "--plaintext-basic",
 		"--rest-bucket=" + p.restBucket,
+		"--body.budget=" + choose(slowClients, phonesBudget, "auto"),
 		"--iceberg=" + choose(iceberg, "true", "false"),
 		"--out-after=" + choose(quickRebuild, "20s", "10m"),
 		"--scrub.interval=" + choose(scrubs, "45s", "30d"),

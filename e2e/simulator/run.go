@@ -281,7 +281,7 @@ func (s *sim) storm() {
 	if s.plan.has(iceberg) {
 		tables = s.createTables()
 	}
-	upload := s.newBulkUpload()
+	upload, phones := s.newBulkUpload(), s.newPhones()
 	s.logf("storm", "begins, with the victim %v", x.victim)
 	freeDisks := func() {}
 	if s.plan.has(nearlyFull) {
@@ -294,6 +294,7 @@ func (s *sim) storm() {
 		clients.Go(func() { b.work(ctx) })
 	}
 	clients.Go(upload.run)
+	clients.Go(phones.run)
 	var shared *sharedKeyRun
 	seed := s.rng.Uint64()
 	if s.plan.has(contention) {
@@ -322,6 +323,7 @@ func (s *sim) storm() {
 	clients.Wait()
 	s.recoverAndAudit(time.Now())
 	upload.audit()
+	phones.audit()
 	if shared != nil {
 		s.checkSharedKeys(shared)
 	}

@@ -41,6 +41,15 @@ type request struct {
 	beforeBody     func()      // if not nil, it is called before the body of the response is read
 	via            *machine    // if not nil, the gateway that gets the request
 	patient        bool        // if set, the client waits for patientRequestMax
+	speed          *trickle    // if not nil, the speed of the bodies
+}
+
+// paced returns a body at the speed of the request.
+func (q *request) paced(body io.Reader) io.Reader {
+	if q.speed == nil {
+		return body
+	}
+	return &trickle{body, q.speed.burst, q.speed.perSecond}
 }
 
 // response is the result of a request, as the client sees it.
@@ -113,6 +122,9 @@ func (st *site) exchange(q request) *response {
 	}
 	req, err := http.NewRequestWithContext(ctx, q.method, endpoint+"/"+q.target, bytes.NewReader(q.body))
 	st.must(err, "making a request")
+	if q.speed != nil && len(q.body) > 0 {
+		req.Body = io.NopCloser(q.paced(req.Body))
+	}
 	for i := 0; i < len(q.header); i += 2 {
 		req.Header.Set(q.header[i], q.header[i+1])
 	}
@@ -134,7 +146,7 @@ func (st *site) exchange(q request) *response {
 		q.beforeBody()
 	}
 	r := &response{status: a.StatusCode, header: a.Header, code: a.Header.Get("x-minio-error-code")}
-	if r.body, r.err = io.ReadAll(a.Body); r.err != nil {
+	if r.body, r.err = io.ReadAll(q.paced(a.Body)); r.err != nil {
 		r.status = 0
 	}
 	var e struct {
