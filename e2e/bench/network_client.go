@@ -5,14 +5,11 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	"minikv/cmd/minikv/client"
 	"minikv/internal/ops"
-	"minikv/sigv4"
 )
 
 // This file has the requests to a node of a cluster. None is retried. etcd gets the closest request
@@ -87,15 +84,8 @@ func (n *node) status(ctx context.Context) (*ops.StatusAnswer, error) {
 
 // sendS3 sends a request for a path below the bucket.
 func (n *node) sendS3(ctx context.Context, method, path string, body []byte, answer io.Writer) error {
-	r, err := http.NewRequestWithContext(ctx, method, clientOrigin+"/bench"+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	signer := sigv4.Signer{AccessKey: accessKey, SecretKey: secretKey, Region: "us-east-1"}
-	if _, err := signer.Sign(r, sigv4.UnsignedPayload, time.Now()); err != nil {
-		return err
-	}
-	return n.send(r, answer)
+	q := signedRequest{method: method, url: clientOrigin + "/bench" + path, body: bytes.NewReader(body), length: len(body)}
+	return sendSigned(ctx, n.client, q, answer)
 }
 
 func (n *node) sendEtcd(ctx context.Context, call string, fields map[string][]byte, answer io.Writer) error {
@@ -107,19 +97,5 @@ func (n *node) sendEtcd(ctx context.Context, call string, fields map[string][]by
 	if err != nil {
 		return err
 	}
-	return n.send(r, answer)
-}
-
-func (n *node) send(r *http.Request, answer io.Writer) error {
-	resp, err := n.client.Do(r)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode/100 != 2 {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // the status is reported even without it
-		return fmt.Errorf("%s %s at %s: %s: %s", r.Method, r.URL.Path, n.id, resp.Status, text)
-	}
-	_, err = io.Copy(answer, resp.Body)
-	return err
+	return send(n.client, r, answer)
 }
