@@ -61,7 +61,7 @@ func (d *modelDisk) mount(dir, work string) (err error) {
 	}
 	root := new(fs.Inode)
 	d.server, err = fs.Mount(work, root, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, MaxWrite: 1 << 20},
+		MountOptions: fuse.MountOptions{DirectMountStrict: true, DisableSplice: true, MaxWrite: 1 << 20},
 		OnAdd: func(ctx context.Context) {
 			root.AddChild("image", root.NewPersistentInode(ctx, d, fs.StableAttr{}), false)
 		},

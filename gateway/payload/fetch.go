@@ -86,19 +86,14 @@ func (s *Store) fetchFrom(ctx context.Context, l *metapb.Layout, row *metapb.Sha
 // orderReplicas returns the volumes in the order in which a read tries them. The nearest comes
 // first, unless it is much busier than the others, and volumes that are slow, late or down come
 // last. Among equally near volumes, the order depends on the blob. That spreads the load, lets each
-// replica cache different blobs, and lets one disk read a blob in one run. A far read spreads a blob
-// over its replicas, to use all their links.
+// replica cache different blobs, and lets one disk read a blob in one run.
 func (s *Store) orderReplicas(l *metapb.Layout, volumes []uint32, p readOp) []uint32 {
 	if len(volumes) < 2 {
 		return volumes
 	}
 	out := make([]uint32, 0, len(volumes))
 	var late []uint32
-	turn := p.id.Hash() >> 32
-	if p.far {
-		turn += uint64(p.off) / chunkLarge
-	}
-	first := int(turn % uint64(len(volumes)))
+	first := int(p.id.Hash() >> 32 % uint64(len(volumes)))
 	for i := range volumes {
 		v := volumes[(first+i)%len(volumes)]
 		if s.avoided(v) || s.late.isUsuallyLate(v) {
