@@ -104,7 +104,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 		Spool: backend.Spool, SpoolBytes: opt.BodySpoolBytes,
 		OnSpoolError: func(err error) {
 			spoolWarnings.Do(func() {
-				g.log.Warn("cannot spool the bodies of slow clients, so they keep their memory", zap.Error(err))
+				g.log.Warn("the spool has failed or lacks space; until it works again, slow clients keep their memory", zap.Error(err))
 			})
 		},
 		OnInlineRefused: func(err error) {

@@ -120,8 +120,8 @@ func (r *ChunkedReader) readUntil(p []byte, deadline time.Time) (n int, err erro
 	}
 }
 
-// verifyGroup hashes the group, checks the signatures of its complete chunks, and empties it. r.hash
-// has the beginning of the first chunk, and afterward that of the last.
+// verifyGroup hashes the group, checks the signatures of its complete chunks, and empties it.
+// r.hash has the beginning of the first chunk, and afterward that of the last.
 func (r *ChunkedReader) verifyGroup() error {
 	g := r.group
 	count := g.count

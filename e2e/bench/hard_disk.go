@@ -100,7 +100,8 @@ func (o *options) measureHardDisks(ctx context.Context, layout diskLayout, of sp
 	if err != nil {
 		return err
 	}
-	if of.disks = layout.disks; of.peer == nil {
+	of.disks = layout.disks
+	if of.peer == nil {
 		of.flags = slices.Concat(layout.flags, of.flags)
 	}
 	r := &diskRun{store: store{spec: of, dir: dir}, layout: layout, data: randomBytes(largeObject)}

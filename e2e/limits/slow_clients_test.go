@@ -5,10 +5,12 @@ package limits
 import (
 	"bytes"
 	"crypto/md5"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -113,6 +115,56 @@ func TestPausedUploadsWaitInTheSpool(t *testing.T) {
 			require.Zero(t, harness.Metric(t, n, "minikv_gateway_bodies_stalled_total"))
 		})
 	}
+}
+
+// A large batch waits in the spool while its client pauses, and so does a large response.
+func TestPausedBatchesWaitInTheSpool(t *testing.T) {
+	t.Parallel()
+	const values, valueBytes = 8, 900_000
+	n := harness.Start(t, harness.Options{Args: []string{"--body.budget=16MiB"}})
+	value := strings.Repeat("v", valueBytes)
+	var puts, gets []string
+	for i := range values {
+		puts = append(puts, fmt.Sprintf(`{"op":"put","key":"k%d","value":%q}`, i, value))
+		gets = append(gets, fmt.Sprintf(`{"op":"get","key":"k%d"}`, i))
+	}
+	awaitSpool := func() {
+		harness.Eventually(t, time.Minute, "the spool is in use", func() error {
+			if harness.Metric(t, n, "minikv_gateway_spool_bytes") == 0 {
+				return errors.New("it is empty")
+			}
+			return nil
+		})
+	}
+
+	text := "[" + strings.Join(puts, ",") + "]"
+	resume := make(chan struct{})
+	var upload sync.WaitGroup
+	finish := sync.OnceFunc(func() {
+		close(resume)
+		upload.Wait()
+	})
+	defer finish()
+	upload.Go(func() {
+		body := &pausingBody{strings.NewReader(text[:1<<20]), strings.NewReader(text[1<<20:]), func() {}, resume}
+		if resp, err := sendAsRoot(t, http.MethodPost, n.REST+"/batch", body, len(text)); assert.NoError(t, err) {
+			assert.Equal(t, http.StatusOK, resp.StatusCode)
+			assert.NoError(t, resp.Body.Close())
+		}
+	})
+	awaitSpool()
+	finish()
+	harness.AwaitMetric(t, n, "minikv_gateway_spool_bytes", 0)
+
+	query := "[" + strings.Join(slices.Repeat(gets, 3), ",") + "]" // more than the sockets' buffers hold
+	resp, err := sendAsRoot(t, http.MethodPost, n.REST+"/batch", strings.NewReader(query), len(query))
+	require.NoError(t, err)
+	awaitSpool()
+	got, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	require.NoError(t, resp.Body.Close())
+	require.Equal(t, 3*values, bytes.Count(got, []byte(value)))
+	harness.AwaitMetric(t, n, "minikv_gateway_spool_bytes", 0)
 }
 
 func checkNoSpoolFile(dir string) error {

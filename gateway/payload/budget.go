@@ -445,8 +445,8 @@ func (b *Budget) inDemand(more int64) bool {
 	return b.contestedBytes()+more >= (b.limit-b.spare-b.reserveSize)/2
 }
 
-// contestedBytes returns the bytes in use, without those of the slow readers that fit into the spare
-// part. The caller must hold b.mu.
+// contestedBytes returns the bytes in use, without those of the slow readers that fit into the
+// spare part. The caller must hold b.mu.
 func (b *Budget) contestedBytes() int64 {
 	return b.limit - b.free - b.reserveFree - min(b.slowBytes.Load(), b.spare)
 }

@@ -11,7 +11,8 @@ const (
 	lagMax = 2 * slowAfter
 )
 
-// clientPace follows the time that a transfer waits for its client. The zero value is a fast client.
+// clientPace follows the time that a transfer waits for its client. The zero value is a fast
+// client.
 type clientPace struct {
 	lag  time.Duration
 	slow bool

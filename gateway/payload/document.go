@@ -109,7 +109,8 @@ func (o *outgoing) copyToSpool() bool {
 	}
 	for rest := o.rest; len(rest) > 0; {
 		n := copy(q.space(), rest)
-		if q.commit(n); q.failed {
+		q.commit(n)
+		if q.failed {
 			q.close()
 			return false
 		}

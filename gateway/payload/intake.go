@@ -174,7 +174,8 @@ func (in *intake) checkSilence() {
 		return // the next wait starts the watchdog again
 	}
 	defer in.mu.Unlock()
-	if in.beginSpooling(); in.queue == nil {
+	in.beginSpooling()
+	if in.queue == nil {
 		in.watchdog.Reset(slowAfter)
 	}
 }
@@ -189,7 +190,8 @@ func (in *intake) beginSpooling() {
 	if !inDemand || !in.createQueue(in.queueBytesMax()) {
 		return
 	}
-	if in.copyBlob(); in.queue.failed {
+	in.copyBlob()
+	if in.queue.failed {
 		in.closeQueue()
 		return
 	}
@@ -284,9 +286,9 @@ func (in *intake) receive(ctx context.Context, bytes int64) error {
 		var n int
 		n, in.err = in.readClient(in.queue.space())
 		in.queue.commit(n)
-		if empty++; n > 0 {
+		if n > 0 {
 			empty = 0
-		} else if empty == emptyReadsMax {
+		} else if empty++; empty == emptyReadsMax {
 			return io.ErrNoProgress
 		}
 	}

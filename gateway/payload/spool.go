@@ -43,8 +43,9 @@ const (
 	// spoolBudgetFactor is the default limit of the spool, as a multiple of the memory for uploads. It
 	// allows a blob of the default size for each slot.
 	spoolBudgetFactor = 64
-	// roomCheckRecords is the number of records after which a file checks its disk's room again.
+	// A file that is being written checks its disk's room again after so many records, or this time.
 	roomCheckRecords = 64
+	roomCheckEvery   = time.Second
 	// spoolPause is how long no file is created after one has failed or has found too little room.
 	spoolPause = 5 * time.Second
 )
@@ -117,7 +118,7 @@ func (s *spool) pause(err error) {
 }
 
 // checkRoom fails unless the disk of f would keep half of its room if all files were still to be
-// written. The store can then go on writing, and the spool never gets near its reserve.
+// written. A file that fails the check is read back at once, which gives its space to the store.
 func (s *spool) checkRoom(f SpoolFile) error {
 	if room := f.Room(); s.reservedBytes() > room/2 {
 		return errs.E("payload.spool", errs.StorageFull, "the disk has only %d bytes free above its reserve", max(room, 0))
@@ -132,7 +133,7 @@ func (s *spool) create(bytes int64) *spoolQueue {
 	if !s.reserve(bytes) {
 		return nil
 	}
-	q := &spoolQueue{s: s, reserved: bytes}
+	q := &spoolQueue{s: s, reserved: bytes, checked: time.Now()}
 	if err := q.open(); err != nil {
 		q.close()
 		s.pause(err)
@@ -150,11 +151,12 @@ type spoolQueue struct {
 	cipher   cipher.AEAD
 	paid     grant
 
-	size    int64  // bytes written
-	records uint64 // in the file
-	tail    []byte // the bytes after the records
-	sealed  []byte // the buffer for one record
-	failed  bool   // the file takes no more records
+	size    int64     // bytes written
+	records uint64    // in the file
+	tail    []byte    // the bytes after the records
+	sealed  []byte    // the buffer for one record
+	failed  bool      // the file takes no more records
+	checked time.Time // when the room was last checked
 
 	next   uint64 // the record to read
 	unread []byte // the rest of the previous one
@@ -225,7 +227,8 @@ func (q *spoolQueue) commit(n int) {
 }
 
 func (q *spoolQueue) writeRecord() error {
-	if (q.records+1)%roomCheckRecords == 0 {
+	if (q.records+1)%roomCheckRecords == 0 || time.Since(q.checked) >= roomCheckEvery {
+		q.checked = time.Now()
 		if err := q.s.checkRoom(q.file); err != nil {
 			return err
 		}

@@ -202,7 +202,8 @@ func TestSpooledUploadsStoreTheirBytes(t *testing.T) {
 	for trial := range 60 {
 		synctest.Test(t, func(t *testing.T) {
 			dir := newFakeSpool()
-			if writes := random.IntN(150); trial%3 == 0 {
+			writes := random.IntN(150)
+			if trial%3 == 0 {
 				dir.write = func([]byte) error {
 					if writes--; writes%50 == 0 {
 						return syscall.EIO
@@ -303,6 +304,23 @@ func TestUploadsGoOnInMemoryWithoutASpool(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSpoolGivesWayWhenTheDiskFills(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := newFakeSpool()
+		s := spoolStore(t, newCluster(1, 1, 1, 1<<20), dir, Options{})
+		demandMemory(t, s)
+		want := body(900 << 10)
+		done := make(chan error)
+		go func() { done <- uploadAndCompare(s, want, steady(32<<10), clientUpload(len(want)), nil) }()
+		time.Sleep(10 * time.Second)
+		require.Positive(t, s.Memory().Spool)
+		dir.room.Store(0)
+		time.Sleep(2 * roomCheckEvery)
+		require.Zero(t, s.Memory().Spool)
+		require.NoError(t, <-done)
+	})
 }
 
 // P11: beyond the limit, an upload is refused before its body is read, and the others finish.

@@ -158,8 +158,8 @@ func NewStore(p Placement, opt Options) *Store {
 }
 
 // spareReadBytesFor returns the memory for downloads that have only one small buffer, beyond their
-// budget. It is an eighth of what the process may use above 1 GiB, up to a buffer for each of 16,384
-// connections.
+// budget. It is an eighth of what the process may use above 1 GiB, up to a buffer for each of
+// 16,384 connections.
 func spareReadBytesFor(available int64) int64 {
 	return min(max(available-1<<30, 0)/8, 16<<10*chunkSmall)
 }

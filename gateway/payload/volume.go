@@ -26,8 +26,8 @@ type Placement interface {
 // Options configures a Store. The zero value is valid.
 type Options struct {
 	// BudgetBytes is the memory for uploads. Downloads have a separate budget of half this size. The
-	// default is 256 MiB, or a quarter of the process's memory limit if that is less. With the default,
-	// a large machine has further memory for slow downloads.
+	// default is 256 MiB, or a quarter of the process's memory limit if that is less. With the
+	// default, a large machine has further memory for slow downloads.
 	BudgetBytes int64
 	// Spool, if not nil, is where the data of slow clients waits (P11). SpoolBytes limits it: the
 	// default is 64 times BudgetBytes, and a negative value turns it off. OnSpoolError, if not nil, is

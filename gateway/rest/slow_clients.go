@@ -1,25 +1,16 @@
 package rest
 
 import (
-	"context"
 	"io"
 	"net/http"
 
 	"minikv/gateway/payload"
 )
 
-// spooler is implemented by a Store that keeps the documents of slow clients on a disk.
-type spooler interface {
-	Receive(ctx context.Context, d payload.Document, r io.Reader, limit, heldBytes int64) (io.Reader, func(), error)
-	Send(w io.Writer, d payload.Document, body []byte, moved func()) error
-}
-
-var _ spooler = objectsStore{}
-
 // receive is payload.Store.Receive for a body of at most size bytes.
 func (c *call) receive(body io.Reader, size int64) (_ io.Reader, done func(), err error) {
-	s, ok := c.s.cfg.Store.(spooler)
-	if !ok {
+	s := c.s.objects.Load()
+	if s == nil {
 		return body, func() {}, nil
 	}
 	return s.Receive(c.ctx(), payload.Document{Account: c.Account.ID(), Interrupt: c.body.interrupt}, body, size, size)
@@ -45,8 +36,8 @@ func (r *reservations) release() {
 // sendValues writes a successful JSON response that may be large. It does not keep the reservations
 // for a slow client.
 func (c *call) sendValues(b []byte, reserved *reservations) {
-	s, ok := c.s.cfg.Store.(spooler)
-	if !ok || c.HTTP.Method == http.MethodHead {
+	s := c.s.objects.Load()
+	if s == nil || c.HTTP.Method == http.MethodHead {
 		c.sendJSON(http.StatusOK, b)
 		return
 	}

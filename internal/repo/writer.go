@@ -106,8 +106,8 @@ func (w *Writer) buildOn(ctx context.Context, manifest File) (ok bool, err error
 }
 
 // CheckPacks reads back a percentage of the packs, rounded up, in rotation, so that CopyBlobs
-// replaces damaged ones. It also reads the files that are known to be damaged, which an operator may
-// have put back.
+// replaces damaged ones. It also reads the files that are known to be damaged, which an operator
+// may have put back.
 func (w *Writer) CheckPacks(ctx context.Context, percent float64) error {
 	for _, name := range w.state.head.Damaged {
 		if err := w.check(ctx, File{Name: name, Size: w.state.files[name]}); err != nil {

@@ -11,8 +11,9 @@ import (
 const groupShare = 16
 
 // Each sync costs a hard disk about three seeks. While groups of large blobs usually take
-// slowGroupTime, they may therefore be longGroupFactor times as large. The ballast does not grow for
-// that: it has half of a segment anyway, and such a group takes at most 1/longGroupShare of one.
+// slowGroupTime, they may therefore be longGroupFactor times as large. The ballast does not grow
+// for that: it has half of a segment anyway, and such a group takes at most 1/longGroupShare of
+// one.
 const (
 	slowGroupTime   = 40 * time.Millisecond
 	longGroupFactor = 4
@@ -48,8 +49,8 @@ func (l *log) noteGroupTime(bytes int, took time.Duration) {
 	l.slowness.Store(min(l.slowness.Load()+1, slownessUsual))
 }
 
-// noteGroupBytes records that writers have offered so many bytes for one group. The caller must hold
-// l.mu.
+// noteGroupBytes records that writers have offered so many bytes for one group. The caller must
+// hold l.mu.
 func (l *log) noteGroupBytes(bytes int) {
 	if bytes > l.size && bytes <= l.groupMax() {
 		l.neededLong = time.Now()

@@ -174,7 +174,8 @@ func TestCrashInALongGroup(t *testing.T) {
 		st := r.run(t, 5*slowGroupTime, 0, func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if writes++; len(r.acknowledged) >= 64 {
+			writes++
+			if len(r.acknowledged) >= 64 {
 				survival := vfs.Survivals[writes%len(vfs.Survivals)]
 				survival.Seed = uint64(writes)
 				crashes = append(crashes, crash{r.mem.CrashClone(survival), slices.Clone(r.acknowledged)})

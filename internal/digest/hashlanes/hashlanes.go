@@ -3,9 +3,9 @@
 // computation, and a Scheduler assigns streams to workers; begin with Stream.Feed.
 //
 // Each step of such a hash depends on the previous one, so a single stream cannot use SIMD. Eight
-// streams in lanes take up to 1.5 times as long as one stream takes with the standard library. Lanes
-// therefore save CPU time, but slow a stream down if it could have had a core of its own. Two rules
-// follow:
+// streams in lanes take up to 1.5 times as long as one stream takes with the standard library.
+// Lanes therefore save CPU time, but slow a stream down if it could have had a core of its own. Two
+// rules follow:
 //
 //   - Each stream gets its own worker, which uses no lanes, until half of the cores are hashing.
 //     The other half is needed to receive and store the data. Further streams share workers.
@@ -42,8 +42,8 @@ var (
 	})
 )
 
-// Stream writes data to a hash in the background. The hash must be from crypto/md5 or crypto/sha256,
-// whichever its Scheduler is for. A Stream is not safe for concurrent use.
+// Stream writes data to a hash in the background. The hash must be from crypto/md5 or
+// crypto/sha256, whichever its Scheduler is for. A Stream is not safe for concurrent use.
 type Stream struct {
 	Hash hash.Hash // must not be used between Feed and Wait
 
@@ -138,8 +138,8 @@ type Scheduler struct {
 // NewMD5Scheduler returns a scheduler for hashes from crypto/md5.
 func NewMD5Scheduler() *Scheduler { return newScheduler(bestMD5()) }
 
-// NewSHA256Scheduler returns a scheduler for hashes from crypto/sha256, or nil if lanes would not be
-// faster on this processor.
+// NewSHA256Scheduler returns a scheduler for hashes from crypto/sha256, or nil if lanes would not
+// be faster on this processor.
 func NewSHA256Scheduler() *Scheduler {
 	if bestSHA256() == scalar {
 		return nil

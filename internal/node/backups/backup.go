@@ -48,8 +48,8 @@ const (
 	checkPercent = 1
 )
 
-// scheduledCheckPercent returns checkPercent for backups at an interval. Those that are more frequent
-// than daily share it.
+// scheduledCheckPercent returns checkPercent for backups at an interval. Those that are more
+// frequent than daily share it.
 func scheduledCheckPercent(every time.Duration) float64 {
 	return checkPercent * min(every.Hours()/24, 1)
 }
@@ -75,7 +75,8 @@ func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress
 	return s.makeBackup(ctx, q, progress, checkPercent)
 }
 
-// makeBackup makes a backup that reads back the given percentage of the packs, unless q asks for all.
+// makeBackup makes a backup that reads back the given percentage of the packs, unless q asks for
+// all.
 func (s *Service) makeBackup(ctx context.Context, q *ops.RepoBackupRequest, progress ops.Progress,
 	percent float64) (answer *ops.RepoBackupAnswer, err error) {
 	if q.DropDamaged && s.cluster().GetKeep() {
