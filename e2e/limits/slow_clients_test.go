@@ -72,7 +72,7 @@ func (b *pausingBody) Read(p []byte) (int, error) {
 func TestPausedUploadsWaitInTheSpool(t *testing.T) {
 	t.Parallel()
 	const budget, clients, size, sent = 64 << 20, 24, 5 << 20, 3 << 20
-	flags := []string{"--body.budget", fmt.Sprint(budget)}
+	flags := []string{"--body.budget", fmt.Sprint(budget), "--idle-timeout=10m"}
 	for name, start := range map[string]func(*testing.T) *harness.Node{
 		"one disk": func(t *testing.T) *harness.Node { return harness.Start(t, harness.Options{Args: flags}) },
 		"coded, compressed and encrypted": func(t *testing.T) *harness.Node {
