@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type diskLayout struct {
 	disks, nodes int // disks is 0 for one in each node
 	flags        []string
 	hasPeers     bool
+	aheadKiB     int // the kernel's read-ahead; 0 for usualAheadKiB
 }
 
 // fullSegments gives a volume the segments that it would have with some 40 GB of data.
@@ -32,16 +34,16 @@ const fullSegments = "--volume.reserve=1GiB"
 var diskLayouts = []diskLayout{
 	{name: "new", nodes: 1, hasPeers: true},
 	{name: "one", nodes: 1, flags: []string{fullSegments}, hasPeers: true},
+	{name: "read-ahead", nodes: 1, flags: []string{fullSegments}, hasPeers: true, aheadKiB: 4096},
 	{name: "coded", nodes: 1, disks: 4, flags: []string{fullSegments, "--code=2+2"}, hasPeers: true},
 	{name: "cluster", nodes: 3, flags: []string{fullSegments}},
 }
 
 const (
-	largeObject  = 32 << 20
-	smallObject  = 1 << 20
-	diskClients  = 8
-	usualAhead   = 128 // KiB of the kernel's read-ahead
-	largestAhead = 4096
+	largeObject   = 32 << 20
+	smallObject   = 1 << 20
+	diskClients   = 8
+	usualAheadKiB = 128
 )
 
 // compareHardDisks counts the seeks and flushes of each layout and store.
@@ -58,7 +60,7 @@ func (o *options) compareHardDisks(ctx context.Context, own []spec) error {
 		return err
 	}
 	o.printSetup(ctx, specs)
-	printHeader(os.Stdout, "A model of a hard disk", "Layout", "Store", "Work", "Read-ahead, KiB", "MiB/s", "Seeks", "Flushes", "KiB read")
+	printHeader(os.Stdout, "A model of a hard disk", "Layout", "Store", "Work", "MiB/s", "Seeks", "Flushes", "KiB read")
 	for _, layout := range layouts {
 		for _, of := range specs {
 			if of.peer != nil && !layout.hasPeers {
@@ -80,7 +82,7 @@ func chooseDiskLayouts(names string) (layouts []diskLayout, err error) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(diskLayouts, func(l diskLayout) bool { return l.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("-rows: %q is not allowed with -hard-disk; allowed: new, one, coded, cluster", name)
+			return nil, fmt.Errorf("-rows: %q is not allowed with -hard-disk; allowed: new, one, read-ahead, coded, cluster", name)
 		}
 		layouts = append(layouts, diskLayouts[i])
 	}
@@ -114,7 +116,7 @@ func (o *options) measureHardDisks(ctx context.Context, layout diskLayout, of sp
 	for _, path := range r.dataPaths() {
 		d := new(modelDisk)
 		r.models = append(r.models, d)
-		if err := d.mount(path, dir); err != nil {
+		if err := d.mount(path, dir, cmp.Or(layout.aheadKiB, usualAheadKiB)); err != nil {
 			return err
 		}
 	}
@@ -151,7 +153,7 @@ type diskWork struct {
 func (r *diskRun) measure(ctx context.Context) error {
 	large := diskWork{method: http.MethodPut, prefix: "large", size: largeObject, requests: diskClients, clients: diskClients}
 	if r.layout.name == "new" {
-		return r.report(ctx, large, usualAhead)
+		return r.report(ctx, large)
 	}
 	fill, small := large, large
 	fill.prefix = "fill" // groups of writes grow with a volume's data
@@ -159,7 +161,7 @@ func (r *diskRun) measure(ctx context.Context) error {
 	if err := errors.Join(r.do(ctx, fill), r.do(ctx, small)); err != nil {
 		return err
 	}
-	if err := r.report(ctx, large, usualAhead); err != nil {
+	if err := r.report(ctx, large); err != nil {
 		return err
 	}
 	if err := pace.Sleep(ctx, settleTime); err != nil {
@@ -169,25 +171,18 @@ func (r *diskRun) measure(ctx context.Context) error {
 	lone, ranges := large, large
 	lone.requests, lone.clients = 2, 1
 	ranges.size, ranges.partial = 16<<10, true
-	for _, ahead := range []int{usualAhead, largestAhead} {
-		for _, w := range []diskWork{large, lone, small, ranges} {
-			if err := r.report(ctx, w, ahead); err != nil {
-				return err
-			}
+	for _, w := range []diskWork{large, lone, small, ranges} {
+		if err := r.report(ctx, w); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 // report does the work with empty caches, and prints its row.
-func (r *diskRun) report(ctx context.Context, w diskWork, aheadKiB int) (err error) {
+func (r *diskRun) report(ctx context.Context, w diskWork) error {
 	var before []diskCounts
 	for _, d := range r.models {
-		restore, setErr := d.setReadAhead(aheadKiB)
-		if setErr != nil {
-			return setErr
-		}
-		defer func() { err = errors.Join(err, restore()) }()
 		if _, err := runTool("sync", "--file-system", d.dir); err != nil {
 			return err
 		}
@@ -211,7 +206,7 @@ func (r *diskRun) report(ctx context.Context, w diskWork, aheadKiB int) (err err
 	each := func(n int64) string { return formatNumber(float64(n) / float64(w.requests)) }
 	rate := float64(w.requests) * float64(w.size) / (1 << 20) / busiest.Seconds()
 	title := fmt.Sprintf("%s of %d KiB, clients: %d", w.method, w.size>>10, w.clients)
-	printRow(os.Stdout, r.layout.name, r.name, title, fmt.Sprint(aheadKiB), formatNumber(rate), each(seeks), each(flushes), each(read))
+	printRow(os.Stdout, r.layout.name, r.name, title, formatNumber(rate), each(seeks), each(flushes), each(read))
 	return nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -41,8 +40,9 @@ func (c diskCounts) since(before diskCounts) diskCounts {
 type modelDisk struct {
 	fs.Inode
 	loopDisk
-	backing *os.File
-	server  *fuse.Server
+	backing     *os.File
+	server      *fuse.Server
+	formerAhead []byte // the read-ahead of the loop device, which outlasts the disk
 
 	mu     sync.Mutex // held while a request is served
 	head   int64
@@ -51,7 +51,7 @@ type modelDisk struct {
 
 // mount mounts a new disk at dir, and keeps its own files under work. The caller must call remove,
 // also after an error.
-func (d *modelDisk) mount(dir, work string) (err error) {
+func (d *modelDisk) mount(dir, work string, aheadKiB int) (err error) {
 	d.dir = dir
 	if work, err = os.MkdirTemp(work, "model"); err != nil {
 		return err
@@ -70,6 +70,9 @@ func (d *modelDisk) mount(dir, work string) (err error) {
 		return err
 	}
 	if d.device, err = runTool("losetup", "--find", "--show", filepath.Join(work, "image")); err != nil {
+		return err
+	}
+	if err := d.setReadAhead(aheadKiB); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -99,19 +102,20 @@ func (d *modelDisk) readAheadFile() string {
 	return filepath.Join("/sys/block", filepath.Base(d.device), "queue/read_ahead_kb")
 }
 
-// setReadAhead returns a function that restores the setting, which would outlast the disk.
-func (d *modelDisk) setReadAhead(kib int) (restore func() error, err error) {
-	before, err := os.ReadFile(d.readAheadFile())
-	if err != nil {
-		return nil, err
+// setReadAhead must be called before a file is opened, because each keeps the value of that time.
+func (d *modelDisk) setReadAhead(kib int) (err error) {
+	if d.formerAhead, err = os.ReadFile(d.readAheadFile()); err != nil {
+		return err
 	}
-	restore = func() error { return os.WriteFile(d.readAheadFile(), []byte(strings.TrimSpace(string(before))), 0o600) }
-	return restore, os.WriteFile(d.readAheadFile(), fmt.Append(nil, kib), 0o600)
+	return os.WriteFile(d.readAheadFile(), fmt.Append(nil, kib), 0o600)
 }
 
 func (d *modelDisk) remove() (err error) {
 	if d.mounted {
 		_, err = runTool("umount", d.dir)
+	}
+	if d.formerAhead != nil {
+		err = errors.Join(err, os.WriteFile(d.readAheadFile(), d.formerAhead, 0o600))
 	}
 	if d.device != "" {
 		_, detachErr := runTool("losetup", "--detach", d.device)
