@@ -42,7 +42,9 @@ type intake struct {
 
 func (s *Store) newIntake(r io.Reader, account string, interrupt func()) *intake {
 	in := &intake{s: s, r: r}
-	in.budget, in.account, in.interrupt = s.spool.slots, account, interrupt
+	in.budget = s.spool.slots
+	in.account = account
+	in.interrupt = interrupt
 	in.busy.Store(true)
 	in.mu.Lock()
 	return in
