@@ -232,36 +232,49 @@ func (s *Store) awaitedInVain(volume uint32) {
 // awaitStragglers waits briefly for the late calls to volumes that are usually punctual, so that
 // writes on equal links leave no missing rows.
 func (w *Write) awaitStragglers(ctx context.Context) {
-	w.mu.Lock()
-	var longest time.Duration
-	for _, l := range w.lanes {
-		wait := w.waitFor(l)
-		l.awaited = wait > 0
-		longest = max(longest, wait)
-	}
-	if longest == 0 {
-		w.mu.Unlock()
-		return
-	}
 	arrived := make(chan struct{})
-	w.arrived = arrived
-	w.mu.Unlock()
-	t := time.NewTimer(longest)
-	defer t.Stop()
-	select {
-	case <-arrived:
-		return
-	case <-ctx.Done():
-		return
-	case <-t.C:
+	w.mu.Lock()
+	for _, l := range w.lanes {
+		l.wait = w.waitFor(l)
 	}
+	next := w.shortestWait()
+	if next > 0 {
+		w.arrived = arrived
+	}
+	w.mu.Unlock()
+	for began := time.Now(); next > 0; next = w.giveUpWaits(next) {
+		select {
+		case <-arrived:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(next - time.Since(began)):
+		}
+	}
+}
+
+// giveUpWaits stops awaiting the lanes whose wait is over, and returns the next shortestWait.
+func (w *Write) giveUpWaits(waited time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, l := range w.lanes {
-		if l.isAwaited() {
+		if l.isAwaited() && l.wait <= waited {
+			l.wait = 0
 			w.s.awaitedInVain(l.number)
 		}
 	}
+	return w.shortestWait()
+}
+
+// shortestWait returns 0 if no lane is awaited. The caller must hold w.mu.
+func (w *Write) shortestWait() time.Duration {
+	var shortest time.Duration
+	for _, l := range w.lanes {
+		if l.isAwaited() && (shortest == 0 || l.wait < shortest) {
+			shortest = l.wait
+		}
+	}
+	return shortest
 }
 
 // waitFor is Store.waitFor for the calls of a lane. The caller must hold w.mu.
@@ -273,7 +286,7 @@ func (w *Write) waitFor(l *lane) time.Duration {
 	return w.s.waitFor(l.number, slices.ContainsFunc(w.attempts, holdsUpMove))
 }
 
-func (l *lane) isAwaited() bool { return l.awaited && l.pending > 0 }
+func (l *lane) isAwaited() bool { return l.wait > 0 && l.pending > 0 }
 
 // callEnded wakes whatever waits for the calls of the write. The caller must hold w.mu.
 func (w *Write) callEnded() {

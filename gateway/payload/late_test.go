@@ -168,6 +168,7 @@ func TestWritesToAMovingShardWaitForAFarReplica(t *testing.T) {
 				c := newCluster(4, 3, 1, 1<<20)
 				c.Layout().Shards[0] = &metapb.ShardRow{Epoch: 3, Members: []uint32{1, 2, 3}, Joining: tc.joining, Leaving: tc.leaving}
 				c.moveAway(3, far)
+				c.moveAway(4, time.Millisecond) // its longer wait must not apply to volume 3
 				s := zoneStore(t, c, Options{})
 				for range 3 {
 					written, err := write(t, s).Written(t.Context())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"time"
 
 	"minikv/gateway/seal"
 	"minikv/internal/digest"
@@ -94,7 +95,7 @@ type lane struct {
 	volume  Volume
 	err     error // if not nil, the reason why the write no longer uses the volume
 	pending int
-	awaited bool // see awaitStragglers
+	wait    time.Duration // how long awaitStragglers waits for the pending calls
 }
 
 // refused reports whether the write has given up the volume for good.
