@@ -148,9 +148,9 @@ func TestFarReadsDecodeTheNearestPieces(t *testing.T) {
 					}
 				})
 				requireRange(t, s, run, data, 0, len(data))
-				if c.lost == 0 { // the first stripe is read from its data pieces
+				if c.lost == 0 { // the first two stripes and the short last one are read from their data pieces
 					k := c.code.Data()
-					require.Less(t, int(farBytes.Load()), len(data)*(k-2)/k+5<<20)
+					require.Less(t, int(farBytes.Load()), len(data)*(k-2)/k+6<<20)
 					require.Zero(t, s.Counts().DegradedReads)
 				}
 			})
