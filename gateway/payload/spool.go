@@ -46,8 +46,8 @@ const (
 	// A file that is being written checks its disk's room again after so many records, or this time.
 	roomCheckRecords = 64
 	roomCheckEvery   = time.Second
-	// spoolPause is how long no file is created after one has failed or has found too little room.
-	spoolPause = 5 * time.Second
+	// spoolBackoff is how long no file is created after one has failed or found too little room.
+	spoolBackoff = 5 * time.Second
 )
 
 // spool limits the files of a Store. It is safe for concurrent use.
@@ -60,9 +60,9 @@ type spool struct {
 	// of the memory. It counts spoolBufferBytes for each.
 	slots *Budget
 
-	mu          sync.Mutex
-	reserved    int64 // bytes that the open files may grow to
-	pausedUntil time.Time
+	mu         sync.Mutex
+	reserved   int64 // bytes that the open files may grow to
+	retryAfter time.Time
 }
 
 // newSpool returns nil if the options allow no spool.
@@ -93,7 +93,7 @@ func (s *spool) reservedBytes() int64 {
 func (s *spool) reserve(bytes int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reserved+bytes > s.limit || time.Now().Before(s.pausedUntil) {
+	if s.reserved+bytes > s.limit || time.Now().Before(s.retryAfter) {
 		return false
 	}
 	s.reserved += bytes
@@ -106,11 +106,11 @@ func (s *spool) unreserve(bytes int64) {
 	s.reserved -= bytes
 }
 
-// pause reports a failure, and stops the creation of files for a while.
-func (s *spool) pause(err error) {
+// backOff reports a failure, and creates no files for spoolBackoff.
+func (s *spool) backOff(err error) {
 	s.mu.Lock()
-	first := !time.Now().Before(s.pausedUntil)
-	s.pausedUntil = time.Now().Add(spoolPause)
+	first := !time.Now().Before(s.retryAfter)
+	s.retryAfter = time.Now().Add(spoolBackoff)
 	s.mu.Unlock()
 	if first && s.onError != nil {
 		s.onError(err)
@@ -136,7 +136,7 @@ func (s *spool) create(bytes int64) *spoolQueue {
 	q := &spoolQueue{s: s, reserved: bytes, checked: time.Now()}
 	if err := q.open(); err != nil {
 		q.close()
-		s.pause(err)
+		s.backOff(err)
 		return nil
 	}
 	return q
@@ -219,7 +219,7 @@ func (q *spoolQueue) commit(n int) {
 	}
 	if err := q.writeRecord(); err != nil {
 		q.failed = true
-		q.s.pause(err)
+		q.s.backOff(err)
 		return
 	}
 	q.records++
@@ -242,7 +242,7 @@ func (q *spoolQueue) Read(p []byte) (n int, err error) {
 	for n < len(p) && !q.isDrained() {
 		if len(q.unread) == 0 {
 			if err := q.advance(); err != nil {
-				q.s.pause(err)
+				q.s.backOff(err)
 				return n, errs.WrapKind("payload.spool", errs.Unavailable, err)
 			}
 		}
