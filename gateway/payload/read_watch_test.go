@@ -150,7 +150,7 @@ func TestFarReadsDecodeTheNearestPieces(t *testing.T) {
 				requireRange(t, s, run, data, 0, len(data))
 				if c.lost == 0 { // the first two stripes and the short last one are read from their data pieces
 					k := c.code.Data()
-					require.Less(t, int(farBytes.Load()), len(data)*(k-2)/k+6<<20)
+					require.LessOrEqual(t, int(farBytes.Load()), len(data)*(k-2)/k+4<<20+len(data)%(4<<20))
 					require.Zero(t, s.Counts().DegradedReads)
 				}
 			})
