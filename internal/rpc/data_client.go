@@ -129,6 +129,11 @@ func (d *dataConn) write(out net.Buffers) error {
 
 // readData reads from a blob over a data connection. ok is false if no such connection can be used.
 func (c *VolumeClient) readData(ctx context.Context, id object.BlobID, dst []byte, off int64) (got int, r callStatus, err error, ok bool) {
+	// Data connections need the gRPC connection. Without this wait, the first reads from a peer would
+	// all share that one, and each would look silent while the others arrive.
+	if !c.peer.circuit.isOpen() && c.peer.awaitConnected(ctx) {
+		connected(ctx)
+	}
 	q := &dataRequest{kind: dataRead, ref: c.ref, length: uint32(len(dst)), id: id, offset: uint64(off), end: uint64(object.ReadEnd(ctx))}
 	k, ok := c.peer.startData(ctx, q)
 	if !ok {

@@ -99,10 +99,9 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 		return c, true
 	}
 	mayDial := !d.closed && len(d.all)+d.dialing < dataConnsMax && !d.now().Before(d.nextDial)
-	// While there is no connection, only one dial runs at a time. Its result shows whether the peer
-	// supports data connections.
-	awaitsFirstDial := d.dialing > 0 && len(d.all) == 0
-	if !mayDial || !d.watch() || awaitsFirstDial {
+	// After a failed dial, only one runs at a time, because the peer may not support data connections.
+	awaitsTrialDial := d.pause > 0 && d.dialing > 0 && len(d.all) == 0
+	if !mayDial || !d.watch() || awaitsTrialDial {
 		d.mu.Unlock()
 		return nil, false
 	}

@@ -92,15 +92,15 @@ func TestRefusedDataConnFallsBackToGRPC(t *testing.T) {
 }
 
 // A peer of an older release closes data connections during the handshake and logs each one. The
-// client dials at growing intervals until the peer restarts, and only one of several concurrent
-// calls dials.
+// client dials at growing intervals until the peer restarts. After the first failure, only one of
+// several concurrent calls dials.
 func TestDataDialsToOldPeerBackOff(t *testing.T) {
 	at := time.Now()
 	var asked atomic.Int64
 	up, lost := make(chan struct{}), make(chan struct{})
 	d := &dataConns{
 		connect: func(context.Context) (net.Conn, error) {
-			if asked.Add(1) == 1 {
+			if asked.Add(1) == 2 {
 				<-up
 			}
 			return nil, errs.E("test", errs.Unavailable, "EOF")
@@ -109,17 +109,20 @@ func TestDataDialsToOldPeerBackOff(t *testing.T) {
 		awaitDisconnect: func() { <-lost },
 		now:             func() time.Time { return at },
 	}
-	first := make(chan bool, 1)
-	go func() {
-		_, ok := d.get(context.Background())
-		first <- ok
-	}()
-	require.Eventually(t, func() bool { return asked.Load() == 1 }, time.Minute, time.Millisecond)
 	_, ok := d.get(context.Background())
 	require.False(t, ok)
-	require.EqualValues(t, 1, asked.Load(), "another call is asking")
+	at = at.Add(dataPauseMin)
+	trial := make(chan bool, 1)
+	go func() {
+		_, ok := d.get(context.Background())
+		trial <- ok
+	}()
+	require.Eventually(t, func() bool { return asked.Load() == 2 }, time.Minute, time.Millisecond)
+	_, ok = d.get(context.Background())
+	require.False(t, ok)
+	require.EqualValues(t, 2, asked.Load(), "another call is asking")
 	close(up)
-	require.False(t, <-first)
+	require.False(t, <-trial)
 	for range 3600 {
 		at = at.Add(time.Second)
 		_, ok := d.get(context.Background())

@@ -391,3 +391,40 @@ func TestVolumeLearnsWhereAReadEnds(t *testing.T) {
 		}
 	}
 }
+
+// Reads that share the gRPC connection of a slow link look silent, and are repeated elsewhere.
+func TestFirstReadsFromAPeerUseDataConnections(t *testing.T) {
+	const reads = 4
+	v := newMemVolume()
+	v.blobs[blobID(1)] = randomBytes(FrameMax)
+	var arrived atomic.Int64
+	allArrived := make(chan struct{})
+	v.before = func(context.Context) error {
+		if arrived.Add(1) == reads {
+			close(allArrived)
+		}
+		<-allArrived
+		return nil
+	}
+	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
+	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
+		s.data.setVolumes(vs)
+		s.register(&volumeDesc, vs)
+	})
+	c, err := NewVolumeClient(newPool(t, node(t, nil, "g1", gateway)), addr, "", VolumeRef{})
+	require.NoError(t, err)
+	c.peer.data.dialMax = time.Minute
+
+	results := make(chan error, reads)
+	for range reads {
+		go func() {
+			_, err := c.ReadAt(t.Context(), blobID(1), make([]byte, FrameMax), 0)
+			results <- err
+		}()
+	}
+	for range reads {
+		require.NoError(t, <-results)
+	}
+	all, _ := countDataConns(c)
+	require.Equal(t, reads, all)
+}

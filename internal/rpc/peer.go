@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/protobuf/proto"
@@ -178,6 +179,22 @@ func (p *Peer) lastFailure() string {
 		return ": " + errs.Message(*err)
 	}
 	return ""
+}
+
+// awaitConnected starts the gRPC connection if necessary, and reports whether it had to wait for
+// it. It returns once the attempt has succeeded or failed.
+func (p *Peer) awaitConnected(ctx context.Context) (waited bool) {
+	for {
+		state := p.conn.GetState()
+		if state != connectivity.Idle && state != connectivity.Connecting {
+			return waited
+		}
+		p.conn.Connect()
+		if !p.conn.WaitForStateChange(ctx, state) {
+			return waited
+		}
+		waited = true
+	}
 }
 
 // Addr returns the peer's address as host:port.
