@@ -9,8 +9,8 @@ import (
 )
 
 // A read that still receives data is not repeated elsewhere, because on a slow link the second copy
-// would only slow the first. It has stalled if it is silent for hedgeAfter, or if another volume
-// shows that this gateway's own link is not the cause of its slowness.
+// would only slow the first. It has stalled if it is silent for too long, or if another
+// volume shows that this gateway's own link is not the cause of its slowness.
 
 const (
 	// outpacedFactor is how many times faster another read must have been. It is high because TCP
@@ -19,6 +19,11 @@ const (
 	// sampleBytesMin is the size from which a read's time says more about a link's rate than its
 	// delay.
 	sampleBytesMin = chunkMiddle
+	// On a full link, TCP pauses single connections for seconds. A read may therefore be silent
+	// silenceFactor times as long as the latest one took, and at most as many times hedgeAfter.
+	silenceFactor = 4
+	// sampleAgeMax is how long the time of a read says something about the link.
+	sampleAgeMax = 10 * time.Second
 	// remoteReadMax is the deadline of a read over a link. Its caller gives up sooner, after
 	// Options.VolumeTimeout of silence.
 	remoteReadMax = time.Hour
@@ -27,6 +32,7 @@ const (
 // readSample is the speed of a completed read over a link.
 type readSample struct {
 	began time.Time
+	took  time.Duration
 	rate  float64 // in bytes per second
 }
 
@@ -43,9 +49,18 @@ func (s *Store) sampleRead(ctx context.Context, read func(context.Context) error
 		return err
 	}
 	if p := pace.ProgressOf(ctx); p != nil {
-		s.lastRead.Store(&readSample{began: p.Began, rate: p.Rate()})
+		s.lastRead.Store(&readSample{began: p.Began, took: time.Since(p.Began), rate: p.Rate()})
 	}
 	return nil
+}
+
+// silenceMax returns how long a read may be silent before it is repeated elsewhere.
+func (s *Store) silenceMax() time.Duration {
+	latest := s.lastRead.Load()
+	if latest == nil || time.Since(latest.began)-latest.took > sampleAgeMax {
+		return s.hedge
+	}
+	return max(s.hedge, silenceFactor*min(latest.took, s.hedge))
 }
 
 // isOutpaced reports whether another read was far quicker at the same time.
@@ -111,7 +126,7 @@ func (w *watchedRead) state(s *Store) (silence time.Duration, tooSlow bool) {
 // readsState sums up the state of several running reads at one moment.
 type readsState struct {
 	s        *Store
-	patience time.Duration // how long the liveliest read may still be silent; 0 if all have stalled
+	patience time.Duration // the time until the next check; 0 if all have stalled
 	timedOut bool          // all have been silent for Options.VolumeTimeout
 }
 
@@ -121,6 +136,6 @@ func (r *readsState) add(w *watchedRead) {
 	silence, tooSlow := w.state(r.s)
 	r.timedOut = r.timedOut && silence > r.s.opt.VolumeTimeout
 	if !tooSlow {
-		r.patience = max(r.patience, r.s.hedge-silence)
+		r.patience = max(r.patience, min(r.s.silenceMax()-silence, r.s.hedge))
 	}
 }

@@ -89,6 +89,36 @@ func TestReadIsHedgedOneSecondAfterItsLastBytes(t *testing.T) {
 	})
 }
 
+func TestReadMayBeSilentLongerOnAFullLink(t *testing.T) {
+	for name, c := range map[string]struct{ latestTook, idle, want time.Duration }{
+		"a fast link":       {latestTook: 64 * time.Millisecond, want: hedgeAfter},
+		"a slow link":       {latestTook: 640 * time.Millisecond, want: 2560 * time.Millisecond},
+		"a very slow link":  {latestTook: 32 * time.Second, want: 4 * hedgeAfter},
+		"the sample is old": {latestTook: 32 * time.Second, idle: sampleAgeMax, want: hedgeAfter},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const parts = 64
+				cluster := newCluster(3, 3, 4, 1<<20)
+				s := newStore(t, cluster, Options{})
+				_, run := put(t, s, body(1<<20), WriteOptions{})
+				cluster.linkAll(c.latestTook/parts, 0)
+				_, err := readAll(s, run, 0, run.Length)
+				require.NoError(t, err)
+				time.Sleep(c.idle)
+
+				cluster.linkAll(0, 0)
+				first := cluster.firstSource(s, run)
+				cluster.volumes[first] = &linkedVolume{fakeVolume: cluster.fakes[first], partTime: time.Hour}
+				began := time.Now()
+				_, err = readAll(s, run, 0, run.Length)
+				require.NoError(t, err)
+				require.Equal(t, c.want, time.Since(began))
+			})
+		})
+	}
+}
+
 // firstSource returns the volume from which a read of the run begins.
 func (c *cluster) firstSource(s *Store, run *metapb.Run) uint32 {
 	id := object.RunBase(run.Base).Piece(object.Code(run.Ranges[0].Pool), run.Ranges[0].First, 0)
