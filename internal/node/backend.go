@@ -279,6 +279,9 @@ func (b *backend) serve() (err error) {
 	return nil
 }
 
+// layoutEveryMax is the longest time for which a gateway uses a layout without refreshing it.
+const layoutEveryMax = 30 * time.Second
+
 // enter joins the cluster and, if the node has a gateway, opens the gateway's metadata client.
 func (b *backend) enter(ctx context.Context) error {
 	if !b.oneDisk() {
@@ -287,6 +290,9 @@ func (b *backend) enter(ctx context.Context) error {
 		}
 	}
 	mc := metaclient.Config{Log: b.log.Named("meta"), RenewEvery: b.cfg.EpochInterval / 2, ElectionTimeout: b.cfg.ElectionTimeout}
+	// Writes are refused if the epoch of their layout is below the horizon.
+	horizon := b.cfg.EpochInterval * time.Duration(b.cfg.HorizonLag)
+	mc.LayoutEvery = min(horizon/2, layoutEveryMax)
 	if b.alone() {
 		mc.RenewEvery = math.MaxInt64 // a renewal would wake the disks, and the next write replaces an expired session
 	} else {
