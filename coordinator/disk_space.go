@@ -92,7 +92,7 @@ func workspace(metadata int64) int64 {
 }
 
 // measureMetadata updates the size of the metadata, on which the reserve and the ballast depend.
-func (c *Coordinator) measureMetadata() { c.space.metadata.Store(max(int64(c.node.StateBytes()), 1)) }
+func (c *Coordinator) measureMetadata() { c.space.metadata.Store(max(int64(c.db.StateBytes()), 1)) }
 
 // minFree returns the free space below which writes are refused, on a disk of total bytes.
 func (s *spaceMonitor) minFree(total uint64) uint64 {
@@ -223,5 +223,5 @@ func (c *Coordinator) ReclaimOnce() error {
 	if !c.space.isShort() {
 		return nil
 	}
-	return errs.Wrap("coordinator.Reclaim", c.node.Snapshot(c.ctx))
+	return errs.Wrap("coordinator.Reclaim", c.db.Snapshot(c.ctx))
 }

@@ -3,6 +3,9 @@ package coordinator
 import (
 	"context"
 	"time"
+
+	"minikv/coordinator/upkeep"
+	"minikv/proto/coordpb"
 )
 
 func (c *Coordinator) ExpiryTime() time.Time { return c.expiryTime() }
@@ -16,5 +19,29 @@ func (c *Coordinator) ExpireDue(ctx context.Context) error {
 	return c.expireDue(ctx, c.expiryTime().UnixMilli())
 }
 
-// Trimmer returns the step function of a new trimmer.
-func (c *Coordinator) Trimmer() func(context.Context, time.Time) error { return c.trimDuty().Step }
+// Trimmer returns a new trimmer.
+func (c *Coordinator) Trimmer() upkeep.Duty { return c.trimDuty() }
+
+// Shrinker returns the step function of a new shrinker.
+func (c *Coordinator) Shrinker() func(context.Context) error { return c.newShrinker().step }
+
+// UseDatabase makes the rules for a full disk measure and compact db instead of the real database.
+func (c *Coordinator) UseDatabase(db database) {
+	c.db = db
+	c.measureMetadata()
+	c.space.check()
+}
+
+func (c *Coordinator) SkipsQueueDelay() bool { return c.skipsQueueDelay() }
+
+func (c *Coordinator) SetBacklog(backlog bool) { c.backlog.Store(backlog) }
+
+func (c *Coordinator) LastApplied() uint64 { return c.node.Applied() }
+
+// HearVolumes records a heartbeat of the given volumes.
+func (c *Coordinator) HearVolumes(volumes []*coordpb.NodeVolume) {
+	c.registry.Volumes.Heard(&coordpb.JoinRequest{Volumes: volumes}, c.cfg.Clock.Now())
+}
+
+// BeginTerm makes the coordinator treat all heartbeats as those of an earlier term.
+func (c *Coordinator) BeginTerm() { c.registry.Volumes.Begin(c.cfg.Clock.Now()) }

@@ -27,6 +27,16 @@ const (
 	deleteWaitMax                = 3 * time.Second
 )
 
+// database is the part of consensus.Node that measures the metadata and frees its space.
+type database interface {
+	StateBytes() uint64
+	UncompactedBytes() int64
+	AwaitsSnapshot() bool
+	Shrink(context.Context) error
+	ShrinkSnapshots(context.Context) error
+	Snapshot(context.Context) error
+}
+
 // sharesTightDisk reports whether smaller metadata would probably help a volume that lacks room.
 func (c *Coordinator) sharesTightDisk() bool {
 	rooms := c.reclaiming.rooms.Load()
@@ -43,10 +53,10 @@ func (c *Coordinator) worthShrinking(share int64) bool {
 	if c.space.room() >= shrinkRoom && !c.sharesTightDisk() {
 		return false
 	}
-	if c.node.AwaitsSnapshot() { // a compaction would take its room, for tables that it replaces
+	if c.db.AwaitsSnapshot() { // a compaction would take its room, for tables that it replaces
 		return false
 	}
-	return c.node.UncompactedBytes()+c.trimmedMetadata.Load() >= metadata/share
+	return c.db.UncompactedBytes()+c.trimmedMetadata.Load() >= metadata/share
 }
 
 func (c *Coordinator) shrinkIsDue() bool { return c.worthShrinking(shrinkShare) }
@@ -100,37 +110,50 @@ func (c *Coordinator) awaitShrink(ctx context.Context, cmd *metapb.Command) {
 	}
 }
 
-// reclaim frees the space of deleted metadata until ctx ends.
-func (c *Coordinator) reclaim(ctx context.Context) {
-	compared := int64(0) // the size of the metadata when the snapshots were last compared with it
-	next := c.cfg.Clock.Elapsed() + reclaimEvery
-	retryAt := c.cfg.Clock.Elapsed()
+// shrinker frees the space of deleted metadata, on every coordinator. Its times are monotonic.
+type shrinker struct {
+	c        *Coordinator
+	compared int64 // the size of the metadata when the snapshots were last compared with it
+	next     time.Duration
+	retryAt  time.Duration
+}
+
+func (c *Coordinator) newShrinker() *shrinker {
+	now := c.cfg.Clock.Elapsed()
+	return &shrinker{c: c, next: now + reclaimEvery, retryAt: now}
+}
+
+// run repeats step until ctx ends.
+func (s *shrinker) run(ctx context.Context) {
 	for {
 		select {
-		case <-c.cfg.Clock.After(spaceEvery):
+		case <-s.c.cfg.Clock.After(spaceEvery):
 		case <-ctx.Done():
 			return
 		}
-		var err error
-		now := c.cfg.Clock.Elapsed()
-		late := now >= next && c.worthShrinking(shrinkShareLate)
-		if now >= retryAt && (late || c.shrinkIsDue()) {
-			next = now + reclaimEvery
-			if err = c.shrink(ctx); err != nil {
-				retryAt = now + shrinkRetryPause
-			}
-		} else if now >= next {
-			next = now + reclaimEvery
-			err = c.ReclaimOnce()
-			if size := c.space.metadata.Load(); err == nil && size != compared {
-				compared = size
-				err = c.node.ShrinkSnapshots(ctx)
-			}
-		}
-		if err != nil && ctx.Err() == nil {
-			c.cfg.Log.Warn("cannot free the space of deleted metadata", zap.Error(err))
+		if err := s.step(ctx); err != nil && ctx.Err() == nil {
+			s.c.cfg.Log.Warn("cannot free the space of deleted metadata", zap.Error(err))
 		}
 	}
+}
+
+func (s *shrinker) step(ctx context.Context) (err error) {
+	c, now := s.c, s.c.cfg.Clock.Elapsed()
+	late := now >= s.next && c.worthShrinking(shrinkShareLate)
+	if now >= s.retryAt && (late || c.shrinkIsDue()) {
+		s.next = now + reclaimEvery
+		if err = c.shrink(ctx); err != nil {
+			s.retryAt = now + shrinkRetryPause
+		}
+	} else if now >= s.next {
+		s.next = now + reclaimEvery
+		err = c.ReclaimOnce()
+		if size := c.space.metadata.Load(); err == nil && size != s.compared {
+			s.compared = size
+			err = c.db.ShrinkSnapshots(ctx)
+		}
+	}
+	return err
 }
 
 func (c *Coordinator) shrink(ctx context.Context) error {
@@ -139,9 +162,9 @@ func (c *Coordinator) shrink(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reclaimEvery)
 	defer cancel()
 	c.trimmedMetadata.Store(0)
-	err := c.node.Shrink(ctx)
+	err := c.db.Shrink(ctx)
 	if vfs.IsNoSpace(err) { // the failed attempt has freed the tables that only snapshots kept
-		err = c.node.Shrink(ctx)
+		err = c.db.Shrink(ctx)
 	}
 	c.shrinkStalled.Store(err != nil)
 	c.measureMetadata()

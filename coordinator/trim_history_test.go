@@ -48,7 +48,7 @@ func atHistoryLevels(t *testing.T, disk, limit uint64, f func(s *trimFixture)) {
 
 func (s *trimFixture) open() {
 	s.Coordinator = open(s.t, s.cfg)
-	s.m, s.trim = connect(s.t, s.Coordinator), s.Trimmer()
+	s.m, s.trim = connect(s.t, s.Coordinator), s.Trimmer().Step
 }
 
 func (s *trimFixture) step() {
