@@ -1,11 +1,11 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/metacmd"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -18,7 +18,8 @@ func (c *Coordinator) enforceLimits(ctx context.Context, cmd *metapb.Command) er
 	if row := c.node.Cluster(); row == nil || row.Level >= object.LevelLimits || !c.node.Leads() {
 		return nil
 	}
-	if err := c.checkRetentionStart(cmd); err != nil || !meta.NeedsCheck(cmd) {
+	rules := metacmd.Of(cmd)
+	if err := c.checkRetentionStart(rules.RetentionBucket); err != nil || !rules.NeedsCheck {
 		return err
 	}
 	select {
@@ -36,10 +37,8 @@ func (c *Coordinator) enforceLimits(ctx context.Context, cmd *metapb.Command) er
 
 // checkRetentionStart refuses a write to a bucket with a default retention while the leader's clock
 // has jumped far ahead. Apply would begin the retention at that wrong time, and nobody could
-// shorten it.
-func (c *Coordinator) checkRetentionStart(cmd *metapb.Command) error {
-	ref := cmp.Or(cmd.GetPutObject().GetBucket(), cmd.GetCopyObject().GetBucket(), cmd.GetBatch().GetBucket(),
-		cmd.GetCompleteUpload().GetUpload().GetBucket())
+// shorten it. ref is nil for a command that starts no retention.
+func (c *Coordinator) checkRetentionStart(ref *metapb.BucketRef) error {
 	if ref == nil || !c.localClock().beyondDowntime() {
 		return nil
 	}

@@ -39,27 +39,6 @@ func TestExportNamesTheCopiesAfterALostEntry(t *testing.T) {
 	require.Equal(t, []string{b.Name + "/behind"}, loss.Copies)
 }
 
-func TestCopyTargetsOfEachCommand(t *testing.T) {
-	b, move := &metapb.BucketRef{Name: "bucket"}, &metapb.Move{Source: "source"}
-	for name, c := range map[string]*metapb.Command{
-		"copy":   {Op: &metapb.Command_CopyObject{CopyObject: &metapb.CopyObject{Bucket: b, Key: "target"}}},
-		"part":   {Op: &metapb.Command_CopyPart{CopyPart: &metapb.CopyPart{Upload: &metapb.UploadRef{Bucket: b, Key: "target"}}}},
-		"rename": {Op: &metapb.Command_RenameObject{RenameObject: &metapb.RenameObject{Bucket: b, Key: "target", Move: move}}},
-		"batch": {Op: &metapb.Command_Batch{Batch: &metapb.Batch{Bucket: b, Ops: []*metapb.BatchOp{
-			{Key: "deleted", Op: &metapb.BatchOp_Delete{Delete: true}}, {Key: "target", Op: &metapb.BatchOp_Move{Move: move}},
-		}}}},
-	} {
-		require.Equal(t, []string{"bucket/target"}, copyTargets(c), name)
-	}
-	require.Empty(t, copyTargets(putCommand(b, "target")))
-}
-
-func TestWriteTargetsOfAPackedBatch(t *testing.T) {
-	op := &metapb.PackedBatch{Bucket: &metapb.BucketRef{Name: "bucket"}, Keys: []string{"a", "b"}}
-	c := &metapb.Command{Op: &metapb.Command_PackedBatch{PackedBatch: op}}
-	require.Equal(t, []string{"bucket/a", "bucket/b"}, writeTargets(c))
-}
-
 func TestExportNamesTheObjectsOfRefusedChanges(t *testing.T) {
 	live := vfs.NewMem()
 	n := openNode(t, testOptions(t, live, testDir))

@@ -15,6 +15,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/metacmd"
 	"minikv/internal/object"
 	"minikv/internal/tracing"
 	"minikv/proto/metapb"
@@ -25,7 +26,7 @@ import (
 const (
 	groupCommandsMax = 512
 	groupBytesMax    = 256 << 10
-	groupWeightMax   = 2048 // see meta.Weight
+	groupWeightMax   = 2048 // see metacmd.Row.Weight
 	commandBytesMax  = 2 << 20
 	proposalsMax     = 4096 // the maximum number of commands that wait to be grouped
 	enqueueTimeout   = 5 * time.Second
@@ -127,7 +128,7 @@ func (p *proposer) propose(ctx context.Context, c *metapb.Command) (_ *metapb.Re
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	q := &proposal{raw: raw, level: level, weight: meta.Weight(c), done: make(chan outcome, 1)}
+	q := &proposal{raw: raw, level: level, weight: metacmd.Of(c).Weight, done: make(chan outcome, 1)}
 	if span.Recording() {
 		q.span, q.queued = span, time.Now()
 	}

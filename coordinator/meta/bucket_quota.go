@@ -2,21 +2,8 @@ package meta
 
 import (
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
-
-// subjectToQuota reports whether a command can be refused for exceeding a quota. Commands that
-// delete data never are, and their changes could not be undone. CountUsage only counts data that
-// exists already, and so do imports.
-func subjectToQuota(c *metapb.Command) bool {
-	switch c.Op.(type) {
-	case *metapb.Command_DeleteObjects, *metapb.Command_Expire, *metapb.Command_ExpireDue, *metapb.Command_CountUsage,
-		*metapb.Command_TrimHistory:
-		return false
-	}
-	return !object.IsImport(c)
-}
 
 // checkQuota refuses a command that increases the usage of a bucket or account and leaves it above
 // its quota. A command that does not increase the usage passes.

@@ -3,11 +3,11 @@ package meta
 import (
 	"bytes"
 	"cmp"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
+	"minikv/internal/metacmd"
 	"minikv/internal/object"
 	"minikv/internal/pairing"
 	"minikv/proto/metapb"
@@ -35,10 +35,10 @@ func (t *txn) clearLanes(b *metapb.BucketRow) {
 func (t *txn) checkPairRole(b *metapb.BucketRow, ref *metapb.BucketRef) error {
 	r, own := t.c.Replica, b.Pair.GetState()
 	switch {
-	case r == nil && ref == writtenBucket(t.c):
+	case r == nil && ref == metacmd.Of(t.c).Bucket:
 		return checkWritable(b)
 	case r == nil:
-	case !isReplicaCommand(t.c):
+	case !metacmd.Of(t.c).FromPrimary:
 		return refuse(errs.Invalid, "a primary does not send this command")
 	case !pairing.HasID(own, r.Pair):
 		return refuse(errs.InvalidBucketState, object.ReplicaOtherPair)
@@ -53,28 +53,6 @@ func checkWritable(b *metapb.BucketRow) error {
 		return refuse(errs.AccessDenied, "%s", why)
 	}
 	return nil
-}
-
-// isReplicaCommand reports whether c has an operation that a primary sends to its standby.
-func isReplicaCommand(c *metapb.Command) bool {
-	switch c.Op.(type) {
-	case *metapb.Command_PutObject, *metapb.Command_AmendReplica, *metapb.Command_CreateUpload, *metapb.Command_PutPart,
-		*metapb.Command_CompleteUpload, *metapb.Command_AbortUpload:
-		return true
-	}
-	return false
-}
-
-// writtenBucket returns the reference to the bucket whose objects a command changes, or nil.
-func writtenBucket(c *metapb.Command) *metapb.BucketRef {
-	if slices.ContainsFunc(c.GetBatch().GetOps(), func(o *metapb.BatchOp) bool { return !o.GetGet() }) {
-		return c.GetBatch().Bucket
-	}
-	return cmp.Or(c.GetPutObject().GetBucket(), c.GetDeleteObjects().GetBucket(), c.GetCopyObject().GetBucket(),
-		c.GetRenameObject().GetBucket(), c.GetPutTags().GetBucket(), c.GetPutAcl().GetBucket(), c.GetSetLock().GetBucket(),
-		c.GetCreateUpload().GetBucket(), c.GetPutPart().GetUpload().GetBucket(), c.GetCopyPart().GetUpload().GetBucket(),
-		c.GetCompleteUpload().GetUpload().GetBucket(), c.GetExpire().GetBucket(), c.GetSaveVersions().GetBucket(),
-		c.GetPackedBatch().GetBucket())
 }
 
 // setVersionID gives a new row a version ID other than the stamp of the current operation, and

@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"minikv/coordinator/kv"
+	"minikv/internal/metacmd"
 	"minikv/proto/metapb"
 )
 
 // Limits of one TrimHistory command.
 const (
-	trimRowsMax  = 1000
+	trimRowsMax  = metacmd.TrimRowsMax
 	trimBytesMax = 8 << 20 // total size of the rows that the command reads
 )
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
+	"minikv/internal/metacmd"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -22,7 +23,7 @@ func (h *harness) overLimit(c *metapb.Command) {
 		return
 	}
 	before := h.hash()
-	require.True(h.t, NeedsCheck(c))
+	require.True(h.t, metacmd.Of(c).NeedsCheck)
 	require.Equal(h.t, errs.LimitExceeded, errs.KindOf(h.m.CheckLimits(c)))
 	require.Equal(h.t, before, h.hash(), "the check left a trace")
 }

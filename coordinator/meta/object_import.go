@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"minikv/internal/errs"
+	"minikv/internal/metacmd"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -21,9 +22,9 @@ import (
 
 // Limits of imports.
 const (
-	importListBytesMax = 32   // Import.List is a digest
-	discardVersionsMax = 1000 // versions that one DiscardImport removes (M6)
-	importKeysMax      = 1000 // keys in an ImportsAnswer
+	importListBytesMax = 32                         // Import.List is a digest
+	discardVersionsMax = metacmd.DiscardVersionsMax // bounds the work of one DiscardImport (M6)
+	importKeysMax      = 1000                       // keys in an ImportsAnswer
 )
 
 func importKey(bucket []byte, key string) []byte { return namedKey(tableImports, bucket, key) }

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"minikv/internal/errs"
+	"minikv/internal/metacmd"
 	"minikv/proto/metapb"
 )
 
@@ -48,15 +49,14 @@ func refuseWhileLoading() error {
 // disturbsLoad reports whether a command would be lost with the replaced metadata, or would move or
 // delete the loaded blobs.
 func (t *txn) disturbsLoad() bool {
-	switch op := t.c.Op.(type) {
-	case *metapb.Command_CreateBucket: // a gateway that restarts expects to hear that its buckets exist
-		_, exists, err := t.Get(nil, bucketKey(op.CreateBucket.GetName()))
-		return !exists && err == nil
-	case *metapb.Command_OpenSession, *metapb.Command_RenewSession, *metapb.Command_ClaimWorker, *metapb.Command_AdvanceWorker:
+	switch metacmd.Of(t.c).Load {
+	case metacmd.DisturbsNever:
 		return false
-	case *metapb.Command_DropUnnamed, *metapb.Command_JoinShard, *metapb.Command_SetReplication, *metapb.Command_CreatePool,
-		*metapb.Command_DropPool, *metapb.Command_SetStorage:
+	case metacmd.DisturbsAlways:
 		return true
+	case metacmd.DisturbsIfNewBucket:
+		_, exists, err := t.Get(nil, bucketKey(t.c.GetCreateBucket().GetName()))
+		return !exists && err == nil
 	}
 	return len(t.c.Session) > 0
 }
