@@ -79,7 +79,7 @@ var protocols = []string{
 var pure = []string{
 	"minikv/internal/object", "minikv/internal/errs", "minikv/internal/digest", "minikv/internal/lifecycle", "minikv/internal/iceberg", "minikv/gateway/s3", "minikv/gateway/iam", "minikv/gateway/iam/policy", "minikv/gateway/documents",
 	"minikv/internal/stripe", "minikv/internal/layout", "minikv/gateway/internal/frame", "minikv/sigv4", "minikv/gateway/seal", "minikv/coordinator/placement", "minikv/coordinator/register", "minikv/coordinator/lists", "minikv/volume/record", "minikv/volume/index",
-	"minikv/internal/iceberg/metadata", "minikv/internal/metacmd",
+	"minikv/internal/iceberg/metadata", "minikv/internal/metacmd", "minikv/internal/metaquery",
 }
 
 // impure lists the modules for RPC, logging, Raft, routing, metrics and configuration, on which
