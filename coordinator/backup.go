@@ -15,6 +15,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -148,8 +149,8 @@ func Restore(fs vfs.FS, dir string, r io.Reader, lost ...uint32) (*Restored, err
 // ResumeExpiry lets objects and uploads expire again after a restore.
 func (c *Coordinator) ResumeExpiry(ctx context.Context) error {
 	const op = "coordinator.ResumeExpiry"
-	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
-	if err == nil && meta.ExpiryPaused(a.GetStats()) {
+	stats, err := metaquery.Stats(ctx, c.Read)
+	if err == nil && meta.ExpiryPaused(stats) {
 		_, err = upkeep.Propose(ctx, c, op, &metapb.Command{Op: &metapb.Command_Expire{Expire: &metapb.Expire{Walk: &metapb.Walk{}}}})
 	}
 	return errs.Wrap(op, err)

@@ -8,6 +8,7 @@ import (
 	"minikv/coordinator/register"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
+	"minikv/internal/metaquery"
 	"minikv/proto/metapb"
 )
 
@@ -45,8 +46,8 @@ func (c *Coordinator) Pools(ctx context.Context) (*metapb.Layout, []PoolReport, 
 // onlyGarbageIsMissing reports whether all missing rows are known to belong to lost blobs that
 // nothing needs. Such rows stay until the deletion queue releases their runs.
 func (c *Coordinator) onlyGarbageIsMissing(ctx context.Context) bool {
-	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true}}})
-	d := a.GetStats().GetDamage()
+	stats, err := metaquery.StatsWith(ctx, c.Read, &metapb.StatsQuery{Damage: true})
+	d := stats.GetDamage()
 	if err != nil || d == nil || d.More {
 		return false // the damage is not fully known
 	}

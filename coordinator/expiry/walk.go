@@ -15,6 +15,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/lifecycle"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/tracing"
 	"minikv/proto/metapb"
@@ -58,11 +59,11 @@ func (w *Walker) Step(ctx context.Context, now time.Time) (more bool, err error)
 	const op = "expiry.Step"
 	w.work = queryRows
 	if w.walk == nil {
-		a, err := w.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
-		if err != nil || meta.ExpiryPaused(a.GetStats()) {
+		stats, err := metaquery.Stats(ctx, w.Metadata.Read)
+		if err != nil || meta.ExpiryPaused(stats) {
 			return false, errs.Wrap(op, err)
 		}
-		w.walk = a.GetStats().GetWalk().GetWalk()
+		w.walk = stats.GetWalk().GetWalk()
 	}
 	if w.walk.GetBucket() == "" {
 		if more, err = w.begin(ctx, now); err != nil || !more {

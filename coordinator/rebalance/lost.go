@@ -8,6 +8,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -40,24 +41,22 @@ func (j *job) eachMissing(ctx context.Context, volumes []uint32, visit func(obje
 			q.Skip = append(q.Skip, v.Number)
 		}
 	}
-	for {
-		a, err := j.m.metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: q}})
+	for row, err := range metaquery.Missing(ctx, j.m.metadata.Read, q) {
 		if err != nil {
 			return err
 		}
-		for _, row := range a.GetMissing().GetRows() {
-			id, err := object.BlobIDFrom(row.Blob)
-			if err == nil && id.Shard(j.pool.Shards) == j.row.Shard && slices.Contains(volumes, row.Volume) {
-				err = visit(id, row)
-			}
-			if err != nil {
-				return err
-			}
+		id, err := object.BlobIDFrom(row.Blob)
+		if err != nil {
+			return err
 		}
-		if q.After = a.GetMissing().GetNext(); q.After == nil {
-			return nil
+		if id.Shard(j.pool.Shards) != j.row.Shard || !slices.Contains(volumes, row.Volume) {
+			continue
+		}
+		if err := visit(id, row); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
 // reportUnlisted gives the joining volumes missing rows for the blobs that every source lacks,

@@ -16,6 +16,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/proto/coordpb"
@@ -187,7 +188,7 @@ func (m *Mover) Run(ctx context.Context) {
 // and releases volumes that have left their shards. The blobs are copied in the background.
 func (m *Mover) Step(ctx context.Context) error {
 	const op = "rebalance.Step"
-	l, err := m.layout(ctx)
+	l, err := metaquery.Layout(ctx, m.metadata.Read)
 	if err != nil || len(l.GetPools()) == 0 {
 		return errs.Wrap(op, err)
 	}
@@ -247,11 +248,6 @@ func (m *Mover) applySettings(r *metapb.RebalanceRow) {
 		p.Set(m.limit)
 	}
 	m.mu.Unlock()
-}
-
-func (m *Mover) layout(ctx context.Context) (*metapb.Layout, error) {
-	a, err := m.metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
-	return a.GetLayout(), err
 }
 
 func (m *Mover) propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {

@@ -9,6 +9,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -127,7 +128,7 @@ func (m *Mover) clearObsoleteRows(ctx context.Context, l *metapb.Layout, missing
 		}
 		rows := obsoleteRows(l, a.GetMissing().GetRows())
 		if len(rows) > 0 {
-			if l, err = m.layout(ctx); err != nil {
+			if l, err = metaquery.Layout(ctx, m.metadata.Read); err != nil {
 				return err
 			}
 			rows = obsoleteRows(l, rows)

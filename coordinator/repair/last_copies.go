@@ -10,6 +10,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -77,29 +78,24 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 		suspects = suspects[:0]
 		return err
 	}
-	q := &metapb.MissingQuery{Limit: pageRows}
-	for {
-		a, err := m.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: q}})
+	for row, err := range metaquery.Missing(ctx, m.Read, &metapb.MissingQuery{Limit: pageRows}) {
 		if err != nil {
 			return last, err
 		}
-		for _, row := range a.GetMissing().GetRows() {
-			id, err := object.BlobIDFrom(row.Blob)
-			if err != nil {
+		id, err := object.BlobIDFrom(row.Blob)
+		if err != nil {
+			return last, err
+		}
+		if prefix := id[:runPrefixLen]; !bytes.Equal(prefix, run) {
+			if err := flush(false); err != nil {
 				return last, err
 			}
-			if prefix := id[:runPrefixLen]; !bytes.Equal(prefix, run) {
-				if err := flush(false); err != nil {
-					return last, err
-				}
-				run = prefix
-			}
-			lacking[id] = append(lacking[id], row.Volume)
+			run = prefix
 		}
-		if q.After = a.GetMissing().GetNext(); q.After == nil {
-			return last, flush(true)
-		}
+		lacking[id] = append(lacking[id], row.Volume)
 	}
+	err = flush(true) // updates last
+	return last, err
 }
 
 // dependsOn reports whether a blob, or the stripe of a piece, may have data on the volumes selected

@@ -8,6 +8,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/stripe"
 	"minikv/proto/metapb"
@@ -43,11 +44,11 @@ type topology struct {
 }
 
 func readTopology(ctx context.Context, m upkeep.Metadata) (*topology, error) {
-	a, err := m.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
+	l, err := metaquery.Layout(ctx, m.Read)
 	if err != nil {
 		return nil, err
 	}
-	t := &topology{Layout: a.GetLayout(), volumes: map[uint32]*metapb.VolumeRow{}}
+	t := &topology{Layout: l, volumes: map[uint32]*metapb.VolumeRow{}}
 	if len(t.GetCluster().GetId()) == 0 || len(t.Pools) == 0 || len(t.Shards) != int(t.Pools[0].Shards) {
 		return nil, errs.E("repair.layout", errs.Unavailable, "the cluster is not initialized yet")
 	}

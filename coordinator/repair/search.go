@@ -12,6 +12,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -150,14 +151,16 @@ func (s *search) clearRows(ctx context.Context, t *topology, plans [][]reassignm
 			next[r.shard] = r.members
 		}
 	}
+	if len(next) == 0 {
+		return plans, nil
+	}
 	stays := map[uint32]bool{}
-	for q := (&metapb.MissingQuery{Limit: clearMax}); len(next) > 0; {
-		a, err := s.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: q}})
+	for page, err := range metaquery.MissingPages(ctx, s.Metadata.Read, &metapb.MissingQuery{Limit: clearMax}) {
 		if err != nil {
 			return nil, err
 		}
 		clear := &metapb.ClearMissing{}
-		for _, row := range a.GetMissing().GetRows() {
+		for _, row := range page.GetRows() {
 			switch shard := t.shard(replicaOf(row).blob).Shard; {
 			case replicaOf(row).blob.Coded() || !slices.Contains(next[shard], row.Volume):
 			case s.responded[row.Volume]:
@@ -170,9 +173,6 @@ func (s *search) clearRows(ctx context.Context, t *topology, plans [][]reassignm
 			if _, err := s.propose(ctx, &metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: clear}}); err != nil {
 				return nil, err
 			}
-		}
-		if q.After = a.GetMissing().GetNext(); q.After == nil {
-			break
 		}
 	}
 	return slices.DeleteFunc(plans, func(steps []reassignment) bool { return stays[steps[0].shard] }), nil

@@ -11,6 +11,7 @@ import (
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/proto/metapb"
@@ -113,10 +114,10 @@ func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Pro
 // damage, and the failure of any other volume is returned as an error.
 func (v *Verifier) acknowledge(ctx context.Context) error {
 	if v.result.Lost > 0 {
-		a, err := v.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true}}})
+		stats, err := metaquery.StatsWith(ctx, v.Metadata.Read, &metapb.StatsQuery{Damage: true})
 		// Blobs on volumes that were declared lost have no missing rows, so the metadata may count fewer
 		// unreadable blobs than the walk did.
-		if d := a.GetStats().GetDamage(); err != nil || d.GetMore() || d.GetUnreadable() > 0 || int64(d.GetUnreadableKept()) < v.result.Lost {
+		if d := stats.GetDamage(); err != nil || d.GetMore() || d.GetUnreadable() > 0 || int64(d.GetUnreadableKept()) < v.result.Lost {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -34,11 +35,10 @@ func Propose(ctx context.Context, m Metadata, op string, c *metapb.Command) (*me
 }
 
 func readLayout(ctx context.Context, m Metadata) (*metapb.Layout, error) {
-	a, err := m.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
+	l, err := metaquery.Layout(ctx, m.Read)
 	if err != nil {
 		return nil, err
 	}
-	l := a.GetLayout()
 	if len(l.GetCluster().GetId()) == 0 {
 		return nil, errs.E("upkeep.layout", errs.Unavailable, "the cluster is not initialized yet")
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -66,11 +67,11 @@ func (f Set) Record(ctx context.Context, s Store, passed func(name string) bool)
 	// The findings of an interrupted verification are recorded too, so cancellation is ignored.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	a, err := s.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
-	if err != nil || a.GetLayout().GetCluster().GetLevel() < object.LevelWorkers {
+	layout, err := metaquery.Layout(ctx, s.Read)
+	if err != nil || layout.GetCluster().GetLevel() < object.LevelWorkers {
 		return err
 	}
-	a, err = s.Read(ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
+	a, err := s.Read(ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
 	if err != nil {
 		return err
 	}

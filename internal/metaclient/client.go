@@ -11,6 +11,7 @@ import (
 
 	"minikv/internal/election"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/internal/tracing"
@@ -94,7 +95,7 @@ func New(ctx context.Context, coord Coordinator, cfg Config) (*Client, error) {
 	c.outage.ctx = c.ctx
 	c.outage.base = time.Now()
 	c.outage.probe = func(ctx context.Context) error {
-		_, err := c.coord.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+		_, err := metaquery.Stats(ctx, c.coord.Read)
 		return err
 	}
 	if err := c.start(ctx); err != nil {

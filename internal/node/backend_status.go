@@ -12,6 +12,7 @@ import (
 
 	"minikv/internal/config"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/node/admin"
 	"minikv/internal/node/collectors"
 	"minikv/internal/telemetry"
@@ -72,8 +73,7 @@ func (b *backend) ready(ctx context.Context) error {
 }
 
 func (b *backend) Stats(ctx context.Context) (*metapb.StatsAnswer, error) {
-	a, err := b.leader.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
-	return a.GetStats(), err
+	return metaquery.Stats(ctx, b.leader.Read)
 }
 
 // status returns the state of the cluster as this node sees it, for /admin/status.
@@ -251,6 +251,5 @@ var _ admin.StatsQuerier = (*backend)(nil)
 // found.
 func (b *backend) QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
 	b.reports.Flush(ctx)
-	a, err := b.leader.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: q}})
-	return a.GetStats(), err
+	return metaquery.StatsWith(ctx, b.leader.Read, q)
 }

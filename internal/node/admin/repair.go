@@ -14,6 +14,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/findings"
 	"minikv/internal/layout"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -94,8 +95,8 @@ func verifyAnswer(v *repair.Verified) *ops.VerifyAnswer {
 
 // missing returns the number of missing replicas that wait for repair.
 func (r repairer) missing(ctx context.Context) (uint64, error) {
-	a, err := r.coord.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
-	return a.GetStats().GetMissing(), err
+	stats, err := metaquery.Stats(ctx, r.coord.Read)
+	return stats.GetMissing(), err
 }
 
 // idleMax is how long the repair operation keeps waiting while no progress is made.
@@ -162,27 +163,21 @@ var missingReasons = map[uint32]string{meta.MissingUnconfirmed: "unconfirmed", m
 // list implements a dry run of repair. It sends an event for each missing replica.
 func (r repairer) list(ctx context.Context, progress ops.Progress) (*ops.RepairAnswer, error) {
 	a := &ops.RepairAnswer{}
-	q := &metapb.MissingQuery{}
-	for {
-		page, err := r.coord.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: q}})
+	for row, err := range metaquery.Missing(ctx, r.coord.Read, &metapb.MissingQuery{}) {
 		if err != nil {
 			return nil, err
 		}
-		for _, row := range page.GetMissing().GetRows() {
-			a.Missing++
-			err := progress(ops.RepairEvent{Missing: &ops.RepairMissing{
-				Blob: hex.EncodeToString(row.Blob), Volume: row.Volume, Reason: missingReasons[row.Reason], SinceMs: row.SinceMs,
-			}})
-			if err != nil {
-				return nil, err
-			}
-		}
-		if q.After = page.GetMissing().GetNext(); q.After == nil {
-			st := r.coord.RepairStats()
-			a.Unrepairable, a.VolumesAway = st.Lost, st.Away
-			return a, r.countUnreachable(ctx, a)
+		a.Missing++
+		err = progress(ops.RepairEvent{Missing: &ops.RepairMissing{
+			Blob: hex.EncodeToString(row.Blob), Volume: row.Volume, Reason: missingReasons[row.Reason], SinceMs: row.SinceMs,
+		}})
+		if err != nil {
+			return nil, err
 		}
 	}
+	st := r.coord.RepairStats()
+	a.Unrepairable, a.VolumesAway = st.Lost, st.Away
+	return a, r.countUnreachable(ctx, a)
 }
 
 // compactDead is the default fraction of garbage from which compact rewrites a segment.
