@@ -13,6 +13,7 @@ import (
 	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/internal/space"
@@ -150,11 +151,10 @@ func (g *Gateway) readiness(meta metadata.Store, backend func(context.Context) e
 		if !g.bucketsLackSpace.Load() && !g.setupLacksSpace.Load() {
 			return nil
 		}
-		a, err := meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+		stats, err := metaquery.Stats(ctx, meta.Read)
 		if err != nil {
 			return err
 		}
-		stats := a.GetStats()
 		if stats.GetObjects() > 0 || stats.GetUploads() > 0 || stats.GetKeptRows() > 0 || stats.GetSnapshotBytes() > 0 {
 			return nil
 		}

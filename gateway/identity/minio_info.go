@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"minikv/internal/buildinfo"
+	"minikv/internal/metaquery"
 	"minikv/proto/metapb"
 )
 
@@ -60,7 +61,7 @@ var minioInfoActions = []Verb{
 	// info describes the whole store, so it is available only in the account of the store's root.
 	newListing("info", func(d *Draft, _ *struct{}) (any, error) {
 		d.authorizeAs(opInfo)
-		layout, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
+		l, err := metaquery.Layout(d.ctx, d.dir.meta.Read)
 		if err != nil {
 			return nil, err
 		}
@@ -70,11 +71,10 @@ var minioInfoActions = []Verb{
 		if a := d.dir.settings.Configured(d.change.Account); a == nil || !a.Root {
 			return nil, d.requireRoot()
 		}
-		stats, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+		s, err := metaquery.Stats(d.ctx, d.dir.meta.Read)
 		if err != nil {
 			return nil, err
 		}
-		l, s := layout.GetLayout(), stats.GetStats()
 		info := &minioInfo{
 			Mode: "online", DeploymentID: hex.EncodeToString(l.GetCluster().GetId()), Buckets: minioCount{s.GetBuckets()},
 			Objects: minioCount{s.GetObjects()}, Usage: minioSize{s.GetBytes()}, Backend: minioBackend{Type: "Erasure"},

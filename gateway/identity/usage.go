@@ -5,6 +5,7 @@ import (
 
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -149,11 +150,10 @@ func (d *Draft) readUsage(q *metapb.UsageQuery) (*metapb.Answer, error) {
 // setBucketQuota authorizes the caller and sets a bucket's quota. Only the store's root may set it
 // for a bucket of another account.
 func (d *Draft) setBucketQuota(name string, cmd *metapb.SetQuota) error {
-	a, err := d.dir.meta.Read(d.ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}})
+	b, err := metaquery.GetBucket(d.ctx, d.dir.meta.Read, name)
 	if err != nil {
 		return err
 	}
-	b := a.GetBucket()
 	if b.GetOwner() != d.ask.Who.CanonicalID && d.requireRoot() != nil {
 		return fail(AccessDenied, "The bucket %s belongs to another account.", name)
 	}

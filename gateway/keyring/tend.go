@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -252,20 +253,16 @@ func (r *Ring) deletedBucketsNeed(ctx context.Context, successor *metapb.RingRow
 	if r.meta.Layout().GetCluster().GetLevel() < object.LevelSoftDelete {
 		return false, nil
 	}
-	for q := (&metapb.HistoryQuery{KeptOnly: true, NowMs: time.Now().UnixMilli()}); ; {
-		a, err := r.meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_History{History: q}})
+	q := &metapb.HistoryQuery{KeptOnly: true, NowMs: time.Now().UnixMilli()}
+	for h, err := range metaquery.Histories(object.WithCaller(ctx, nil), r.meta.Read, q) {
 		if err != nil {
 			return false, err
 		}
-		for _, h := range a.GetHistory().GetBuckets() {
-			if b := h.Bucket; h.DeletedMs > 0 && b.HasRemotes && b.CreatedMs < successor.CreatedMs+tokenLifetimeMax.Milliseconds() {
-				return true, nil
-			}
-		}
-		if q.After = a.GetHistory().GetNext(); len(q.After) == 0 {
-			return false, nil
+		if b := h.Bucket; h.DeletedMs > 0 && b.HasRemotes && b.CreatedMs < successor.CreatedMs+tokenLifetimeMax.Milliseconds() {
+			return true, nil
 		}
 	}
+	return false, nil
 }
 
 // addSlots wraps a key for each of this gateway's slots that cannot unlock it yet. It skips a

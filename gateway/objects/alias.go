@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -42,15 +43,15 @@ func (o *Objects) PastConfig(ctx context.Context, ask Ask) (*metapb.BucketRow, d
 		return nil, nil, err
 	}
 	q := &metapb.GetConfigQuery{Bucket: nameOf(allowed), Past: true}
-	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: q}})
+	a, err := metaquery.GetConfig(ctx, o.meta.Read, q)
 	if err != nil {
 		return nil, nil, errs.Wrap(op, err)
 	}
-	row, set := a.GetGetConfig().GetBucket(), documents.Set{}
-	if !bytes.Equal(row.GetId(), allowed.Id) || !a.GetGetConfig().Past {
+	row, set := a.GetBucket(), documents.Set{}
+	if !bytes.Equal(row.GetId(), allowed.Id) || !a.Past {
 		return nil, nil, errs.E(op, errs.NoSuchBucket, "the configuration of bucket %q at that moment is not kept", allowed.Name)
 	}
-	for _, d := range a.GetGetConfig().GetDocuments() {
+	for _, d := range a.GetDocuments() {
 		if err := set.Stored(d.Name, d.Document); err != nil {
 			return nil, nil, errs.Wrap(op, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -131,17 +132,17 @@ func (o *Objects) Bucket(ctx context.Context, ask Ask) (*metapb.BucketRow, error
 func (o *Objects) bucket(ctx context.Context, name object.Bucket) (*metapb.BucketRow, error) {
 	const op = "objects.Bucket"
 	asked := time.Now()
-	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: string(name)}}})
+	row, err := metaquery.GetBucket(ctx, o.meta.Read, string(name))
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	if a.GetBucket() == nil {
+	if row == nil {
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", name)
 	}
-	if a.GetBucket().Alias == "" {
-		o.buckets.put(name, a.GetBucket(), asked)
+	if row.Alias == "" {
+		o.buckets.put(name, row, asked)
 	}
-	return a.GetBucket(), nil
+	return row, nil
 }
 
 // ListBuckets is ListBucketsFor without condition keys, for the server's own work.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -38,27 +39,19 @@ func (v *contentsVerifier) bucket(ctx context.Context, name string) error {
 // versions verifies all object versions of a versioned bucket.
 func (v *contentsVerifier) versions(ctx context.Context, name string) error {
 	q := &metapb.ListVersionsQuery{Bucket: name, Limit: contentsPage}
-	for {
-		page, err := v.o.versions(ctx, q)
+	for e, err := range metaquery.Versions(ctx, v.o.readVersions, q) {
 		if err != nil {
 			return err
 		}
-		for _, e := range page.Entries {
-			if e.Row == nil {
-				continue
-			}
-			if !e.Row.DeleteMarker {
-				if err := v.next(ctx, name, e.Key, object.VersionID(e.Row)); err != nil {
-					return err
-				}
-			}
-			q.After, q.AfterVersion = e.Key, e.Row.Version
+		if e.Row == nil || e.Row.DeleteMarker {
+			continue
 		}
-		if !page.Truncated || len(page.Entries) == 0 {
-			v.totals.Buckets++
-			return nil
+		if err := v.next(ctx, name, e.Key, object.VersionID(e.Row)); err != nil {
+			return err
 		}
 	}
+	v.totals.Buckets++
+	return nil
 }
 
 func (v *contentsVerifier) next(ctx context.Context, bucket, key, version string) error {

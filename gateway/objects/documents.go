@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/documents"
 	"minikv/internal/errs"
 	"minikv/internal/memlimit"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -42,16 +43,16 @@ func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (docum
 	if set, ok := o.documents.get(row); ok {
 		return set, nil
 	}
-	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: nameOf(row)}}})
+	a, err := metaquery.GetConfig(ctx, o.meta.Read, &metapb.GetConfigQuery{Bucket: nameOf(row)})
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	now := a.GetGetConfig().GetBucket()
+	now := a.GetBucket()
 	if now == nil || !bytes.Equal(now.Id, row.Id) {
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", row.Name)
 	}
 	set, size := make(documents.Set), 0
-	for _, d := range a.GetGetConfig().Documents {
+	for _, d := range a.Documents {
 		if err := set.Stored(d.Name, d.Document); err != nil {
 			return nil, errs.Wrap(op, err)
 		}

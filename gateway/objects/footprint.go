@@ -5,6 +5,7 @@ import (
 	"math/bits"
 
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/stripe"
 	"minikv/proto/metapb"
@@ -43,8 +44,7 @@ func (o *Objects) MeasureObject(ctx context.Context, f *Footprint, bucket, key, 
 // MeasureBucket adds all versions below a prefix to f. It calls progress after each page.
 func (o *Objects) MeasureBucket(ctx context.Context, f *Footprint, bucket, prefix string, progress func() error) error {
 	q := &metapb.ListVersionsQuery{Bucket: bucket, Prefix: prefix, Limit: partsPageMax}
-	for {
-		page, err := o.versions(ctx, q)
+	for page, err := range metaquery.VersionPages(ctx, o.readVersions, q) {
 		if err != nil {
 			return err
 		}
@@ -52,19 +52,19 @@ func (o *Objects) MeasureBucket(ctx context.Context, f *Footprint, bucket, prefi
 			if e.Row == nil {
 				continue
 			}
-			q.After, q.AfterVersion = e.Key, e.Row.Version
 			// The parts are missing if the object was deleted since the page was read.
 			if err := o.measure(ctx, f, e.Row); err != nil && !errs.Is(err, errs.BlobMissing) {
 				return err
 			}
 		}
-		if !page.Truncated || len(page.Entries) == 0 {
-			return nil
+		if !page.Truncated {
+			break
 		}
 		if err := progress(); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 func (o *Objects) measure(ctx context.Context, f *Footprint, row *metapb.ObjectRow) error {

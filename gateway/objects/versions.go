@@ -6,6 +6,7 @@ import (
 
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -76,21 +77,18 @@ var beforeAllVersions = bytes.Repeat([]byte{0xff}, object.VersionLen)
 // a damaged version although it cannot be read, and the listing must get past it.
 func (o *Objects) listedNullPosition(ctx context.Context, bucket object.Bucket, key object.Key) ([]byte, error) {
 	q := &metapb.ListVersionsQuery{Bucket: string(bucket), Prefix: string(key), Limit: contentsPage}
-	for {
-		page, err := o.versions(ctx, q)
+	for e, err := range metaquery.Versions(ctx, o.readVersions, q) {
 		if err != nil {
 			return nil, err
 		}
-		for _, e := range page.Entries {
-			if e.Key == string(key) && e.Row.NullVersion {
-				return e.Row.Version, nil
-			}
-			q.After, q.AfterVersion = e.Key, e.Row.Version
+		if e.Key != string(key) {
+			break
 		}
-		if !page.Truncated || q.After != string(key) {
-			return beforeAllVersions, nil
+		if e.Row.NullVersion {
+			return e.Row.Version, nil
 		}
 	}
+	return beforeAllVersions, nil
 }
 
 // ListVersions returns a page of the versions and delete markers in the bucket that ask names.
@@ -131,14 +129,20 @@ func (o *Objects) ListVersions(ctx context.Context, ask Ask, q *metapb.ListVersi
 }
 
 func (o *Objects) versions(ctx context.Context, q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error) {
+	a, err := o.readVersions(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
+	return a.GetListVersions(), err
+}
+
+// readVersions runs a query for a page of versions, without authorization. It returns
+// errs.NoSuchBucket if the answer has no bucket.
+func (o *Objects) readVersions(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	const op = "objects.ListVersions"
-	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
+	a, err := o.meta.Read(ctx, q)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	l := a.GetListVersions()
-	if l.GetBucket() == nil {
-		return nil, errs.E(op, errs.NoSuchBucket, "%s", q.Bucket)
+	if a.GetListVersions().GetBucket() == nil {
+		return nil, errs.E(op, errs.NoSuchBucket, "%s", q.GetListVersions().GetBucket())
 	}
-	return l, nil
+	return a, nil
 }

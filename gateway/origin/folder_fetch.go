@@ -7,6 +7,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/miniofolder"
 	"minikv/internal/object"
 	"minikv/internal/pace"
@@ -87,23 +88,17 @@ func (f *folderBucket) isKnown(ctx context.Context, key string) (bool, error) {
 
 // localVersions returns the versions that a key has in the store, newest first.
 func (f *folderBucket) localVersions(ctx context.Context, key string) (all []*metapb.ObjectRow, err error) {
-	for q := (&metapb.ListVersionsQuery{Bucket: f.row.Name, Prefix: key, Limit: folderPageMin}); ; {
-		a, err := f.s.Metadata.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
+	q := &metapb.ListVersionsQuery{Bucket: f.row.Name, Prefix: key, Limit: folderPageMin}
+	for e, err := range metaquery.Versions(object.WithCaller(ctx, nil), f.s.Metadata.Read, q) {
 		if err != nil {
 			return nil, err
 		}
-		page := a.GetListVersions()
-		for _, e := range page.Entries {
-			if e.Key != key {
-				return all, nil
-			}
-			all = append(all, e.Row)
-			q.After, q.AfterVersion = key, e.Row.Version
+		if e.Key != key {
+			break
 		}
-		if !page.Truncated || len(page.Entries) == 0 {
-			return all, nil
-		}
+		all = append(all, e.Row)
 	}
+	return all, nil
 }
 
 // lockKey keeps two copies of one key from discarding each other's versions.

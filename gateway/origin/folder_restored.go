@@ -12,9 +12,9 @@ import (
 
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/proto/metapb"
 )
 
 // ErrStorePaused is the result of MovePaused between a restore and minikv resume.
@@ -26,8 +26,8 @@ func (s *Store) isPaused(ctx context.Context) bool {
 	if cached := s.Layout().GetCluster(); cached != nil && !cached.Keep {
 		return false
 	}
-	a, err := s.Metadata.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_Layout{Layout: new(metapb.LayoutQuery)}})
-	return err != nil || a.GetLayout().GetCluster().GetKeep()
+	l, err := metaquery.Layout(object.WithCaller(ctx, nil), s.Metadata.Read)
+	return err != nil || l.GetCluster().GetKeep()
 }
 
 // CheckResume returns errs.Conflict if the end of the pause after a restore may delete the only

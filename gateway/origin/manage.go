@@ -12,6 +12,7 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/reach"
 	"minikv/proto/metapb"
@@ -48,18 +49,17 @@ func (s *Store) document(ctx context.Context, bucket string) (d *document, b *me
 // readDocument decodes a JSON document of a bucket, if it has one of that name.
 func (s *Store) readDocument(ctx context.Context, bucket, name string, into any) (*metapb.BucketRow, error) {
 	const op = "origin.document"
-	a, err := s.Metadata.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_GetConfig{
-		GetConfig: &metapb.GetConfigQuery{Bucket: bucket, Names: []string{name}},
-	}})
+	q := &metapb.GetConfigQuery{Bucket: bucket, Names: []string{name}}
+	a, err := metaquery.GetConfig(object.WithCaller(ctx, nil), s.Metadata.Read, q)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	row := a.GetGetConfig().GetBucket()
+	row := a.GetBucket()
 	if row == nil {
 		return nil, errs.E(op, errs.NoSuchBucket, "there is no bucket %s", bucket)
 	}
 	s.rememberBucket(row)
-	for _, d := range a.GetGetConfig().Documents {
+	for _, d := range a.Documents {
 		if d.Name == name {
 			return row, errs.WrapKind(op, errs.Corrupt, json.Unmarshal(d.Document, into))
 		}
@@ -308,20 +308,14 @@ func (s *Store) Buckets(ctx context.Context) ([]Named, error) {
 }
 
 func (s *Store) eachBucket(ctx context.Context, visit func(*metapb.BucketRow) error) error {
-	for q := (&metapb.ListBucketsQuery{Limit: pageMax}); ; {
-		a, err := s.Metadata.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: q}})
+	q := &metapb.ListBucketsQuery{Limit: pageMax}
+	for b, err := range metaquery.Buckets(object.WithCaller(ctx, nil), s.Metadata.Read, q) {
 		if err != nil {
 			return errs.Wrap("origin.Buckets", err)
 		}
-		page := a.GetListBuckets().GetBuckets()
-		for _, b := range page {
-			q.After = b.Name
-			if err := visit(b); err != nil {
-				return err
-			}
-		}
-		if !a.GetListBuckets().GetTruncated() || len(page) == 0 {
-			return nil
+		if err := visit(b); err != nil {
+			return err
 		}
 	}
+	return nil
 }

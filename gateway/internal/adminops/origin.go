@@ -11,6 +11,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/origin"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -98,13 +99,13 @@ func (g *Operations) setOrigin(ctx context.Context, q *ops.OriginRequest, _ ops.
 	if err != nil {
 		return nil, err
 	}
-	a, err := g.Origins.Read(ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: q.Bucket}}})
+	b, err := metaquery.GetBucket(ctx, g.Origins.Read, q.Bucket)
 	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
 		return nil, err
 	}
 	// Root must not give another account's bucket an origin, which would add objects to the bucket and
 	// end its soft delete history.
-	if b := a.GetBucket(); err == nil && b.Owner != g.Root && b.Origin == 0 {
+	if err == nil && b.Owner != g.Root && b.Origin == 0 {
 		return nil, errs.E(ops.OriginSet.Name, errs.AccessDenied, "the bucket %s belongs to another account, so root cannot give it an origin", q.Bucket)
 	}
 	from := origin.Origin{Endpoint: q.Endpoint, Bucket: q.From, Region: q.Region, AccessKey: q.AccessKey}

@@ -10,6 +10,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -49,11 +50,11 @@ func (s storage) bucket(name string) (*metapb.BucketRow, error) {
 	if name == "" {
 		return nil, s.invalid("the request names no bucket")
 	}
-	a, err := s.meta.Read(s.ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}})
+	b, err := metaquery.GetBucket(s.ctx, s.meta.Read, name)
 	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
 		return nil, err
 	}
-	if b := a.GetBucket(); b != nil {
+	if b != nil {
 		return b, nil
 	}
 	return nil, errs.E(s.name, errs.NoSuchBucket, "there is no bucket %q", name)
@@ -72,21 +73,15 @@ func (s storage) requireBucket(name string) error {
 // bucketsWithRules lists the buckets that have storage rules of their own.
 func (s storage) bucketsWithRules() ([]*metapb.BucketRow, error) {
 	var found []*metapb.BucketRow
-	for q := (&metapb.ListBucketsQuery{Limit: 1000}); ; {
-		a, err := s.meta.Read(s.ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: q}})
+	for b, err := range metaquery.Buckets(s.ctx, s.meta.Read, &metapb.ListBucketsQuery{Limit: 1000}) {
 		if err != nil {
 			return nil, err
 		}
-		for _, b := range a.GetListBuckets().GetBuckets() {
-			q.After = b.Name
-			if len(b.Storage) > 0 {
-				found = append(found, b)
-			}
-		}
-		if !a.GetListBuckets().GetTruncated() {
-			return found, nil
+		if len(b.Storage) > 0 {
+			found = append(found, b)
 		}
 	}
+	return found, nil
 }
 
 func (s storage) show(q *ops.StorageShowRequest) (*ops.StorageAnswer, error) {

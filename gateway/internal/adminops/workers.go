@@ -6,6 +6,7 @@ import (
 
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -64,8 +65,7 @@ func (c workerCall) selectedWorkers() ([]*metapb.WorkerRow, error) {
 	}
 	// Nothing matches. That is an error only if the request names a missing bucket or worker.
 	if c.Bucket != "" {
-		q := &metapb.GetBucketQuery{Name: c.Bucket}
-		if _, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: q}}); err != nil {
+		if _, err := metaquery.GetBucket(c.ctx, c.meta.Read, c.Bucket); err != nil {
 			return nil, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -50,17 +51,16 @@ func (s *Service) config(ctx context.Context, bucket string) (*config, error) {
 	if _, err := object.ParseBucket(bucket); err != nil {
 		return nil, errs.E("replication.config", errs.Invalid, "%q is not a valid bucket name", bucket)
 	}
-	a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{
-		Bucket: bucket, Names: []string{object.RemotesDocument, object.ReplicationDocument},
-	}}})
-	noRow := err == nil && a.GetGetConfig().GetBucket() == nil
+	q := &metapb.GetConfigQuery{Bucket: bucket, Names: []string{object.RemotesDocument, object.ReplicationDocument}}
+	a, err := metaquery.GetConfig(ctx, s.read, q)
+	noRow := err == nil && a.GetBucket() == nil
 	if noRow || errs.Is(err, errs.NoSuchBucket) {
 		return nil, errs.E("replication.config", errs.NoSuchBucket, "there is no bucket %s", bucket)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return parseConfig(a.GetGetConfig().Bucket, a.GetGetConfig().Documents)
+	return parseConfig(a.Bucket, a.Documents)
 }
 
 // pageSize is how many buckets, keys or parked changes are read at a time.
@@ -71,36 +71,29 @@ const pageSize = 1000
 func (s *Service) configs(ctx context.Context) (all []*config, err error) {
 	caller := iam.RequesterOf(ctx)
 	allowed := caller == nil || caller.MayUse("*", caller.Who.CanonicalID)
-	for q := (&metapb.ListBucketsQuery{Limit: pageSize}); ; {
-		a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: q}})
+	for b, err := range metaquery.Buckets(ctx, s.read, &metapb.ListBucketsQuery{Limit: pageSize}) {
 		if err != nil {
 			return nil, err
 		}
-		for _, b := range a.GetListBuckets().GetBuckets() {
-			q.After = b.Name
-			// A bucket without remotes matters only as proof that the caller may use some bucket.
-			matters := b.HasRemotes || !allowed
-			if !matters || !caller.MayUse(b.Name, b.Owner) {
-				continue
-			}
-			allowed = true
-			if !b.HasRemotes {
-				continue
-			}
-			if c, err := s.config(ctx, b.Name); err == nil {
-				all = append(all, c)
-			} else if !errs.Is(err, errs.NoSuchBucket) {
-				return nil, err
-			}
+		// A bucket without remotes matters only as proof that the caller may use some bucket.
+		matters := b.HasRemotes || !allowed
+		if !matters || !caller.MayUse(b.Name, b.Owner) {
+			continue
 		}
-		switch {
-		case a.GetListBuckets().GetTruncated():
-		case allowed:
-			return all, nil
-		default:
-			return nil, errs.E("replication", errs.AccessDenied, "this request needs a policy that allows %s on a bucket", caller.Right)
+		allowed = true
+		if !b.HasRemotes {
+			continue
+		}
+		if c, err := s.config(ctx, b.Name); err == nil {
+			all = append(all, c)
+		} else if !errs.Is(err, errs.NoSuchBucket) {
+			return nil, err
 		}
 	}
+	if !allowed {
+		return nil, errs.E("replication", errs.AccessDenied, "this request needs a policy that allows %s on a bucket", caller.Right)
+	}
+	return all, nil
 }
 
 // remote finds a remote by its name, its ARN, or the ARN of its bucket. It returns nil if there is

@@ -11,6 +11,7 @@ import (
 	"minikv/gateway/internal/sites"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/s3client"
 	"minikv/proto/metapb"
@@ -214,25 +215,20 @@ func (m *mirror) trimMarkers(ctx context.Context, key string) error {
 
 // countLocalMarkers counts the delete markers of a key in the local bucket.
 func (m *mirror) countLocalMarkers(ctx context.Context, key string) (n int, err error) {
-	for q := (&metapb.ListVersionsQuery{Bucket: m.bucket.Name, Prefix: key, Limit: keyPageSize}); ; {
-		a, err := m.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
+	q := &metapb.ListVersionsQuery{Bucket: m.bucket.Name, Prefix: key, Limit: keyPageSize}
+	for e, err := range metaquery.Versions(ctx, m.read, q) {
 		if errs.Is(err, errs.NoSuchBucket) { // the bucket was emptied and deleted
 			return 0, nil
 		}
 		if err != nil {
 			return 0, outageError{err}
 		}
-		for _, e := range a.GetListVersions().GetEntries() {
-			if e.Key != key {
-				return n, nil
-			}
-			q.After, q.AfterVersion = e.Key, e.Row.Version
-			if e.Row.DeleteMarker {
-				n++
-			}
+		if e.Key != key {
+			break
 		}
-		if !a.GetListVersions().GetTruncated() {
-			return n, nil
+		if e.Row.DeleteMarker {
+			n++
 		}
 	}
+	return n, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"minikv/gateway/iam"
 	"minikv/gateway/internal/sites"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
@@ -229,8 +230,8 @@ func (s *Service) Status(ctx context.Context, q *ops.ReplicationScope) (*ops.Rep
 	if err != nil || q.Bucket != "" {
 		return a, err
 	}
-	stats, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Unpaired: true}}})
-	for _, b := range stats.GetStats().GetUnpaired() {
+	stats, err := metaquery.StatsWith(ctx, s.read, &metapb.StatsQuery{Unpaired: true})
+	for _, b := range stats.GetUnpaired() {
 		if iam.RequesterOf(ctx).MayUse(b.Name, b.Owner) {
 			a.WithoutStandby = append(a.WithoutStandby, b.Name)
 		}

@@ -13,6 +13,7 @@ import (
 	"minikv/gateway/internal/sites"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pairing"
@@ -152,19 +153,21 @@ const unsentImportsMax = 100_000
 // findUnsentImports fills r.imported from the changes that the worker w has not sent.
 func (r *rejoin) findUnsentImports(ctx context.Context, w *metapb.WorkerRow) error {
 	r.imported = map[string]bool{}
-	for q := (&metapb.ChangesQuery{BucketId: r.Row.Id, Worker: w.Name, Limit: pageSize}); len(r.imported) < unsentImportsMax; {
-		a, err := r.read(ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: q}})
-		if len(a.GetChanges().GetChanges()) == 0 {
+	q := &metapb.ChangesQuery{BucketId: r.Row.Id, Worker: w.Name, Limit: pageSize}
+	for page, err := range metaquery.ChangePages(ctx, r.read, q) {
+		if err != nil {
 			return err
 		}
-		for _, c := range a.GetChanges().Changes {
-			q.After = c.Number
+		for _, c := range page.GetChanges() {
 			if c.OlderVersions > 0 {
 				r.imported[c.Key] = true
 			}
 		}
+		if len(r.imported) >= unsentImportsMax {
+			r.delivered = nil
+			break
+		}
 	}
-	r.delivered = nil
 	return nil
 }
 
@@ -287,10 +290,8 @@ func (r *rejoin) openSaveBucket(ctx context.Context) error {
 // repeated rejoin accepts the bucket although it is no longer empty.
 func (r *rejoin) claimSaveBucket(ctx context.Context, c *config) error {
 	b := c.bucket
-	a, err := r.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{
-		Bucket: b.Name, Names: []string{"policy", "acl", "lifecycle"},
-	}}})
-	switch docs := a.GetGetConfig().GetDocuments(); {
+	a, err := metaquery.GetConfig(ctx, r.read, &metapb.GetConfigQuery{Bucket: b.Name, Names: []string{"policy", "acl", "lifecycle"}})
+	switch docs := a.GetDocuments(); {
 	case err != nil:
 		return err
 	case b.Owner != r.Row.Owner:

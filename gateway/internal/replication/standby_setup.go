@@ -17,6 +17,7 @@ import (
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/gateway/internal/sites/standbypb"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/pairing"
 	"minikv/internal/s3client"
@@ -118,7 +119,7 @@ func (s *Service) readIdentities(ctx context.Context, q *metapb.IdentitiesQuery)
 // settingFingerprints returns a fingerprint for each part of a bucket's configuration that is set,
 // keyed by the part's name.
 func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) (map[string][]byte, error) {
-	a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: b.Name}}})
+	stored, err := metaquery.GetConfig(ctx, s.read, &metapb.GetConfigQuery{Bucket: b.Name})
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +134,7 @@ func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) 
 		local = append(local, ":"+owner.AccountID+":", ":ACCOUNT:")
 	}
 	texts, neutral := map[string]string{}, strings.NewReplacer(local...)
-	for _, d := range a.GetGetConfig().GetDocuments() {
+	for _, d := range stored.GetDocuments() {
 		switch {
 		case documents.TypeOf(d.Name) == nil, d.Name == documents.ImportRecordName:
 		// Only the presence of replication rules is compared, because their remotes have different names
@@ -144,10 +145,10 @@ func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) 
 			texts[d.Name] = neutral.Replace(canonical(d.Document))
 		}
 	}
-	if row := a.GetGetConfig().GetBucket(); row.GetObjectLock() {
+	if row := stored.GetBucket(); row.GetObjectLock() {
 		texts["object lock"] = fmt.Sprint(row.Lock.GetMode(), row.Lock.GetDays(), row.Lock.GetYears())
 	}
-	if a.GetGetConfig().GetBucket().GetDropsSlashes() {
+	if stored.GetBucket().GetDropsSlashes() {
 		texts["dropping of leading slashes"] = "on"
 	}
 	for _, u := range usage.GetUsage().GetBuckets() {

@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/internal/sites/standbypb"
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/pairing"
 	"minikv/proto/metapb"
@@ -30,9 +31,9 @@ func (l *Local) State() *metapb.PairState { return l.Row.GetPair().GetState() }
 
 // Refresh reads the bucket's row again.
 func (l *Local) Refresh(ctx context.Context) error {
-	a, err := l.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: l.Row.Name}}})
+	row, err := metaquery.GetBucket(ctx, l.Meta.Read, l.Row.Name)
 	if err == nil {
-		l.Row = a.GetBucket()
+		l.Row = row
 	}
 	return err
 }

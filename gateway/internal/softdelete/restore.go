@@ -11,6 +11,7 @@ import (
 
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -416,7 +417,7 @@ func jobOf(row *metapb.RestoreRow) ops.RestoreJob {
 // jobs lists the restore jobs on keys for which the caller is authorized. Root also sees the jobs
 // of other accounts and of buckets that no longer exist, but without the names of conflicting keys.
 func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
-	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{NowMs: u.now.UnixMilli()})
+	h, err := metaquery.AllHistories(u.ctx, u.meta.Read, &metapb.HistoryQuery{NowMs: u.now.UnixMilli()})
 	if err != nil {
 		return nil, err
 	}

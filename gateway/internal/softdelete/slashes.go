@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -20,7 +21,7 @@ func (u undo) resolveKeys(request any) error {
 	if bucket == "" || !hasSlash {
 		return nil
 	}
-	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()})
+	h, err := metaquery.AllHistories(u.ctx, u.meta.Read, &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()})
 	if errs.Is(err, errs.NoSuchBucket) {
 		return nil // the operation reports that, if the caller may know it
 	}

@@ -18,6 +18,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/units"
@@ -86,23 +87,6 @@ func (u undo) checkMayRaiseLevel() error {
 	return u.fail(errs.AccessDenied, "the store's format level has no soft delete: root must run minikv format raise or minikv undo set first")
 }
 
-// readHistory reads all pages of a history query and merges them.
-func readHistory(ctx context.Context, meta metadata.Store, q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
-	all := new(metapb.HistoryAnswer)
-	for {
-		a, err := meta.Read(ctx, &metapb.Query{Q: &metapb.Query_History{History: q}})
-		if err != nil {
-			return nil, err
-		}
-		page := a.GetHistory()
-		all.KeepS, all.Buckets = page.GetKeepS(), append(all.Buckets, page.GetBuckets()...)
-		if len(page.GetNext()) == 0 {
-			return all, nil
-		}
-		q = &metapb.HistoryQuery{KeptOnly: q.KeptOnly, NowMs: q.NowMs, After: page.Next}
-	}
-}
-
 // parseMoment converts a moment as a user writes it to the form that object.ParseMoment reads. It
 // additionally accepts what units.ParseTime does, except local times, because the user's zone is
 // unknown. For "" and "now" it returns "".
@@ -132,7 +116,7 @@ func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
 	if bucket != "" && !u.mayName(bucket) {
 		return nil, u.errDenied(bucket)
 	}
-	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()})
+	h, err := metaquery.AllHistories(u.ctx, u.meta.Read, &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()})
 	if err != nil {
 		return nil, err
 	}
@@ -385,7 +369,7 @@ func NoteShortened(ctx context.Context, meta metadata.Store, now time.Time, st *
 	ctx, cancel := context.WithTimeout(ctx, shortenedWait)
 	defer cancel()
 	newest := int64(0)
-	h, err := readHistory(ctx, meta, &metapb.HistoryQuery{KeptOnly: true, NowMs: now.UnixMilli()})
+	h, err := metaquery.AllHistories(ctx, meta.Read, &metapb.HistoryQuery{KeptOnly: true, NowMs: now.UnixMilli()})
 	if err != nil {
 		return // the status already reports why the metadata cannot be read
 	}
