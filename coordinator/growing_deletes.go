@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"minikv/internal/errs"
+	"minikv/internal/metacmd"
 	"minikv/internal/space"
 	"minikv/proto/metapb"
 )
@@ -14,7 +15,7 @@ var errDeletesGrow = errs.E("coordinator.Propose", errs.StorageFull, space.Delet
 // admitDelete returns an error for such a delete if the disk has little more free space than a
 // compaction needs, and earlier ones have added allowanceBytes since.
 func (c *Coordinator) admitDelete(cmd *metapb.Command) error {
-	if cmd.GetDeleteObjects() == nil && cmd.GetBatch() == nil {
+	if !metacmd.Of(cmd).ClientDelete {
 		return nil
 	}
 	if short, _ := c.space.state(); !short {

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"minikv/internal/metacmd"
 	"minikv/internal/pace"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -88,7 +89,7 @@ func (c *Coordinator) crowdingHistory() uint64 {
 // never refuses one, and stops delaying them when that has not helped. A compaction that is merely
 // slow does not count as that, because a flood of deletes would take the space that it needs.
 func (c *Coordinator) awaitShrink(ctx context.Context, cmd *metapb.Command) {
-	if cmd.GetDeleteObjects() == nil && cmd.GetBatch() == nil {
+	if !metacmd.Of(cmd).ClientDelete {
 		return
 	}
 	if short, _ := c.space.state(); !short || c.shrinkStalled.Load() {
