@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"minikv/coordinator/internal/spaceplan"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -41,15 +42,16 @@ func (h *backupHold) keeps(index uint64, row *metapb.QueueRow) bool {
 	return true
 }
 
-// yieldBackupHold is called when writes lack room. It makes the collector delete what it has kept
-// for a backup, and reports whether it will. A hold on only the data that is still needed lasts
-// until writes wait.
-func (c *Coordinator) yieldBackupHold(writesWait bool) bool {
+func (h *backupHold) observe() spaceplan.Backup {
+	return spaceplan.Backup{Holding: h != nil && h.kept.Load(), Narrow: h.isNarrow()}
+}
+
+// yieldBackupHold makes the collector delete what it has kept for a backup.
+func (c *Coordinator) yieldBackupHold() {
 	h := c.backupHold.Load()
-	if h == nil || (h.isNarrow() && !writesWait) || !h.kept.Swap(false) {
-		return false
+	if h == nil || !h.kept.Swap(false) { // the backup has just ended
+		return
 	}
 	c.reclaiming.collected.Store(0)
 	c.reclaiming.backupYields.Store(true)
-	return true
 }

@@ -13,7 +13,7 @@ import (
 // skipsQueueDelay reports whether deleted data is freed without waiting for Config.QueueDelay,
 // because space is short.
 func (c *Coordinator) skipsQueueDelay() bool {
-	return c.cfg.Clock.Elapsed() < time.Duration(c.reclaiming.skipDelayUntil.Load()) || c.anyDiskFull()
+	return c.cfg.Clock.Elapsed() < c.reclaiming.status().SkipDelayUntil || c.anyDiskFull()
 }
 
 // CollectIfDue does a step of garbage collection if one is due, or if space is short.
@@ -22,7 +22,7 @@ func (c *Coordinator) CollectIfDue(ctx context.Context) error {
 	c.collectMu.Lock()
 	due := now >= c.collectAt
 	// Rows that had to stay are tried again only once a second, however often this is called.
-	onlyNew := now < c.retryKeptAt && c.reclaiming.hurry.Load()
+	onlyNew := now < c.retryKeptAt && c.reclaiming.status().Hurry
 	c.collectMu.Unlock()
 	if !due && !c.skipsQueueDelay() {
 		return nil
@@ -95,7 +95,7 @@ func (c *Coordinator) dueRows(applied uint64, short, backupYields bool) (upTo ui
 // untilCollect returns the time until the next call of CollectIfDue. It is short even if no step is
 // due, so that a full disk is noticed.
 func (c *Coordinator) untilCollect(time.Time) time.Duration {
-	if c.reclaiming.hurry.Load() {
+	if c.reclaiming.status().Hurry {
 		return reclaimAheadEvery
 	}
 	c.collectMu.Lock()

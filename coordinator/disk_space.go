@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"minikv/coordinator/internal/spaceplan"
 	"minikv/internal/errs"
 	"minikv/internal/space"
 	"minikv/internal/vfs"
@@ -32,7 +33,6 @@ type spaceMonitor struct {
 	metadata       atomic.Int64 // the size of the metadata in bytes, or 0 if it is unknown
 	missingBallast atomic.Int64
 	lastRoom       atomic.Int64
-	deletesAdded   atomic.Int64 // see admitDelete
 
 	mu            sync.Mutex // guards the following fields
 	checked       time.Time
@@ -40,7 +40,8 @@ type spaceMonitor struct {
 	lacking       uint64 // bytes that must be freed before writes are accepted again, or 0
 	last          space.Shortfall
 	ballast       *vfs.Ballast
-	allowanceUsed int // bytes that metered commands have added since space became short
+	allowanceUsed int   // bytes that metered commands have added since space became short
+	deletesAdded  int64 // the same for deletes
 }
 
 func newSpaceMonitor(cfg *Config) *spaceMonitor {
@@ -54,6 +55,19 @@ func newSpaceMonitor(cfg *Config) *spaceMonitor {
 func (s *spaceMonitor) state() (short bool, lacking uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.checkIfDueLocked()
+	return s.short, s.lacking
+}
+
+// disk is like state, but describes the disk for the rules of spaceplan.
+func (s *spaceMonitor) disk() spaceplan.Disk {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.checkIfDueLocked()
+	return spaceplan.Disk{Short: s.short, Free: s.last.Free, Room: s.lastRoom.Load()}
+}
+
+func (s *spaceMonitor) checkIfDueLocked() {
 	ageMax := spaceEvery
 	if s.lastRoom.Load() < littleRoom {
 		ageMax = spaceEveryNearReserve
@@ -61,15 +75,24 @@ func (s *spaceMonitor) state() (short bool, lacking uint64) {
 	if s.cfg.Clock.Now().Sub(s.checked).Abs() >= ageMax {
 		s.checkLocked()
 	}
-	return s.short, s.lacking
+}
+
+// chargeDelete records the bytes that a delete would add, and reports whether earlier deletes have
+// left any of their allowance.
+func (s *spaceMonitor) chargeDelete(bytes int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	allowed := s.deletesAdded < spaceplan.AllowanceBytes
+	s.deletesAdded += bytes
+	return allowed
 }
 
 // chargeAllowance records a change in the size of the metadata while space is short. It returns
-// false, and records nothing, if the total growth would exceed allowanceBytes.
+// false, and records nothing, if the total growth would exceed the allowance.
 func (s *spaceMonitor) chargeAllowance(bytes int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if bytes > 0 && s.allowanceUsed+bytes > allowanceBytes {
+	if bytes > 0 && s.allowanceUsed+bytes > spaceplan.AllowanceBytes {
 		return false
 	}
 	s.allowanceUsed = max(0, s.allowanceUsed+bytes)
@@ -82,15 +105,6 @@ func (s *spaceMonitor) check() {
 	s.checkLocked()
 }
 
-// metadataShare is the part of a large database, as a divisor, that one compaction may rewrite.
-const metadataShare = 4
-
-// workspace returns what the default reserve has for the new tables of compactions. One of them can
-// rewrite all of a small database, which deletes enlarge first, while snapshots keep old tables.
-func workspace(metadata int64) int64 {
-	return max(2*min(metadata, smallMetadataMax), metadata/metadataShare)
-}
-
 // measureMetadata updates the size of the metadata, on which the reserve and the ballast depend.
 func (c *Coordinator) measureMetadata() { c.space.metadata.Store(max(int64(c.db.StateBytes()), 1)) }
 
@@ -99,37 +113,17 @@ func (s *spaceMonitor) minFree(total uint64) uint64 {
 	if s.cfg.MinFree != nil {
 		return s.cfg.MinFree(total)
 	}
-	return uint64(space.Reserve(int64(total), workspace(s.metadata.Load())))
+	return uint64(spaceplan.Reserve(int64(total), s.metadata.Load()))
 }
 
-// ballastSize returns the size that the ballast should have on a disk of total bytes. Another
-// program can take the reserve, so the ballast has the whole workspace if the disk can spare that.
-// The caller must hold s.mu.
+// ballastSize returns the size that the ballast should have on a disk of total bytes. The caller
+// must hold s.mu.
 func (s *spaceMonitor) ballastSize(total uint64) int64 {
-	metadata := s.metadata.Load()
-	affordable := min(workspace(metadata), int64(total/200))
-	size := space.Ballast(s.cfg.BallastBytes, s.ballast.Size(), max(affordable, metadata/metadataShare))
-	if metadata == 0 && s.cfg.BallastBytes == 0 { // the metadata is not open yet
-		return max(size, s.ballast.Size())
-	}
-	return size
-}
-
-// room returns the free bytes above the reserve.
-func (s *spaceMonitor) room() int64 {
-	s.state() // checks the disk if that is due
-	return s.lastRoom.Load()
+	return spaceplan.Ballast(int64(total), s.metadata.Load(), s.cfg.BallastBytes, s.ballast.Size())
 }
 
 // Room returns the free bytes above the coordinator's reserve, as of the last second.
 func (c *Coordinator) Room() int64 { return c.space.lastRoom.Load() }
-
-// free returns the free bytes at the last check.
-func (s *spaceMonitor) free() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.last.Free
-}
 
 // Reserve returns the free space in bytes below which the coordinator refuses writes, on a disk of
 // total bytes.
@@ -173,9 +167,8 @@ func (s *spaceMonitor) checkLocked() {
 			s.cfg.Log.Info("the coordinator's disk has free space again", zap.Uint64("free", free))
 		}
 		s.short = false
-		s.lacking, s.allowanceUsed = 0, 0
+		s.lacking, s.allowanceUsed, s.deletesAdded = 0, 0, 0
 		s.missingBallast.Store(0)
-		s.deletesAdded.Store(0)
 		return
 	}
 	s.lacking = uint64(max(s.last.Lacking(), 1))

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"minikv/coordinator/internal/spaceplan"
 	"minikv/internal/errs"
 	"minikv/internal/metacmd"
 	"minikv/internal/space"
@@ -13,26 +14,19 @@ import (
 var errDeletesGrow = errs.E("coordinator.Propose", errs.StorageFull, space.DeletesGrow)
 
 // admitDelete returns an error for such a delete if the disk has little more free space than a
-// compaction needs, and earlier ones have added allowanceBytes since.
+// compaction needs, and earlier ones have used up their allowance since.
 func (c *Coordinator) admitDelete(cmd *metapb.Command) error {
 	if !metacmd.Of(cmd).ClientDelete {
 		return nil
 	}
-	if short, _ := c.space.state(); !short {
-		return nil
-	}
-	needed := int64(4 * allowanceBytes)
-	if metadata := c.space.metadata.Load(); metadata <= smallMetadataMax { // a larger one is compacted in parts
-		needed += workspace(metadata)
-	}
-	if c.space.free() >= needed {
+	if !spaceplan.MetersDeletes(c.space.disk(), c.space.metadata.Load()) {
 		return nil
 	}
 	if _, err := c.node.Ready(); err != nil {
 		return nil // the proposal reports that
 	}
 	growth := c.growthOfDelete(cmd)
-	if growth == 0 || c.space.deletesAdded.Add(growth)-growth < allowanceBytes {
+	if growth == 0 || c.space.chargeDelete(growth) {
 		return nil
 	}
 	return c.noRoomError(errDeletesGrow)

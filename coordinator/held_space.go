@@ -65,8 +65,7 @@ func (c *Coordinator) openReads() object.OpenReads {
 		return object.OpenReads{Unread: c.safeDeleteIndex()}
 	}
 	now := c.cfg.Clock.Now()
-	rooms := c.reclaiming.rooms.Load()
-	writesWait := rooms != nil && rooms.tightest.waiting > 0
+	writesWait := c.reclaiming.status().Rooms.WritesWait()
 	return c.registry.Readers.OpenReads(now, c.registry.Volumes.Age(now), writesWait)
 }
 

@@ -23,7 +23,7 @@ type reclaimFixture struct {
 	reading atomic.Pointer[metapb.Run]
 }
 
-// reclaimDisk gives a garbageRoom of 128 blobs, and a historyRoom from 10 blobs.
+// reclaimDisk gives up garbage below a room of 128 blobs, and history below 10 blobs or more.
 const reclaimDisk = 1280 * testBlobSize
 
 func newReclaimFixture(t *testing.T, period time.Duration, adjust ...func(*coordinator.Config)) *reclaimFixture {

@@ -311,3 +311,25 @@ func observeLogs(cfg *coordinator.Config) *observer.ObservedLogs {
 	cfg.Log = zap.New(core)
 	return logs
 }
+
+func TestEarlyTrimsAreLoggedWithTheirReasonOnceAMinute(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s := &spaceScript{openSpaceStore(t, scriptArgs{t: t})}
+		reasonsAfter := func(lines ...string) (reasons []any) {
+			for _, line := range lines {
+				command, args, err := datadriven.ParseLine(line)
+				require.NoError(t, err)
+				s.do(command, scriptArgs{t, args})
+			}
+			for _, entry := range s.logs.TakeAll() {
+				reasons = append(reasons, entry.ContextMap()["reason"])
+			}
+			return reasons
+		}
+		low := []any{"writes are about to fill the volumes"}
+		require.Empty(t, reasonsAfter("bucket a deleted=30", "put a", "step"))
+		require.Equal(t, low, reasonsAfter("volume room=0", "put a", "step"))
+		require.Empty(t, reasonsAfter("put a", "step 59s"))
+		require.Equal(t, low, reasonsAfter("put a", "step"))
+	})
+}

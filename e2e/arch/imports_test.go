@@ -93,6 +93,10 @@ var impure = []string{
 // may not use Raft, the network, logging, a clock or randomness. It may depend on its database.
 var stateMachine = "minikv/coordinator/meta"
 
+// planner is the package with the rules for a full disk. It uses the types of the state machine,
+// and does no I/O and takes no locks.
+const planner = "minikv/coordinator/internal/spaceplan"
+
 // allowedImporters maps a module to the only packages that may import it directly. A nil list
 // allows only test files to import the module. The packages in e2e are exempt.
 var allowedImporters = map[string][]string{
@@ -175,6 +179,13 @@ func checkPure(t *testing.T, p pkg) {
 		for _, i := range p.Imports {
 			if within(i, "math/rand", "math/rand/v2", "crypto/rand", "time", "os", "net") {
 				t.Errorf("%s imports %s: time, ids and randomness arrive inside the command", p.ImportPath, i)
+			}
+		}
+	}
+	if p.ImportPath == planner {
+		for _, i := range p.Imports {
+			if within(i, "context", "sync", "os", "net", "minikv/internal/vfs") || within(i, impure...) {
+				t.Errorf("%s imports %s: all its inputs arrive in an observation", p.ImportPath, i)
 			}
 		}
 	}

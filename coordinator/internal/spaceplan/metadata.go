@@ -1,0 +1,99 @@
+package spaceplan
+
+import "minikv/internal/space"
+
+// Deletes enlarge the metadata before a compaction shrinks it, by tombstones and by rows of the
+// history, and snapshots keep the tables that the compaction replaces. If the metadata itself has
+// filled a small disk, that could leave no space for the compaction that frees it (I11). Near the
+// reserve, the coordinator therefore compacts a small database early, drops history that would
+// crowd out the compaction, and makes deletes wait for both.
+
+// workspace returns the space for the new tables of compactions. One of them can rewrite all of a
+// small database, which deletes enlarge first, while snapshots keep old tables.
+func workspace(database int64) int64 {
+	return max(2*min(database, smallDatabaseMax), database/compactedShare)
+}
+
+// Reserve returns the default for the free space below which the coordinator refuses writes.
+func Reserve(disk, database int64) int64 { return space.Reserve(disk, workspace(database)) }
+
+// Ballast returns the size that the ballast should have; see space.Ballast for setting and current.
+// Another program can take the reserve, so the ballast has the whole workspace if the disk can
+// spare that.
+func Ballast(disk, database, setting, current int64) int64 {
+	affordable := min(workspace(database), disk/ballastShare)
+	size := space.Ballast(setting, current, max(affordable, database/compactedShare))
+	if database == 0 && setting == 0 { // the database is not open yet
+		return max(size, current)
+	}
+	return size
+}
+
+// sharesTightDisk reports whether smaller metadata would probably help a volume that lacks room.
+func (o Observation) sharesTightDisk() bool {
+	if o.Rooms == nil || o.Rooms.tightest.room >= 0 {
+		return false
+	}
+	return o.Disk().Room < garbageRoom(o.Rooms.tightest.size)
+}
+
+// ShrinkIsDue reports whether the database should be compacted at once.
+func (o Observation) ShrinkIsDue() bool { return o.worthShrinking(shrinkShare) }
+
+// LateShrinkIsDue reports whether the database should be compacted if it has not been for a while.
+func (o Observation) LateShrinkIsDue() bool { return o.worthShrinking(shrinkShareLate) }
+
+// worthShrinking reports whether a small database near the reserve has changed by 1/share of its
+// size since it was compacted.
+func (o Observation) worthShrinking(share int64) bool {
+	db := o.Database()
+	if db.Bytes < shrinkBytesMin || db.Bytes > smallDatabaseMax {
+		return false
+	}
+	if o.Disk().Room >= shrinkRoom && !o.sharesTightDisk() {
+		return false
+	}
+	if db.AwaitsSnapshot { // a compaction would take its room, for tables that it replaces
+		return false
+	}
+	return db.Changed() >= db.Bytes/share
+}
+
+// shrinkingBytes returns the most room that a compaction which is due or running can make.
+func (o Observation) shrinkingBytes() uint64 {
+	db := o.Database()
+	if db.Stalled || (!db.Compacting && !o.ShrinkIsDue()) {
+		return 0
+	}
+	return uint64(db.Bytes + workspace(db.Bytes))
+}
+
+// crowdingHistory returns the bytes of the history's metadata that must go, so that a small
+// database can be compacted with space to spare.
+func (o Observation) crowdingHistory() uint64 {
+	disk, database := o.Disk(), o.Database().Bytes
+	if !disk.Short || database > smallDatabaseMax {
+		return 0
+	}
+	lacking := min(workspace(database)-disk.Free, int64(o.History().Metadata))
+	if lacking < shrinkBytesMin {
+		return 0
+	}
+	return uint64(lacking)
+}
+
+// IsDigestingDeletes reports whether a compaction or a trim has yet to free what earlier deletes
+// have added. On a full disk, further deletes wait for that.
+func (o Observation) IsDigestingDeletes() bool {
+	return o.Database().Compacting || o.ShrinkIsDue() || o.crowdingHistory() > 0
+}
+
+// MetersDeletes reports whether a disk has so little more free space than a compaction needs that
+// deletes may add only AllowanceBytes to a database of the given size.
+func MetersDeletes(disk Disk, database int64) bool {
+	needed := int64(deleteMargin)
+	if database <= smallDatabaseMax { // a larger one is compacted in parts
+		needed += workspace(database)
+	}
+	return disk.Short && disk.Free < needed
+}
