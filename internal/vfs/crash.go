@@ -28,12 +28,19 @@ func (m *Mem) CrashClone(s Survival) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := &cloner{Survival: s, rng: rand.New(rand.NewPCG(s.Seed, 1)), clones: map[*memNode]*memNode{}}
-	out := &Mem{locked: map[string]bool{}, capacity: m.capacity}
+	out := &Mem{locked: map[string]bool{}, memSpace: m.memSpace}
 	out.syncTime.Store(m.syncTime.Load())
 	out.root = c.clone(m.root)
+	out.used = 0
+	out.retained = m.snapshotted
 	for _, n := range c.clones {
+		if m.snapshotted == 0 {
+			n.inSnapshot = nil // the crash may bring back a file that RemoveSnapshots did not see
+		}
 		out.used += n.allocated()
+		out.retained -= int64(len(n.inSnapshot)) * memBlock
 	}
+	out.retained = max(0, out.retained)
 	return out
 }
 
@@ -111,6 +118,8 @@ func (c *cloner) cloneFile(n, out *memNode) {
 	}
 	out.blocks, out.size = blocks, size
 	out.reserved = min(n.reserved, size)
+	out.inSnapshot = maps.Clone(n.inSnapshot)
+	maps.DeleteFunc(out.inSnapshot, func(i int, _ struct{}) bool { return i >= len(blocks) || blocks[i] == nil })
 	out.syncedBlocks, out.syncedSize = append([][]byte(nil), blocks...), size
 }
 
@@ -140,7 +149,7 @@ func (c *cloner) survivingBlock(old, current []byte) (kept []byte, end int) {
 func (m *Mem) Clone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := &Mem{root: copyNode(m.root, map[*memNode]*memNode{}), locked: map[string]bool{}, capacity: m.capacity, used: m.used}
+	out := &Mem{root: copyNode(m.root, map[*memNode]*memNode{}), locked: map[string]bool{}, memSpace: m.memSpace}
 	out.syncTime.Store(m.syncTime.Load())
 	return out
 }
@@ -155,6 +164,7 @@ func copyNode(n *memNode, clones map[*memNode]*memNode) *memNode {
 	out.blocks = slices.Clone(n.blocks)
 	out.syncedBlocks = slices.Clone(n.syncedBlocks)
 	out.dirty = maps.Clone(n.dirty)
+	out.inSnapshot = maps.Clone(n.inSnapshot)
 	copyNames := func(names map[string]*memNode) map[string]*memNode {
 		names = maps.Clone(names)
 		for name, child := range names {

@@ -17,11 +17,10 @@ import (
 type Mem struct {
 	syncTime atomic.Int64 // a time.Duration
 
-	mu       sync.RWMutex // guards the fields below and all nodes
-	root     *memNode
-	locked   map[string]bool
-	capacity int64 // in bytes; 0 means unlimited
-	used     int64 // bytes in allocated blocks
+	mu     sync.RWMutex // guards the fields below and all nodes
+	root   *memNode
+	locked map[string]bool
+	memSpace
 }
 
 var _ interface {
@@ -32,14 +31,6 @@ var _ interface {
 // NewMem returns an empty file system of unlimited size.
 func NewMem() *Mem {
 	return &Mem{root: newDirNode(), locked: map[string]bool{}}
-}
-
-// SetCapacity limits the size of the file system. Allocations beyond it fail with ENOSPC. A
-// capacity of 0 removes the limit.
-func (m *Mem) SetCapacity(bytes int64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.capacity = bytes
 }
 
 // SetSyncTime sets how long each later sync of a segment of the Raft log or of a volume takes.
@@ -116,7 +107,8 @@ func (m *Mem) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
 	case n.isDir && writable:
 		return nil, &os.PathError{Op: "open", Path: name, Err: syscall.EISDIR}
 	case flag&os.O_TRUNC != 0:
-		m.used += n.truncate()
+		m.releaseAll(n)
+		n.truncate()
 	}
 	return &memFile{fs: m, name: base, n: n, write: writable, direct: flag&ODirect != 0 && ODirect != 0}, nil
 }
@@ -223,7 +215,7 @@ func (m *Mem) unlinked(n *memNode) {
 		m.unlinked(c)
 	}
 	if n.links--; n.links < 0 {
-		m.used -= n.allocated()
+		m.releaseAll(n)
 		n.freed = true
 	}
 }
@@ -354,18 +346,6 @@ func (m *Mem) PathJoin(elem ...string) string { return pathJoin(elem...) }
 
 // PathDir returns all but the last element of a slash-separated path.
 func (m *Mem) PathDir(p string) string { return pathDir(p) }
-
-// GetDiskUsage returns the capacity and the used space. An unlimited file system reports a capacity
-// of 1 TiB.
-func (m *Mem) GetDiskUsage(string) (DiskUsage, error) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	total := m.capacity
-	if total == 0 {
-		total = 1 << 40
-	}
-	return DiskUsage{AvailBytes: uint64(max(0, total-m.used)), TotalBytes: uint64(total), UsedBytes: uint64(m.used)}, nil
-}
 
 // Unwrap returns nil, because Mem wraps no other file system.
 func (m *Mem) Unwrap() FS { return nil }

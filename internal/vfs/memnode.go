@@ -31,6 +31,8 @@ type memNode struct {
 	dirty  map[int]struct{} // blocks written since the last sync
 	owned  map[int]struct{} // blocks that only this node refers to
 
+	inSnapshot map[int]struct{} // allocated blocks that a snapshot also has
+
 	// reserved is the end of the space that was preallocated in an unlimited file system, which
 	// creates no blocks for it.
 	reserved int64
@@ -95,16 +97,15 @@ func (n *memNode) allocated() int64 {
 	return sum
 }
 
-// truncate empties a file, and returns the resulting change of used space in bytes.
-func (n *memNode) truncate() int64 {
-	freed := n.allocated()
+// truncate empties a file.
+func (n *memNode) truncate() {
 	for i := range n.blocks {
 		n.markDirty(i)
 	}
 	n.blocks, n.owned = nil, nil
 	n.size = 0
 	n.reserved = 0
-	return -freed
+	n.inSnapshot = nil
 }
 
 func (n *memNode) markDirty(i int) {
@@ -293,8 +294,8 @@ func (f *memFile) writeAt(p []byte, off int64) (int, error) {
 	done := 0
 	for done < len(p) {
 		i, in := int((off+int64(done))/memBlock), int((off+int64(done))%memBlock)
-		if !f.reserve(i) {
-			return done, f.fail("write", syscall.ENOSPC)
+		if err := f.reserveForWrite(i); err != nil {
+			return done, f.fail("write", err)
 		}
 		done += copy(f.n.writableBlock(i)[in:], p[done:])
 		f.n.size = max(f.n.size, off+int64(done))
@@ -303,19 +304,25 @@ func (f *memFile) writeAt(p []byte, off int64) (int, error) {
 	return done, nil
 }
 
-// reserve accounts for the space of block i. It returns false if the file system is full.
-func (f *memFile) reserve(i int) bool {
-	if i < len(f.n.blocks) && f.n.blocks[i] != nil {
-		return true
+// reserve accounts for the space of block i, if it is a hole.
+func (f *memFile) reserve(i int) error {
+	isAllocated := i < len(f.n.blocks) && f.n.blocks[i] != nil
+	if isAllocated || f.n.freed {
+		return nil
 	}
-	if f.n.freed {
-		return true
+	return f.fs.allocate()
+}
+
+// reserveForWrite is like reserve, but also replaces a block that a snapshot has.
+func (f *memFile) reserveForWrite(i int) error {
+	if f.n.freed || !f.n.sharesWithSnapshot(i) {
+		return f.reserve(i)
 	}
-	if f.fs.capacity > 0 && f.fs.used+memBlock > f.fs.capacity {
-		return false
+	if err := f.fs.allocate(); err != nil {
+		return err
 	}
-	f.fs.used += memBlock
-	return true
+	f.fs.release(f.n, i)
+	return nil
 }
 
 var zeroBlock = make([]byte, memBlock)
@@ -341,7 +348,7 @@ func (f *memFile) Preallocate(off, length int64) error {
 	if err := f.check("fallocate", true); err != nil {
 		return err
 	}
-	if f.fs.capacity == 0 {
+	if f.fs.unlimited() {
 		f.n.reserved = max(f.n.reserved, off+length)
 		return nil
 	}
@@ -349,8 +356,8 @@ func (f *memFile) Preallocate(off, length int64) error {
 		for len(f.n.blocks) <= i {
 			f.n.blocks = append(f.n.blocks, nil)
 		}
-		if !f.reserve(i) {
-			return f.fail("fallocate", syscall.ENOSPC)
+		if err := f.reserve(i); err != nil {
+			return f.fail("fallocate", err)
 		}
 		if f.n.blocks[i] == nil {
 			f.n.blocks[i] = zeroBlock
@@ -386,9 +393,7 @@ func (f *memFile) erase(from, to int64) {
 		n.blocks[i] = nil
 		delete(n.owned, i)
 		n.markDirty(i)
-		if !n.freed {
-			f.fs.used -= memBlock
-		}
+		f.fs.release(n, i)
 	}
 	n.modTime = time.Now()
 }

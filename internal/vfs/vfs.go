@@ -6,7 +6,8 @@
 // implementations:
 //
 //   - OS returns the operating system's file system.
-//   - Mem is an in-memory file system. It can simulate a crash (Mem.CrashClone) and a full disk.
+//   - Mem is an in-memory file system. It can simulate a crash (Mem.CrashClone), a full disk, a
+//     quota, snapshots, and a neighbor that takes space.
 //   - Inject is a wrapper that calls hooks before and after every operation. They can make the
 //     operation fail, write only a part, or wait.
 //
@@ -212,6 +213,10 @@ func IsNotExist(err error) bool { return errors.Is(err, os.ErrNotExist) }
 func IsNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
+
+// IsQuota reports whether err means that a disk quota is exceeded. The file system may then still
+// report free space.
+func IsQuota(err error) bool { return errors.Is(err, syscall.EDQUOT) }
 
 // Preallocate reserves the first length bytes of f and extends the file to that size, as far as the
 // file system supports this. The new bytes read as zeros. It returns an error only if there is not
