@@ -80,12 +80,20 @@ type Shortfall struct {
 	Reserve int64
 	Ballast int64 // the part of the ballast that must be created before writes resume
 	Write   int64 // the size of the write that did not fit, or 0
+	// Quota is true if the file system has refused a write although it reports enough free space.
+	Quota bool
 }
+
+// QuotaIsUsedUp explains a Shortfall with Quota. The file system does not say how much is lacking.
+const QuotaIsUsedUp = "a disk quota is used up: raise the quota, or delete objects or other files that count against it"
 
 // Lacking returns how much more space must be free. It is not positive if there is enough.
 func (s Shortfall) Lacking() int64 { return s.Reserve + s.Ballast + s.Write - s.Free }
 
 func (s Shortfall) String() string {
+	if s.Quota {
+		return fmt.Sprintf("the file system refuses writes although it has %s free, so %s", mibText(s.Free), QuotaIsUsedUp)
+	}
 	text := fmt.Sprintf("%s more must be free; the disk has %s free, and volume.reserve keeps %s",
 		mibText(max(s.Lacking(), 1)), mibText(s.Free), mibText(s.Reserve))
 	if s.Ballast > 0 {
