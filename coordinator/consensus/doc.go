@@ -29,8 +29,11 @@
 //	    answered it under C6 (follower_reads.go).
 //	C11 Replacing the database takes room for at most one further copy, which is checked first. A
 //	    failure or the next start removes the partial files (room.go, leftovers.go).
+//	C12 The log secures the space of an append first, and refuses the append without it. Reads go
+//	    on meanwhile (log_space.go).
 //
-// Any failure of the log's storage is passed to Options.Fatal, which in a server ends the process.
+// Any other failure of the log's storage is passed to Options.Fatal, which in a server ends the
+// process.
 //
 // # Safety rules beyond hashicorp/raft
 //

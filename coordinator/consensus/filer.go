@@ -26,7 +26,8 @@ type filer struct {
 	spare  *spares
 	synced *syncedFile
 
-	mu       sync.Mutex // guards rotating
+	mu       sync.Mutex // guards rotating, closed and space
+	space    tailSpace
 	rotated  *sync.Cond
 	rotating bool // the tail is sealed, and its successor is not yet created
 	closed   bool
@@ -53,6 +54,7 @@ func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	w, err := f.create(info)
 	if err != nil {
 		f.fatal(err)
+		f.stopRotating()
 		return nil, err
 	}
 	f.tail.Store(info.ID)
@@ -66,6 +68,9 @@ func (f *filer) create(info types.SegmentInfo) (types.SegmentWriter, error) {
 		return nil, err
 	}
 	info.Codec, info.SizeLimit = codecID, uint32(size)
+	f.updateTailSpace(func(t *tailSpace) {
+		*t = tailSpace{name: segment.FileName(info), file: withHeadroom(size), limit: size, used: walFileHeader}
+	})
 	return segment.NewFiler(f.dir, createdFile{f.spare.files, file}).Create(info)
 }
 
@@ -84,6 +89,9 @@ func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error)
 		smallest, _ := f.spare.sizes.segmentRange()
 		size := max(withoutHeadroom(uint64(st.Size())), smallest)
 		info.SizeLimit = min(info.SizeLimit, uint32(size))
+		f.updateTailSpace(func(t *tailSpace) {
+			t.name, t.file, t.limit = segment.FileName(info), uint64(st.Size()), uint64(info.SizeLimit)
+		})
 	}
 	w, err := f.Filer.RecoverTail(info)
 	if err != nil {
@@ -120,6 +128,11 @@ func (f *filer) awaitRotation() {
 // close wakes the callers of awaitRotation, and stops filling the spare segment.
 func (f *filer) close() {
 	f.spare.close()
+	f.stopRotating()
+}
+
+// stopRotating wakes the callers of awaitRotation for good.
+func (f *filer) stopRotating() {
 	f.mu.Lock()
 	f.closed = true
 	f.mu.Unlock()
@@ -137,10 +150,18 @@ type tailWriter struct {
 // Append writes and syncs a batch, and then records its last index in the file SYNCED.
 func (w *tailWriter) Append(entries []types.LogEntry) error {
 	err := w.SegmentWriter.Append(entries)
-	if err == nil && len(entries) > 0 {
-		w.f.synced.write(syncedMark{w.id, entries[len(entries)-1].Index})
+	if err != nil || len(entries) == 0 {
+		return err
 	}
-	return err
+	w.f.synced.write(syncedMark{w.id, entries[len(entries)-1].Index})
+	w.f.updateTailSpace(func(t *tailSpace) {
+		for _, e := range entries {
+			t.used += uint64(walFrameHeader + (len(e.Data)+7)&^7)
+		}
+		t.used += walFrameHeader
+		t.entries += len(entries)
+	})
+	return nil
 }
 
 // sealSoon makes the next append seal the tail segment, and returns that segment's ID.

@@ -43,6 +43,9 @@ type Options struct {
 	// Fatal is called with any error after which it is unsafe to continue. In a server it ends the
 	// process. If it returns, the node refuses all further work.
 	Fatal func(error)
+	// OnNoSpace, if not nil, is called when the log or the database lacks disk space. It may free some
+	// before it returns, but must not call the Node.
+	OnNoSpace func()
 	// Transport creates the transport for Raft's messages between coordinators. If it is nil, the node
 	// is a single voter without a network.
 	Transport func(id raft.ServerID) (raft.Transport, error)

@@ -49,6 +49,8 @@ type proposal struct {
 	span   tracing.Span
 	queued time.Time   // set only if the span is recording
 	before []*proposal // proposals that directly precede this one in the same entry
+
+	opensSession bool
 }
 
 type outcome struct {
@@ -79,6 +81,8 @@ type proposer struct {
 	// it never is.
 	alone   func() bool
 	appends *appendTimes // for spans; may be nil
+	// secure returns an error if the log has no room for a group. A nil function never does.
+	secure func(group []*proposal, undecidedBytes int64) error
 
 	undecided undecided
 
@@ -129,6 +133,7 @@ func (p *proposer) propose(ctx context.Context, c *metapb.Command) (_ *metapb.Re
 		return nil, errs.Wrap(op, err)
 	}
 	q := &proposal{raw: raw, level: level, weight: metacmd.Of(c).Weight, done: make(chan outcome, 1)}
+	q.opensSession = c.GetOpenSession() != nil
 	if span.Recording() {
 		q.span, q.queued = span, time.Now()
 	}
@@ -290,10 +295,25 @@ func (p *proposer) run() {
 		}
 		var group []*proposal
 		group, carried = p.gather(first)
-		if len(group) > 0 {
+		if len(group) > 0 && p.admit(group) {
 			p.send(group)
 		}
 	}
+}
+
+// admit reports whether the log has room for a group, and refuses its commands otherwise.
+func (p *proposer) admit(group []*proposal) bool {
+	if p.secure == nil {
+		return true
+	}
+	err := p.secure(group, p.undecided.bytes.Load())
+	if err == nil {
+		return true
+	}
+	for _, q := range group {
+		q.done <- outcome{err: errs.WrapKind("consensus.Propose", errs.NotProposed, err)}
+	}
+	return false
 }
 
 // gather builds a group from first and the queued proposals. It returns the first proposal that
@@ -410,7 +430,7 @@ func proposalKind(err error) errs.Kind {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
 		return errs.NotLeader
-	case errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+	case errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, errLogFull):
 		return errs.NotProposed
 	}
 	return errs.IndeterminateResult

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"minikv/internal/errs"
+	"minikv/internal/space"
 )
 
 // shrinkBytesMin is the least space that is worth new snapshots.
@@ -27,9 +29,30 @@ func (n *Node) ShrinkSnapshots(ctx context.Context) error {
 
 // Shrink compacts the whole database, and replaces the snapshots that keep its old tables. It does
 // the latter even if the compaction fails, because that may free the space for the next attempt.
+// If the disk has no room for a compaction, the older snapshot goes first, which needs no write.
 func (n *Node) Shrink(ctx context.Context) error {
-	compactErr := n.state.compact(ctx)
+	if space.CheckCopy(n.opts.FS, n.opts.Dir, int64(n.StateBytes())) != nil {
+		n.dropFallback()
+	}
+	compactCtx := ctx
+	if end, ok := ctx.Deadline(); ok { // leave time for the snapshots
+		var cancel context.CancelFunc
+		compactCtx, cancel = context.WithTimeout(ctx, time.Until(end)*2/3)
+		defer cancel()
+	}
+	compactErr := n.state.compact(compactCtx)
+	if compactErr != nil {
+		n.dropFallback()
+	}
 	return errs.Wrap("consensus.Shrink", errors.Join(compactErr, n.replaceAllSnapshots(ctx)))
+}
+
+func (n *Node) dropFallback() {
+	n.repairMu.Lock()
+	defer n.repairMu.Unlock()
+	if !n.AwaitsSnapshot() { // otherwise the newest snapshot may be one that is never restored
+		n.snaps.dropFallback()
+	}
 }
 
 func (s *state) compact(ctx context.Context) error {

@@ -9,18 +9,21 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
+	"minikv/internal/pace"
 	"minikv/internal/vfs"
 	"minikv/internal/vfs/walfs"
 )
 
-// spareName is the file that is prepared to become the next segment. raft-wal ignores it, because
-// it lacks the suffix of a segment.
-const spareName = "SPARE"
+// raft-wal ignores these files, because they lack the suffix of a segment.
+const (
+	spareName = "SPARE" // is filled with zeros, and becomes the next segment
+	nextName  = "NEXT"  // only reserves the space of the next segment, while no spare is ready
+)
 
 // spares creates the segment files, and fills them with zeros before they are needed. On ext4, an
 // fdatasync of blocks that were written before takes less than half as long as one of blocks that
 // are only reserved. The spare is filled in the background. If it is not ready in time, the segment
-// is created in the ordinary way.
+// is created in the ordinary way, under another name until it is needed.
 //
 // A spare always exists if the disk has space for it, so deletes can still be logged when other
 // files fill the disk completely.
@@ -40,6 +43,9 @@ type spares struct {
 	closed     bool
 	createdAny bool // a segment was created, or a spare begun, since the log was opened
 	wg         sync.WaitGroup
+
+	nextMu   pace.Mutex // held while the file NEXT is created or removed
+	nextSize uint64     // the size of that file without its headroom, or 0 if there is none
 
 	filled chan struct{} // capacity 1; receives a value when a spare is finished
 	stop   chan struct{} // closed by the method close
@@ -90,9 +96,14 @@ func (s *spares) create(dir, name string, afterFull bool) (f types.WritableFile,
 	s.createdAny = true
 	s.mu.Unlock()
 
-	size = s.take()
-	if size > 0 {
-		f, err = s.useSpare(dir, name, size)
+	s.nextMu.Lock()
+	defer s.nextMu.Unlock()
+	if size = s.take(); size > 0 {
+		s.removeNextLocked(dir)
+		f, err = s.use(dir, spareName, name, size)
+	} else if s.nextSize > 0 {
+		size, s.nextSize = s.nextSize, 0
+		f, err = s.use(dir, nextName, name, size)
 	} else {
 		f, size, err = s.createWithoutSpare(dir, name)
 	}
@@ -107,6 +118,36 @@ func (s *spares) create(dir, name string, afterFull bool) (f types.WritableFile,
 	return f, size, nil
 }
 
+// secureNext makes sure that the space of the next segment is allocated.
+func (s *spares) secureNext(dir string) (err error) {
+	s.nextMu.Lock()
+	defer s.nextMu.Unlock()
+	if s.nextSize > 0 || s.isReady() {
+		return nil
+	}
+	smallest, _ := s.sizes.segmentRange()
+	for _, size := range []uint64{s.sizes.segmentBytes(), smallest} {
+		var f types.WritableFile
+		if f, err = s.files.Create(dir, nextName, withHeadroom(size)); err == nil {
+			s.nextSize = size
+			return f.Close()
+		}
+	}
+	return err
+}
+
+func (s *spares) removeNextLocked(dir string) {
+	if s.nextSize > 0 && s.fs.Remove(s.fs.PathJoin(dir, nextName)) == nil {
+		s.nextSize = 0
+	}
+}
+
+func (s *spares) isReady() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.size > 0
+}
+
 // createWithoutSpare creates a segment whose space is only reserved. On a full disk, it tries the
 // smallest size, and then waits for a spare.
 func (s *spares) createWithoutSpare(dir, name string) (f types.WritableFile, size uint64, err error) {
@@ -118,7 +159,7 @@ func (s *spares) createWithoutSpare(dir, name string) (f types.WritableFile, siz
 		}
 	}
 	if size = s.await(); size > 0 {
-		f, err = s.useSpare(dir, name, size)
+		f, err = s.use(dir, spareName, name, size)
 	}
 	return f, size, err
 }
@@ -151,12 +192,13 @@ func (s *spares) await() uint64 {
 	}
 }
 
-func (s *spares) useSpare(dir, name string, size uint64) (types.WritableFile, error) {
+// use makes the file spare a segment with the given name.
+func (s *spares) use(dir, spare, name string, size uint64) (types.WritableFile, error) {
 	full := s.fs.PathJoin(dir, name)
 	if _, err := s.fs.Stat(full); err == nil {
 		return nil, &os.PathError{Op: "create", Path: full, Err: os.ErrExist}
 	}
-	err := s.fs.Rename(s.fs.PathJoin(dir, spareName), full)
+	err := s.fs.Rename(s.fs.PathJoin(dir, spare), full)
 	if vfs.IsNotExist(err) { // the spare was deleted, which is harmless since it holds no data
 		return s.files.Create(dir, name, withHeadroom(size))
 	}

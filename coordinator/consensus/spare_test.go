@@ -15,15 +15,16 @@ import (
 )
 
 // TestLogUsesItsSpareOnAFullDisk checks that the log continues in its spare segment when the disk
-// is full, even after a restart, and waits briefly for space once the spare is used up.
+// is full, even after a restart, and refuses appends once the spare is used up.
 func TestLogUsesItsSpareOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		mem := vfs.NewMem()
 		fs := vfs.NewInject(mem, vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
 			_, err := mem.Stat(mem.PathJoin(testLogDir, metaReserveName))
-			meta := op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, walMetaName+".tmp") && err == nil
-			segment := op.Kind == vfs.OpPreallocate && !strings.HasSuffix(op.Path, metaReserveName)
+			isMeta := strings.HasSuffix(op.Path, walMetaName+".tmp")
+			meta := isMeta && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpPreallocate) && err == nil
+			segment := !isMeta && op.Kind == vfs.OpPreallocate && !strings.HasSuffix(op.Path, metaReserveName)
 			if full.Load() && (meta || segment) {
 				return vfs.Fault{Err: syscall.ENOSPC}
 			}
@@ -43,14 +44,15 @@ func TestLogUsesItsSpareOnAFullDisk(t *testing.T) {
 				appendEntries(t, s, next, next)
 				synctest.Wait()
 			}
-			time.AfterFunc(spareWait/2, func() { full.Store(false) })
-			for range 50 {
-				appendEntries(t, s, next, next)
-				next++
-				// Wait here, because a goroutine that blocks on the log's mutex would keep synctest's clock
-				// from advancing.
-				s.filer.awaitRotation()
+			for end := next + 100; s.StoreLog(entry(next)) == nil; next++ {
+				if next == end {
+					t.Fatal("the log is never full")
+				}
 			}
+			full.Store(false)
+			appendEntries(t, s, next, next+49)
+			next += 50
+			synctest.Wait()
 			must(t, s.Close())
 		}
 		checkEntries(t, openTestLog(t, fs), 1, next-1)

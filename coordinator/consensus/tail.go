@@ -57,15 +57,16 @@ func checkSegment(fs vfs.FS, dir string, info types.SegmentInfo, certified uint6
 	return s, synced, err
 }
 
-// repairTail prepares the unsealed tail segment for raft-wal after a possible crash.
-func repairTail(fs vfs.FS, dir string, m *walMeta) error {
+// repairTail prepares the unsealed tail segment for raft-wal after a possible crash. It returns how
+// much of that segment is used.
+func repairTail(fs vfs.FS, dir string, m *walMeta) (tailSpace, error) {
 	segments := m.doc.Segments
 	if len(segments) == 0 {
-		return nil
+		return tailSpace{}, nil
 	}
 	info := segments[len(segments)-1]
 	if !info.SealTime.IsZero() {
-		return nil
+		return tailSpace{}, nil
 	}
 	name := fs.PathJoin(dir, segment.FileName(info))
 	s, _, err := checkSegment(fs, dir, info, m.doc.Certified, readSynced(fs, dir))
@@ -73,9 +74,10 @@ func repairTail(fs vfs.FS, dir string, m *walMeta) error {
 		err = zeroTornTail(fs, name, s)
 	}
 	if err != nil || s.indexStart == 0 {
-		return errs.Wrap("consensus.repairTail: "+name, err)
+		used := tailSpace{used: uint64(max(s.end, walFileHeader)), entries: s.whole}
+		return used, errs.Wrap("consensus.repairTail: "+name, err)
 	}
-	return m.rotateTail(s.last(), s.indexStart)
+	return tailSpace{}, m.rotateTail(s.last(), s.indexStart)
 }
 
 // rotateTail marks the tail segment as sealed in META and adds its successor. raft-wal creates the

@@ -211,8 +211,8 @@ type Status struct {
 	LastIndex     uint64 // the newest entry in the log
 	SnapshotIndex uint64 // the index of the newest snapshot
 	LogBytes      uint64 // bytes appended to the log since the start
-	// FailedWrites counts the failed flushes and compactions of the state, and failed writes of
-	// SYNCED, since the start.
+	// FailedWrites counts the failed flushes and compactions of the state, failed writes of SYNCED,
+	// and entries for which the log had no room, since the start.
 	FailedWrites uint64
 	Proposed     uint64 // commands that this node has proposed since the start
 	Queued       uint64 // commands that wait to be put into an entry

@@ -135,7 +135,7 @@ var (
 		"1 if a coordinator's metadata differs from that of the others, 0 if it was compared and "+
 			"matches."+leaderOnly, "coordinator")
 	MetadataWriteFailures = raftMetrics.add(Counter, "minikv_metadata_write_failures_total",
-		"Failed flushes and compactions of the metadata store, and failed writes of log/SYNCED. Each is retried.")
+		"Failed flushes and compactions of the metadata store, failed writes of log/SYNCED, and log entries that found no space. Each is retried.")
 	RaftTerm = raftMetrics.add(Gauge, "minikv_raft_term",
 		"Current Raft term.")
 	RaftLeader = raftMetrics.add(Gauge, "minikv_raft_leader",

@@ -67,6 +67,16 @@ func onBtrfs(f *os.File) bool {
 	return unix.Fstatfs(int(f.Fd()), &fs) == nil && uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC
 }
 
+// CopiesOnWrite reports whether dir is on btrfs, ZFS or bcachefs.
+func (osFS) CopiesOnWrite(dir string) bool {
+	const zfsMagic = 0x2fc12fc1
+	var fs unix.Statfs_t
+	if unix.Statfs(dir, &fs) != nil {
+		return false
+	}
+	return slices.Contains([]uint32{unix.BTRFS_SUPER_MAGIC, zfsMagic, unix.BCACHEFS_SUPER_MAGIC}, uint32(fs.Type))
+}
+
 // IsInMemory reports whether a directory of the operating system is known to be on a tmpfs.
 func IsInMemory(dir string) bool {
 	var fs unix.Statfs_t

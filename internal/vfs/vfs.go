@@ -234,6 +234,17 @@ func Preallocate(f File, length int64) error {
 	return err
 }
 
+// TryAllocation allocates a temporary file of the given name and size, and removes it. It shows
+// whether a quota allows that much, which GetDiskUsage may not.
+func TryAllocation(fs FS, name string, size int64) error {
+	f, err := OpenFile(fs, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	err = Preallocate(f, size)
+	return cmp.Or(err, f.Close(), fs.Remove(name))
+}
+
 // allocator is a File that can reserve space and grow to that size, as with fallocate(2).
 type allocator interface{ Fallocate(length int64) error }
 
