@@ -23,6 +23,10 @@ const (
 	spaceEveryNearReserve = 10 * time.Millisecond
 	// reclaimEvery is the time between two Raft snapshots while space is short.
 	reclaimEvery = 30 * time.Second
+
+	// quotaTrialBytes is the most of the reserve that must fit under a quota.
+	quotaTrialBytes = 8 << 20
+	quotaTrialName  = "QUOTA.tmp"
 )
 
 // spaceMonitor watches the free space of the coordinator's file system, so that writes can be
@@ -42,10 +46,17 @@ type spaceMonitor struct {
 	ballast       *vfs.Ballast
 	allowanceUsed int   // bytes that metered commands have added since space became short
 	deletesAdded  int64 // the same for deletes
+
+	// A quota does not show in the free space, so a trial allocation looks for one: at the start, after
+	// a write has found no space, and until the quota has room again.
+	suspectsQuota bool
+	quotaTried    time.Time
 }
 
 func newSpaceMonitor(cfg *Config) *spaceMonitor {
 	s := &spaceMonitor{cfg: cfg, ballast: vfs.OpenBallast(cfg.FS, cfg.FS.PathJoin(cfg.Dir, ballastName))}
+	_ = cfg.FS.Remove(s.quotaTrialPath())  // only a crash leaves it
+	s.suspectsQuota = s.ballast.Size() > 0 // otherwise the creation of the ballast is the trial
 	s.check()
 	return s
 }
@@ -64,7 +75,29 @@ func (s *spaceMonitor) disk() spaceplan.Disk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.checkIfDueLocked()
-	return spaceplan.Disk{Short: s.short, Free: s.last.Free, Room: s.lastRoom.Load()}
+	return spaceplan.Disk{Short: s.short, Free: s.freeLocked(), Room: s.lastRoom.Load()}
+}
+
+func (s *spaceMonitor) freeLocked() int64 {
+	if s.last.Quota {
+		return 0
+	}
+	return s.last.Free
+}
+
+// noteNoSpace is called when a write has found no space. It releases the ballast if necessary.
+func (s *spaceMonitor) noteNoSpace() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.suspectsQuota = true
+	s.checkLocked()
+}
+
+// shortfall returns the cause of the latest shortage.
+func (s *spaceMonitor) shortfall() space.Shortfall {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last
 }
 
 func (s *spaceMonitor) checkIfDueLocked() {
@@ -160,9 +193,11 @@ func (s *spaceMonitor) checkLocked() {
 		return
 	}
 	size := s.ballastSize(total)
+	wasQuota := s.last.Quota
 	s.last = space.Shortfall{Free: int64(free), Reserve: int64(s.minFree(total)), Ballast: max(0, size-s.ballast.Size())}
-	s.lastRoom.Store(-s.last.Lacking())
-	if s.last.Lacking() <= 0 && s.resizeBallast(size) {
+	s.last.Quota = s.last.Lacking() <= 0 && s.quotaIsUsedUp(wasQuota)
+	if s.last.Lacking() <= 0 && !s.last.Quota && s.resizeBallast(size) {
+		s.lastRoom.Store(-s.last.Lacking())
 		if s.short {
 			s.cfg.Log.Info("the coordinator's disk has free space again", zap.Uint64("free", free))
 		}
@@ -172,12 +207,38 @@ func (s *spaceMonitor) checkLocked() {
 		return
 	}
 	s.lacking = uint64(max(s.last.Lacking(), 1))
+	s.lastRoom.Store(-s.last.Lacking())
+	if s.last.Quota {
+		s.lacking = uint64(s.quotaTrialSize())
+		s.lastRoom.Store(-s.quotaTrialSize())
+	}
 	if !s.short {
 		s.cfg.Log.Error("the coordinator's disk is almost full; writes are refused", zap.Stringer("cause", s.last))
 	}
 	s.short = true
 	s.releaseBallast(size, atStart)
 	s.missingBallast.Store(max(0, s.ballastSize(total)-s.ballast.Size()))
+}
+
+// quotaIsUsedUp reports whether a quota keeps the ballast and a part of the reserve from being
+// allocated. was is the previous answer, which stands for spaceEvery.
+func (s *spaceMonitor) quotaIsUsedUp(was bool) bool {
+	if was && s.checked.Sub(s.quotaTried).Abs() < spaceEvery {
+		return true
+	}
+	if !s.suspectsQuota {
+		return false
+	}
+	s.quotaTried = s.checked
+	err := vfs.TryAllocation(s.cfg.FS, s.quotaTrialPath(), s.quotaTrialSize())
+	s.suspectsQuota = vfs.IsQuota(err)
+	return s.suspectsQuota
+}
+
+func (s *spaceMonitor) quotaTrialPath() string { return s.cfg.FS.PathJoin(s.cfg.Dir, quotaTrialName) }
+
+func (s *spaceMonitor) quotaTrialSize() int64 {
+	return s.last.Ballast + max(min(s.last.Reserve, quotaTrialBytes), 1)
 }
 
 // releaseBallast frees most of a ballast of the given size. It keeps a part for the next start,
@@ -187,7 +248,7 @@ func (s *spaceMonitor) releaseBallast(size int64, atStart bool) {
 	switch {
 	case atStart:
 		_ = s.ballast.Release() // the start reports a disk that is unusable
-	case s.ballast.Size() > kept, s.last.Free > size:
+	case s.ballast.Size() > kept, s.freeLocked() > size:
 		_ = s.ballast.Resize(kept) // what cannot be created again stays free
 	}
 }
@@ -196,6 +257,9 @@ func (s *spaceMonitor) resizeBallast(size int64) (ok bool) {
 	err := s.ballast.Resize(size)
 	if err != nil {
 		s.cfg.Log.Warn("cannot create the ballast file", zap.Error(err))
+	}
+	if vfs.IsQuota(err) {
+		s.last.Quota, s.suspectsQuota, s.quotaTried = true, true, s.checked
 	}
 	return err == nil
 }

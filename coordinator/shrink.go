@@ -8,16 +8,10 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/internal/spaceplan"
-	"minikv/internal/metacmd"
-	"minikv/internal/pace"
 	"minikv/internal/vfs"
-	"minikv/proto/metapb"
 )
 
-const (
-	shrinkRetryPause = 10 * time.Second
-	deleteWaitMax    = 3 * time.Second
-)
+const shrinkRetryPause = 10 * time.Second
 
 // database is the part of consensus.Node that measures the metadata and frees its space.
 type database interface {
@@ -33,7 +27,8 @@ type database interface {
 type compactionState struct {
 	mu      sync.Mutex
 	running bool
-	stalled bool  // deletes do not wait for a compaction until one has succeeded
+	stalled bool
+	deletes int64
 	trimmed int64 // bytes of history rows that were dropped since the last one began
 }
 
@@ -47,8 +42,14 @@ func (s *compactionState) addTrimmed(bytes int64) {
 	s.update(func(s *compactionState) { s.trimmed += bytes })
 }
 
-func (s *compactionState) setStalled(stalled bool) {
-	s.update(func(s *compactionState) { s.stalled = stalled })
+// addDelete counts the bytes of a delete, unless earlier ones have used up the allowance.
+func (s *compactionState) addDelete(bytes, allowance int64) (added bool) {
+	s.update(func(s *compactionState) {
+		if added = s.deletes < allowance; added {
+			s.deletes += bytes
+		}
+	})
+	return added
 }
 
 func (c *Coordinator) observeDatabase() spaceplan.Database {
@@ -56,35 +57,9 @@ func (c *Coordinator) observeDatabase() spaceplan.Database {
 	c.compaction.mu.Lock()
 	defer c.compaction.mu.Unlock()
 	trimmed := c.compaction.trimmed
-	db.Compacting, db.Stalled = c.compaction.running, c.compaction.stalled
+	db.Compacting, db.Stalled, db.Deletes = c.compaction.running, c.compaction.stalled, c.compaction.deletes
 	db.Changed = func() int64 { return c.db.UncompactedBytes() + trimmed }
 	return db
-}
-
-// awaitShrink delays a client's delete on a full disk while earlier ones are being digested. It
-// never refuses one, and stops delaying them when that has not helped. A compaction that is merely
-// slow does not count as that, because a flood of deletes would take the space that it needs.
-func (c *Coordinator) awaitShrink(ctx context.Context, cmd *metapb.Command) {
-	if !metacmd.Of(cmd).ClientDelete {
-		return
-	}
-	if !c.space.disk().Short || c.observeDatabase().Stalled {
-		return
-	}
-	deadline := time.Now().Add(deleteWaitMax)
-	sawCompaction := false
-	for o := c.observe(); o.IsDigestingDeletes(); o = c.observe() {
-		sawCompaction = sawCompaction || o.Database().Compacting
-		if time.Now().After(deadline) {
-			if !sawCompaction {
-				c.compaction.setStalled(true)
-			}
-			return
-		}
-		if pace.Sleep(ctx, reclaimAheadEvery) != nil {
-			return
-		}
-	}
 }
 
 // shrinker frees the space of deleted metadata, on every coordinator. Its times are monotonic.
@@ -117,9 +92,9 @@ func (s *shrinker) run(ctx context.Context) {
 func (s *shrinker) step(ctx context.Context) error {
 	c, o := s.c, s.c.observe()
 	late := o.Now >= s.next
-	if o.Now >= s.retryAt && (o.ShrinkIsDue() || (late && o.LateShrinkIsDue())) {
+	if work := s.due(o, late); work != nil && o.Now >= s.retryAt {
 		s.next = o.Now + reclaimEvery
-		err := c.shrink(ctx)
+		err := c.digest(ctx, work)
 		if err != nil {
 			s.retryAt = o.Now + shrinkRetryPause
 		}
@@ -140,17 +115,42 @@ func (s *shrinker) step(ctx context.Context) error {
 	return c.db.ShrinkSnapshots(ctx)
 }
 
-func (c *Coordinator) shrink(ctx context.Context) error {
-	c.compaction.update(func(s *compactionState) { s.running, s.trimmed = true, 0 })
-	defer c.compaction.update(func(s *compactionState) { s.running = false })
+// due returns the work that the database needs at once, or nil.
+func (s *shrinker) due(o spaceplan.Observation, late bool) func(context.Context) error {
+	switch {
+	case o.ShrinkIsDue(), late && o.LateShrinkIsDue():
+		return s.c.shrink
+	case o.DeletesWait(): // a large database compacts itself in parts
+		return s.c.db.Snapshot
+	}
+	return nil
+}
+
+// digest calls work, which writes the rows of the deletes so far to the disk, and then gives their
+// bytes back to the allowance of deletes.
+func (c *Coordinator) digest(ctx context.Context, work func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, reclaimEvery)
 	defer cancel()
+	deletes := c.observeDatabase().Deletes
+	err := work(ctx)
+	c.measureMetadata()
+	c.space.check()
+	digested := spaceplan.HasDigested(err != nil, c.space.disk())
+	c.compaction.update(func(s *compactionState) {
+		s.running, s.stalled = false, err != nil
+		if digested {
+			s.deletes -= deletes
+		}
+	})
+	return err
+}
+
+// shrink compacts the whole database. Only digest may call it.
+func (c *Coordinator) shrink(ctx context.Context) error {
+	c.compaction.update(func(s *compactionState) { s.running, s.trimmed = true, 0 })
 	err := c.db.Shrink(ctx)
 	if vfs.IsNoSpace(err) { // the failed attempt has freed the tables that only snapshots kept
 		err = c.db.Shrink(ctx)
 	}
-	c.compaction.setStalled(err != nil)
-	c.measureMetadata()
-	c.space.check()
 	return err
 }

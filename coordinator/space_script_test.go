@@ -53,9 +53,7 @@ func (s *spaceScript) run(t *testing.T, d *datadriven.TestData) string {
 	var out strings.Builder
 	for line := range strings.Lines(d.Input) {
 		line = strings.TrimSpace(line)
-		command, args, err := datadriven.ParseLine(line)
-		require.NoError(t, err, d.Pos)
-		if result := s.do(command, scriptArgs{t, args}); result != "" {
+		if result := s.lines(line); result != "" {
 			fmt.Fprintf(&out, "%s: %s\n", line, result)
 		}
 		for _, entry := range s.logs.TakeAll() {
@@ -65,6 +63,16 @@ func (s *spaceScript) run(t *testing.T, d *datadriven.TestData) string {
 		}
 	}
 	return out.String()
+}
+
+// lines runs commands for a test without a script, and returns the result of the last.
+func (s *spaceScript) lines(lines ...string) (result string) {
+	for _, line := range lines {
+		command, args, err := datadriven.ParseLine(line)
+		require.NoError(s.t, err)
+		result = s.do(command, scriptArgs{s.t, args})
+	}
+	return result
 }
 
 func (s *spaceScript) do(command string, a scriptArgs) (result string) {
@@ -126,6 +134,9 @@ func (s *spaceScript) delete(a scriptArgs) string {
 	outcomes := map[string]int{}
 	for range a.count("count", 1) {
 		outcomes[s.outcome(s.deleteCommand(a.name(), a))]++
+		if a.has("slowly") {
+			s.shrinkStep(time.Second)
+		}
 	}
 	return tally(outcomes)
 }
@@ -316,11 +327,7 @@ func TestEarlyTrimsAreLoggedWithTheirReasonOnceAMinute(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		s := &spaceScript{openSpaceStore(t, scriptArgs{t: t})}
 		reasonsAfter := func(lines ...string) (reasons []any) {
-			for _, line := range lines {
-				command, args, err := datadriven.ParseLine(line)
-				require.NoError(t, err)
-				s.do(command, scriptArgs{t, args})
-			}
+			s.lines(lines...)
 			for _, entry := range s.logs.TakeAll() {
 				reasons = append(reasons, entry.ContextMap()["reason"])
 			}

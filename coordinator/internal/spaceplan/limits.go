@@ -85,3 +85,18 @@ const (
 	// deleteMargin is the free space beside a compaction's, below which deletes use their allowance.
 	deleteMargin = 4 * AllowanceBytes
 )
+
+// The admission of deletes by the bytes that they add.
+const (
+	countDeletesRoom                = 256 << 20 // the room above which deletes are not counted
+	deleteRowBytes, deleteKeyCopies = 256, 4    // for each key
+	// deleteCopies is how often the rows of deletes can be on the disk: flushed, being compacted, and
+	// in a snapshot.
+	deleteCopies = 3
+	// flushRoom is the free space that the log and the flushes need.
+	flushRoom = 8 << 20
+	// If no compaction fits, deletes may still add 1/tightDeleteShare of the free space at a time.
+	// They always get deleteAllowanceMin, because a few of them may free large objects.
+	tightDeleteShare   = 8
+	deleteAllowanceMin = 1 << 20
+)

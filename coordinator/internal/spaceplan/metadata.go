@@ -6,7 +6,7 @@ import "minikv/internal/space"
 // history, and snapshots keep the tables that the compaction replaces. If the metadata itself has
 // filled a small disk, that could leave no space for the compaction that frees it (I11). Near the
 // reserve, the coordinator therefore compacts a small database early, drops history that would
-// crowd out the compaction, and makes deletes wait for both.
+// crowd out the compaction, and admits deletes only as far as their bytes leave room for it.
 
 // workspace returns the space for the new tables of compactions. One of them can rewrite all of a
 // small database, which deletes enlarge first, while snapshots keep old tables.
@@ -38,7 +38,9 @@ func (o Observation) sharesTightDisk() bool {
 }
 
 // ShrinkIsDue reports whether the database should be compacted at once.
-func (o Observation) ShrinkIsDue() bool { return o.worthShrinking(shrinkShare) }
+func (o Observation) ShrinkIsDue() bool {
+	return o.worthShrinking(shrinkShare) || (o.Database().Bytes <= smallDatabaseMax && o.DeletesWait())
+}
 
 // LateShrinkIsDue reports whether the database should be compacted if it has not been for a while.
 func (o Observation) LateShrinkIsDue() bool { return o.worthShrinking(shrinkShareLate) }
@@ -82,11 +84,34 @@ func (o Observation) crowdingHistory() uint64 {
 	return uint64(lacking)
 }
 
-// IsDigestingDeletes reports whether a compaction or a trim has yet to free what earlier deletes
-// have added. On a full disk, further deletes wait for that.
-func (o Observation) IsDigestingDeletes() bool {
-	return o.Database().Compacting || o.ShrinkIsDue() || o.crowdingHistory() > 0
+// DeleteBytes estimates what the delete of a key adds before a compaction: its part of a log entry,
+// a tombstone, and the rows of the history or the deletion queue.
+func DeleteBytes(key string) int64 { return deleteRowBytes + deleteKeyCopies*int64(len(key)) }
+
+// CountsDeletes reports whether a disk is so full that deletes are admitted by their bytes.
+func CountsDeletes(disk Disk) bool { return disk.Room < countDeletesRoom }
+
+// DeleteAllowance returns how many bytes deletes may add until they have been digested. That takes
+// a compaction of a small database, or a flush of a large one.
+func (o Observation) DeleteAllowance() int64 {
+	if o.crowdingHistory() > 0 {
+		return deleteAllowanceMin
+	}
+	free, database := o.Disk().Free, o.Database().Bytes
+	rewritten := max(min(database, smallDatabaseMax), database/compactedShare)
+	spare := free - rewritten - flushRoom
+	return max(spare/deleteCopies, free/tightDeleteShare, deleteAllowanceMin)
 }
+
+// DeletesWait reports whether deletes have used up their allowance.
+func (o Observation) DeletesWait() bool {
+	deletes := o.Database().Deletes
+	return deletes >= deleteAllowanceMin && CountsDeletes(o.Disk()) && deletes >= o.DeleteAllowance()
+}
+
+// HasDigested reports whether earlier deletes stop counting after an attempt to digest them. If it
+// has failed but left room, their rows are flushed, and the free space shows what they take.
+func HasDigested(failed bool, disk Disk) bool { return !failed || disk.Free >= flushRoom }
 
 // MetersDeletes reports whether a disk has so little more free space than a compaction needs that
 // deletes may add only AllowanceBytes to a database of the given size.

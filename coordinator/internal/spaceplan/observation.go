@@ -57,8 +57,8 @@ type Backup struct {
 
 // Disk is the coordinator's own disk.
 type Disk struct {
-	Short bool // writes are refused
-	Free  int64
+	Short bool  // writes are refused
+	Free  int64 // 0 under a quota that is used up
 	Room  int64 // the free bytes above the reserve
 }
 
@@ -66,8 +66,9 @@ type Disk struct {
 type Database struct {
 	Bytes      int64 // 0 if it is not open yet
 	Compacting bool
-	// Stalled is true if the last compaction has failed, or one that was due has not started.
-	Stalled bool
+	Stalled    bool // the last compaction has failed
+	// Deletes estimates the bytes that clients' deletes have added, and that are not digested yet.
+	Deletes int64
 	// AwaitsSnapshot is true if a snapshot from the leader is about to replace the database.
 	AwaitsSnapshot bool
 	// Changed returns the bytes that were written or dropped since the last compaction.
