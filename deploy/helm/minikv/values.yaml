@@ -115,6 +115,8 @@ serviceAccountName: ""
 automountServiceAccountToken: false
 podAnnotations: {}
 podLabels: {}
+# Leaves runAsUser, runAsGroup and fsGroup out of podSecurityContext, so that OpenShift assigns ids.
+openShift: false
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

@@ -77,6 +77,18 @@ func TestValuesRenderValidObjects(t *testing.T) {
 	require.Equal(t, "https://s3.example.com", env["MINIKV_S3_URL"])
 }
 
+// OpenShift's default policy refuses ids outside the range of the namespace, and assigns missing
+// ones.
+func TestOpenShiftAssignsTheIDs(t *testing.T) {
+	for _, values := range []string{"{openShift: true}", allValues + "openShift: true"} {
+		security := findOne[*appsv1.StatefulSet](t, install(t, values, nil), "").Spec.Template.Spec.SecurityContext
+		require.Nil(t, security.RunAsUser)
+		require.Nil(t, security.RunAsGroup)
+		require.Nil(t, security.FSGroup)
+		require.True(t, *security.RunAsNonRoot)
+	}
+}
+
 // TestInvalidValuesAreRefused checks that a mistake in the values makes rendering fail with a
 // message that names it, so that nothing in the cluster changes.
 func TestInvalidValuesAreRefused(t *testing.T) {

@@ -60,7 +60,11 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
-      {{- with .Values.podSecurityContext }}
+      {{- $podSecurity := .Values.podSecurityContext | default dict }}
+      {{- if .Values.openShift }}
+      {{- $podSecurity = omit $podSecurity "runAsUser" "runAsGroup" "fsGroup" }}
+      {{- end }}
+      {{- with $podSecurity }}
       securityContext: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.nodeSelector }}
