@@ -86,7 +86,7 @@ func (s *Set) Copies() (current []*Disk) {
 			continue
 		}
 		err := d.finishReplacement()
-		names, listErr := d.FS.List(d.name(MetadataDir))
+		names, listErr := vfs.ListOwn(d.FS, d.name(MetadataDir))
 		if err = cmp.Or(err, listErr); err == nil && len(names) == 0 && s.Record().Metadata {
 			err = errEmpty
 		}

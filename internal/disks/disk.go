@@ -35,7 +35,7 @@ type Disk struct {
 
 	readErr      error    // why the directory cannot be read
 	format       int      // the format number in the marker file; 0 if there is no such file
-	foreignFiles []string // the directory's entries, except those that formatting creates
+	foreignFiles []string // the directory's entries, except the platform's and those that formatting creates
 	lock         io.Closer
 
 	location    location
@@ -75,13 +75,13 @@ func (o *Options) inspect(path string) *Disk {
 }
 
 func (d *Disk) read(o *Options) error {
-	names, err := d.FS.List(d.Path)
+	names, err := vfs.ListOwn(d.FS, d.Path)
 	if err != nil {
 		return err
 	}
 	slices.Sort(names)
 	d.hasMetadata = slices.Contains(names, MetadataDir)
-	own := []string{"lost+found", vfs.LockName, vfs.LockName + ".held", RecordName, o.MarkerName}
+	own := []string{vfs.LockName, vfs.LockName + ".held", RecordName, o.MarkerName}
 	for _, name := range names {
 		if id, ok := strings.CutPrefix(name, idPrefix); ok && d.ID == "" {
 			d.ID = id

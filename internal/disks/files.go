@@ -38,6 +38,21 @@ func (s *Set) WriteFile(name string, content []byte) error {
 	return s.writeToAll(name, content)
 }
 
+// protectFiles calls Options.ProtectFiles for disks. It ignores a disk that fails meanwhile, which
+// is taken out of use.
+func (s *Set) protectFiles(disks ...*Disk) error {
+	if s.opt.ProtectFiles == nil {
+		return nil
+	}
+	var refusals []error
+	for _, d := range disks {
+		if err := s.opt.ProtectFiles(d.FS, d.Path); err != nil && d.FS.Err() == nil {
+			refusals = append(refusals, err)
+		}
+	}
+	return errors.Join(refusals...)
+}
+
 // distributeFiles copies each of Options.Files to the disks that lack it. It ignores unusable
 // files, which ReadFile reports later. The caller must hold s.joining.
 func (s *Set) distributeFiles() error {

@@ -68,6 +68,9 @@ func (s *Set) openPaths(paths []string) error {
 	if err := s.openFound(s.inspectAll(paths)); err != nil {
 		return err
 	}
+	if err := s.protectFiles(s.InUse()...); err != nil {
+		return err
+	}
 	if err := s.distributeFiles(); err != nil {
 		return err
 	}
@@ -209,7 +212,8 @@ func (s *Set) formatNew(found []*Disk) error {
 	for i, d := range found {
 		mayCreate := s.opt.Shared && vfs.IsNotExist(d.readErr)
 		if !d.blank() && !mayCreate {
-			return errs.E("", errs.Invalid, "%s: %v. No directory has a usable %s file, and a new store needs an existing, empty directory on each disk",
+			return errs.E("", errs.Invalid, "%s: %v. No directory has a usable %s file, and a new store needs an existing, empty directory on each disk, "+
+				"such as a new subdirectory",
 				d.Path, d.describe(""), RecordName)
 		}
 		if err := checkMounted(d.Path, d.location, nil); err != nil {

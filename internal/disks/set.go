@@ -50,6 +50,9 @@ type Options struct {
 	// Files names the small files that are kept on every disk. Each function returns an error if its
 	// file in dir is unusable.
 	Files map[string]func(fs vfs.FS, dir string) error
+	// ProtectFiles, if not nil, is called with each locked disk before its Files are read or written.
+	// An error refuses the start, or keeps a disk that comes back out of use.
+	ProtectFiles func(fs vfs.FS, dir string) error
 	// CheckNew, if not nil, is called before a new store is formatted, and can refuse that.
 	CheckNew func(disks int) error
 

@@ -184,6 +184,9 @@ func (s *Set) rejoin(d *Disk, byOperator bool) error {
 
 // use starts using a disk that is in the record. The caller must hold s.joining.
 func (s *Set) use(d *Disk) error {
+	if err := s.protectFiles(d); err != nil {
+		return err
+	}
 	if err := s.copyFilesTo(d); err != nil {
 		return err
 	}
@@ -264,7 +267,8 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 	r := s.Record()
 	ofOtherStore := d.label.Record != nil && d.label.Record.Store != r.Store
 	if !d.blank() || d.isSingleDiskStore() || ofOtherStore {
-		return errs.E("", errs.Invalid, "%s cannot be added, and was not changed: %v. Mount an empty disk there", d.Path, d.describe(r.Store))
+		return errs.E("", errs.Invalid, "%s cannot be added, and was not changed: %v. Mount an empty disk there, or name an empty subdirectory",
+			d.Path, d.describe(r.Store))
 	}
 	if err := checkMounted(d.Path, d.location, r); err != nil {
 		return err

@@ -8,10 +8,15 @@ import (
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/vfs"
 )
 
 func isBucketName(name string) bool {
-	return name != "" && name[0] != '.' && name != "lost+found" && !strings.Contains(name, "/")
+	// Some files of the platform, such as desktop.ini, have names that a bucket can have too.
+	if vfs.IsPlatformFile(name) && strings.ContainsAny(name, "+@#$~ ") {
+		return false
+	}
+	return name != "" && name[0] != '.' && !strings.Contains(name, "/")
 }
 
 // Buckets returns the sorted names of the buckets. It omits a deleted bucket that only stale drives

@@ -91,12 +91,15 @@ func (b *backend) measureDiskUse() (use admin.NodeDiskUse, err error) {
 	}
 	add := func(path string, bytes int64) (enter bool) {
 		name := filepath.Base(path)
+		if vfs.IsPlatformFile(name) {
+			return false
+		}
 		if name == "BALLAST" || name == "SPARE" { // the coordinator's
 			use.Preallocated += bytes
 		} else {
 			use.Metadata += bytes
 		}
-		return !isVolume[path] && name != "lost+found"
+		return !isVolume[path]
 	}
 	if b.diskSet == nil {
 		err = vfs.WalkAllocated(b.opt.files(), b.dir.Path, add)

@@ -19,6 +19,7 @@ import (
 	"minikv/internal/layout"
 	"minikv/internal/node/datadir"
 	"minikv/internal/pace"
+	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
 
@@ -30,7 +31,7 @@ func (b *backend) openDisk(d *disks.Disk) (v *localVolume, err error) {
 		}
 	}()
 	dir, recorded := datadir.VolumeOn(d), b.diskSet.VolumeOf(d.ID)
-	if names, _ := d.FS.List(dir); recorded != "" && len(names) == 0 { // creating a new volume here would hide the loss of the old one
+	if names, _ := vfs.ListOwn(d.FS, dir); recorded != "" && len(names) == 0 { // creating a new volume here would hide the loss of the old one
 		return nil, cmp.Or(d.FS.Err(), fmt.Errorf("%s is missing or empty", dir))
 	}
 	if v, err = b.openVolume(d.FS, dir, b.volumeLog.With(zap.String("disk", d.Path))); err != nil {

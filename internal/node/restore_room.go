@@ -71,7 +71,7 @@ func treeBytes(fs vfs.FS, path string) (size int64) {
 	if info, err := fs.Stat(path); err == nil && !info.IsDir() {
 		return info.Size()
 	}
-	names, _ := fs.List(path) // what cannot be read counts as empty
+	names, _ := vfs.ListOwn(fs, path) // what cannot be read counts as empty
 	for _, name := range names {
 		size += treeBytes(fs, fs.PathJoin(path, name))
 	}

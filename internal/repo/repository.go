@@ -95,7 +95,8 @@ func explainMissingKey(ctx context.Context, t target.Target) error {
 	case slices.ContainsFunc(names, func(name string) bool { return numberOf(name) > 0 }):
 		return errs.E("", errs.Corrupt, "both key files of the repository %s are missing or damaged: put back a copy of %s", t, keyNames[0])
 	}
-	return errs.E("", errs.InvalidRequest, "%s is neither a minikv repository nor empty: it contains %q", t, names[0])
+	return errs.E("", errs.InvalidRequest, "%s is neither a minikv repository nor empty: it contains %q. "+
+		"Check the location; a new repository needs an empty directory or an unused prefix", t, names[0])
 }
 
 type noRepository struct{ location string }

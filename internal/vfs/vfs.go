@@ -182,13 +182,24 @@ func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 func AtomicWriteFile(fs FS, name string, data []byte, mode os.FileMode) error {
 	tmp := name + ".tmp"
 	if err := writeSynced(fs, tmp, data, mode); err != nil {
-		fs.Remove(tmp)
-		return fmt.Errorf("writing %s: %w", name, err)
+		return removeTemporary(fs, tmp, fmt.Errorf("writing %s: %w", name, err))
 	}
 	if err := fs.Rename(tmp, name); err != nil {
-		return err
+		return removeTemporary(fs, tmp, err)
 	}
 	return SyncDir(fs, fs.PathDir(name))
+}
+
+// removeTemporary removes the temporary file of a write that has failed with cause. It returns
+// cause, and names the file if it remains, because it may hold a secret.
+func removeTemporary(fs FS, tmp string, cause error) error {
+	if fs.Remove(tmp) == nil {
+		return cause
+	}
+	if _, err := fs.Stat(tmp); err != nil {
+		return cause
+	}
+	return fmt.Errorf("%w (and %s could not be removed)", cause, tmp)
 }
 
 func writeSynced(fs FS, name string, data []byte, mode os.FileMode) error {

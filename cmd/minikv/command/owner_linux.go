@@ -24,6 +24,9 @@ func actAsOwner(dir string) error {
 	}
 	var owner *syscall.Stat_t
 	for _, entry := range entries {
+		if vfs.IsPlatformFile(entry.Name()) {
+			continue
+		}
 		fi, err := entry.Info()
 		if err != nil {
 			return err
@@ -93,8 +96,10 @@ func chownToOwner(dir string) error {
 			return fs.SkipAll
 		case name == ".":
 			owner = st
-		case name == "lost+found" && fi.IsDir():
+		case vfs.IsPlatformFile(fi.Name()) && fi.IsDir():
 			return fs.SkipDir
+		case vfs.IsPlatformFile(fi.Name()):
+			return nil
 		case st.Uid == 0:
 			return root.Lchown(name, int(owner.Uid), int(owner.Gid))
 		}

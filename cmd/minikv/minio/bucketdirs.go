@@ -77,10 +77,10 @@ func emptyDirs(data string) (buckets, others []string) {
 		if within, err := os.ReadDir(filepath.Join(data, e.Name())); err != nil || len(within) > 0 {
 			continue
 		}
-		if _, err := object.ParseBucket(e.Name()); err != nil {
-			others = append(others, e.Name())
-		} else {
+		if _, err := object.ParseBucket(e.Name()); err == nil {
 			buckets = append(buckets, e.Name())
+		} else if !vfs.IsPlatformFile(e.Name()) {
+			others = append(others, e.Name())
 		}
 	}
 	return buckets, others

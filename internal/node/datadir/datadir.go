@@ -24,15 +24,20 @@
 //     never changed.
 //   - D3: A directory that is not empty and has no marker does not belong to minikv. It is refused
 //     and not changed. As exceptions, a restore accepts a directory that has only volumes and
-//     ring.key, and Claim accepts the names that its caller lists.
+//     ring.key, and Claim accepts the names that its caller lists. The files of the platform
+//     (vfs.IsPlatformFile) do not count.
 //   - D4: Once a restore into a directory has begun, the directory is refused until a restore
 //     succeeds. Otherwise an empty store would take the place of the one being restored. RESTORING
 //     is made durable before anything else is restored. It is ignored if the coordinator's
 //     directory exists, because a restore creates that atomically.
+//   - D5: Opening a directory makes its secret files and their copies private, whether or not they
+//     are used, and removes their temporary copies. It is refused if credentials or a temporary
+//     copy remain readable by other users. For other secret files, that is logged.
 package datadir
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -130,6 +135,9 @@ func openDir(opt disks.Options, path string, restore bool, allowedNames []string
 		lock.Close()
 		return nil, errs.Wrap(op, err)
 	}
+	if err := protectSecrets(fs, abs, opt.Logf); err != nil {
+		return nil, errs.Wrap(op, errors.Join(err, lock.Close()))
+	}
 	return d, nil
 }
 
@@ -158,7 +166,7 @@ func (d *Dir) HasCoordinator() (bool, error) {
 func (d *Dir) HasVolume(number uint32) (bool, error) { return d.has(d.Volume(number)) }
 
 func (d *Dir) has(folder string) (bool, error) {
-	entries, err := d.fs.List(folder)
+	entries, err := vfs.ListOwn(d.fs, folder)
 	if vfs.IsNotExist(err) {
 		return false, nil
 	}
@@ -312,13 +320,13 @@ func writeMarker(fs vfs.FS, dir string, format int) error {
 
 // namesBeforeMarker are the entries that a data directory may have before its marker is written.
 // LOCK.held is the lock file on file systems that cannot lock an open file.
-var namesBeforeMarker = []string{vfs.LockName, vfs.LockName + ".held", "lost+found", markerName + ".tmp", restoringName, restoringName + ".tmp"}
+var namesBeforeMarker = []string{vfs.LockName, vfs.LockName + ".held", markerName + ".tmp", restoringName, restoringName + ".tmp"}
 
 // checkForeignFiles refuses a directory that has unknown entries and no marker (D3). For a restore,
 // it also accepts volumes that were moved into a new directory, and ring.key, which unlocks the
 // restored key ring.
 func (d *Dir) checkForeignFiles(restore bool) error {
-	entries, err := d.fs.List(d.Path)
+	entries, err := vfs.ListOwn(d.fs, d.Path)
 	if err != nil || slices.Contains(entries, markerName) {
 		return err
 	}
@@ -326,7 +334,7 @@ func (d *Dir) checkForeignFiles(restore bool) error {
 		known := slices.Contains(namesBeforeMarker, e) || slices.Contains(d.allowedNames, e)
 		forRestore := restore && (isVolume(e) || e == ringKeyName)
 		if !known && !forRestore {
-			advice := ""
+			advice := ". Set --data to an empty directory or to a new subdirectory of this one, or move the files away"
 			if slices.Contains(entries, disks.MetadataDir) || slices.ContainsFunc(entries, isVolume) {
 				advice = fmt.Sprintf(". If it is one that has lost only this file, run touch %s, and start again",
 					errs.ShellWord(filepath.Join(d.Path, markerName)))

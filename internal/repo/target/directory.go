@@ -215,7 +215,7 @@ func (d *directory) list(folder string, depth int, files map[string]int64) error
 		d.listed.Store(folder, true)
 	}
 	for _, base := range names {
-		if base == "lost+found" || base[0] == '.' { // these belong to the file system, as .zfs does
+		if vfs.IsPlatformFile(base) || base[0] == '.' { // no file of a repository is hidden
 			continue
 		}
 		name := path.Join(folder, base)
