@@ -100,6 +100,9 @@ func expectedCounts(realTime bool) (names []string) {
 	names = append(names, workInStorms+workPunched, countCutWhileFreeing, countSlowDownload, countCrowdedOverwrite)
 	if !realTime {
 		names = append(names, countProgressAudit, countBulkUpload, countLateErasure, countSpooledUpload)
+		for _, f := range sharedDiskFaults {
+			names = append(names, "fault: "+f.name)
+		}
 	}
 	for _, op := range slices.Concat(operations, churnOperations) {
 		names = append(names, "operation: "+op.name)

@@ -48,6 +48,13 @@ func (d *disk) contents() *vfs.Mem {
 	return d.files
 }
 
+// withFiles calls change with the file system of the disk, which is not replaced meanwhile.
+func (d *disk) withFiles(change func(*vfs.Mem)) {
+	d.machine.mu.Lock()
+	defer d.machine.mu.Unlock()
+	change(d.files)
+}
+
 // image returns a copy of the disk, like a snapshot of a block device that is taken after a sync.
 func (d *disk) image() *vfs.Mem { return d.contents().CrashClone(vfs.Survival{Percent: 100}) }
 
@@ -55,6 +62,7 @@ func (d *disk) image() *vfs.Mem { return d.contents().CrashClone(vfs.Survival{Pe
 func (d *disk) putBack(image *vfs.Mem) {
 	d.machine.changeDisk(d, func() {
 		d.files = image.Clone()
+		endSharing(d.files) // the image may have been taken during a fault
 		d.files.SetCapacity(d.limit)
 	})
 }

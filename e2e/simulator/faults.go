@@ -100,9 +100,9 @@ func (s *sim) clocksJump() bool { return s.plan.faults[clockJump] }
 func (x *storm) injectFaults(ctx context.Context) {
 	var active sync.WaitGroup
 	defer active.Wait()
-	deck := faults
+	deck := slices.Concat(faults, sharedDiskFaults)
 	if x.plan.has(churn) {
-		deck = slices.Concat(faults, slices.Repeat(segmentFaults, 3))
+		deck = slices.Concat(deck, slices.Repeat(segmentFaults, 3))
 	}
 	for {
 		select {

@@ -145,6 +145,7 @@ func newPlan(seed uint64, rng *rand.Rand, realTime bool) plan {
 	}
 	p.drawSpeeds(seed)
 	p.drawSlowClients(seed)
+	p.drawSharedDiskFaults(seed)
 	return p
 }
 
