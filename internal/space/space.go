@@ -102,6 +102,10 @@ func (s Shortfall) String() string {
 	return text
 }
 
+// NotFreeing explains why a volume has paused its compaction.
+const NotFreeing = "deleted data does not become free space, probably because snapshots of the file system, " +
+	"hard links or reflinks keep it: remove those, or enlarge the disk"
+
 // TooLarge is the cause of the refusal of an object that cannot fit.
 type TooLarge struct{ Lacking int64 }
 

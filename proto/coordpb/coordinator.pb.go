@@ -1325,6 +1325,8 @@ type Held struct {
 	UploadOldestMs int64  `protobuf:"varint,4,opt,name=upload_oldest_ms,json=uploadOldestMs,proto3" json:"upload_oldest_ms,omitempty"` // Unix time when the oldest open upload began, or 0 if there is none
 	More           bool   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                                             // counting stopped at a limit, so the sums are incomplete
 	LackingBytes   uint64 `protobuf:"varint,400,opt,name=lacking_bytes,json=lackingBytes,proto3" json:"lacking_bytes,omitempty"`       // the most that any full disk lacks; set only in a JoinReply
+	Quota          bool   `protobuf:"varint,401,opt,name=quota,proto3" json:"quota,omitempty"`                                         // a disk is full because a quota is used up; set like lacking_bytes
+	NotFreeing     bool   `protobuf:"varint,402,opt,name=not_freeing,json=notFreeing,proto3" json:"not_freeing,omitempty"`             // a full volume reports VolumeRoom.not_freeing; set like lacking_bytes
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1399,6 +1401,20 @@ func (x *Held) GetLackingBytes() uint64 {
 		return x.LackingBytes
 	}
 	return 0
+}
+
+func (x *Held) GetQuota() bool {
+	if x != nil {
+		return x.Quota
+	}
+	return false
+}
+
+func (x *Held) GetNotFreeing() bool {
+	if x != nil {
+		return x.NotFreeing
+	}
+	return false
 }
 
 // Server is a member of the Raft group.
@@ -1727,8 +1743,11 @@ type VolumeRoom struct {
 	Prepares        uint64                 `protobuf:"varint,5,opt,name=prepares,proto3" json:"prepares,omitempty"`                                      // the number of blobs that it has stored since its start
 	FreeableBytes   int64                  `protobuf:"varint,6,opt,name=freeable_bytes,json=freeableBytes,proto3" json:"freeable_bytes,omitempty"`       // like reclaiming_bytes, with the garbage that is slow to free
 	UnusedBytes     int64                  `protobuf:"varint,7,opt,name=unused_bytes,json=unusedBytes,proto3" json:"unused_bytes,omitempty"`             // all space in its segments that is not the data of a live blob
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// What the volume has freed has not become free space, so dropping history does not help it.
+	NotFreeing    bool `protobuf:"varint,8,opt,name=not_freeing,json=notFreeing,proto3" json:"not_freeing,omitempty"`
+	Quota         bool `protobuf:"varint,9,opt,name=quota,proto3" json:"quota,omitempty"` // the volume is full because a disk quota is used up
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeRoom) Reset() {
@@ -1808,6 +1827,20 @@ func (x *VolumeRoom) GetUnusedBytes() int64 {
 		return x.UnusedBytes
 	}
 	return 0
+}
+
+func (x *VolumeRoom) GetNotFreeing() bool {
+	if x != nil {
+		return x.NotFreeing
+	}
+	return false
+}
+
+func (x *VolumeRoom) GetQuota() bool {
+	if x != nil {
+		return x.Quota
+	}
+	return false
 }
 
 // SpaceOutlook tells a node what the leader will do about volumes that lack space.
@@ -3717,14 +3750,17 @@ const file_coordinator_proto_rawDesc = "" +
 	"\rrefused_bytes\x18\x04 \x01(\x03R\frefusedBytes\"2\n" +
 	"\x06Digest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xd8\x01\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"\x91\x02\n" +
 	"\x04Held\x12#\n" +
 	"\rdeleted_bytes\x18\x01 \x01(\x04R\fdeletedBytes\x12$\n" +
 	"\x0edeleted_due_ms\x18\x02 \x01(\x03R\fdeletedDueMs\x12!\n" +
 	"\fupload_bytes\x18\x03 \x01(\x04R\vuploadBytes\x12(\n" +
 	"\x10upload_oldest_ms\x18\x04 \x01(\x03R\x0euploadOldestMs\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12$\n" +
-	"\rlacking_bytes\x18\x90\x03 \x01(\x04R\flackingBytes\"}\n" +
+	"\rlacking_bytes\x18\x90\x03 \x01(\x04R\flackingBytes\x12\x15\n" +
+	"\x05quota\x18\x91\x03 \x01(\bR\x05quota\x12 \n" +
+	"\vnot_freeing\x18\x92\x03 \x01(\bR\n" +
+	"notFreeing\"}\n" +
 	"\x06Server\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -3755,7 +3791,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x04room\x18\x90\x03 \x01(\v2!.minikv.coordinator.v1.VolumeRoomR\x04roomB\t\n" +
 	"\a_weightB\n" +
 	"\n" +
-	"\b_reserve\"\xfd\x01\n" +
+	"\b_reserve\"\xb4\x02\n" +
 	"\n" +
 	"VolumeRoom\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12#\n" +
@@ -3764,7 +3800,10 @@ const file_coordinator_proto_rawDesc = "" +
 	"\rlacking_bytes\x18\x04 \x01(\x03R\flackingBytes\x12\x1a\n" +
 	"\bprepares\x18\x05 \x01(\x04R\bprepares\x12%\n" +
 	"\x0efreeable_bytes\x18\x06 \x01(\x03R\rfreeableBytes\x12!\n" +
-	"\funused_bytes\x18\a \x01(\x03R\vunusedBytes\"\xa0\x01\n" +
+	"\funused_bytes\x18\a \x01(\x03R\vunusedBytes\x12\x1f\n" +
+	"\vnot_freeing\x18\b \x01(\bR\n" +
+	"notFreeing\x12\x14\n" +
+	"\x05quota\x18\t \x01(\bR\x05quota\"\xa0\x01\n" +
 	"\fSpaceOutlook\x12#\n" +
 	"\rfreeing_bytes\x18\x01 \x01(\x04R\ffreeingBytes\x12\x16\n" +
 	"\x06uneven\x18\x02 \x03(\rR\x06uneven\x12\x14\n" +

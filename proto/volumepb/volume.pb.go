@@ -680,9 +680,11 @@ type StatsReply struct {
 	Segments     uint64 `protobuf:"varint,8,opt,name=segments,proto3" json:"segments,omitempty"`
 	SegmentBytes uint64 `protobuf:"varint,9,opt,name=segment_bytes,json=segmentBytes,proto3" json:"segment_bytes,omitempty"`
 	IndexBytes   uint64 `protobuf:"varint,10,opt,name=index_bytes,json=indexBytes,proto3" json:"index_bytes,omitempty"`
-	Damaged      uint64 `protobuf:"varint,11,opt,name=damaged,proto3" json:"damaged,omitempty"` // number of unreadable ranges in segments
-	Horizon      uint64 `protobuf:"varint,12,opt,name=horizon,proto3" json:"horizon,omitempty"` // lowest cluster epoch whose prepares are accepted
-	Lacking      uint64 `protobuf:"varint,60,opt,name=lacking,proto3" json:"lacking,omitempty"` // bytes that must be freed before prepares are accepted again, or 0
+	Damaged      uint64 `protobuf:"varint,11,opt,name=damaged,proto3" json:"damaged,omitempty"`                          // number of unreadable ranges in segments
+	Horizon      uint64 `protobuf:"varint,12,opt,name=horizon,proto3" json:"horizon,omitempty"`                          // lowest cluster epoch whose prepares are accepted
+	Lacking      uint64 `protobuf:"varint,60,opt,name=lacking,proto3" json:"lacking,omitempty"`                          // bytes that must be freed before prepares are accepted again, or 0
+	Quota        bool   `protobuf:"varint,500,opt,name=quota,proto3" json:"quota,omitempty"`                             // the volume is full because a disk quota is used up
+	NotFreeing   bool   `protobuf:"varint,501,opt,name=not_freeing,json=notFreeing,proto3" json:"not_freeing,omitempty"` // compaction is paused, because deleted data does not become free space
 	// This counter and those up to write_failures count since the volume was opened.
 	Prepares      uint64 `protobuf:"varint,20,opt,name=prepares,proto3" json:"prepares,omitempty"`
 	Deletes       uint64 `protobuf:"varint,21,opt,name=deletes,proto3" json:"deletes,omitempty"`
@@ -827,6 +829,20 @@ func (x *StatsReply) GetLacking() uint64 {
 		return x.Lacking
 	}
 	return 0
+}
+
+func (x *StatsReply) GetQuota() bool {
+	if x != nil {
+		return x.Quota
+	}
+	return false
+}
+
+func (x *StatsReply) GetNotFreeing() bool {
+	if x != nil {
+		return x.NotFreeing
+	}
+	return false
 }
 
 func (x *StatsReply) GetPrepares() uint64 {
@@ -1762,7 +1778,7 @@ const file_volume_proto_rawDesc = "" +
 	"\rcluster_epoch\x18\x04 \x01(\x04R\fclusterEpoch\x12\x1f\n" +
 	"\vshard_epoch\x18\x05 \x01(\x04R\n" +
 	"shardEpoch\"\x0e\n" +
-	"\fStatsRequest\"\xb1\x06\n" +
+	"\fStatsRequest\"\xea\x06\n" +
 	"\n" +
 	"StatsReply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12 \n" +
@@ -1780,7 +1796,10 @@ const file_volume_proto_rawDesc = "" +
 	"indexBytes\x12\x18\n" +
 	"\adamaged\x18\v \x01(\x04R\adamaged\x12\x18\n" +
 	"\ahorizon\x18\f \x01(\x04R\ahorizon\x12\x18\n" +
-	"\alacking\x18< \x01(\x04R\alacking\x12\x1a\n" +
+	"\alacking\x18< \x01(\x04R\alacking\x12\x15\n" +
+	"\x05quota\x18\xf4\x03 \x01(\bR\x05quota\x12 \n" +
+	"\vnot_freeing\x18\xf5\x03 \x01(\bR\n" +
+	"notFreeing\x12\x1a\n" +
 	"\bprepares\x18\x14 \x01(\x04R\bprepares\x12\x18\n" +
 	"\adeletes\x18\x15 \x01(\x04R\adeletes\x12\x14\n" +
 	"\x05reads\x18\x16 \x01(\x04R\x05reads\x12\x1f\n" +

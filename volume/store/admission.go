@@ -86,7 +86,8 @@ func (st *Store) tryAdmission(n int64, late bool) (done bool, err error) {
 	// These are read before the disk, so that bytes in transit are counted twice, and never missed.
 	running := st.admission.running.Load()
 	var coming int64
-	if !st.o.Space.RoomElsewhere() {
+	paused := st.freeing.paused()
+	if !paused && !st.o.Space.RoomElsewhere() {
 		coming = st.o.Space.Freeing() + st.reclaimable(noSpaceDeadRatio)
 	}
 	if err := st.checkSpace(); err != nil {
@@ -98,7 +99,7 @@ func (st *Store) tryAdmission(n int64, late bool) (done bool, err error) {
 	if fits && running+lacking+d.margin() <= 0 {
 		return true, nil
 	}
-	recent := st.admission.freedRecently(st.counters.returned.Load())
+	recent := st.admission.freedRecently(st.counters.returned.Load()) && !paused
 	elsewhere := st.o.Space.RoomElsewhere()
 	if fits { // in the margin, which is left free only while enough space keeps coming
 		return late || elsewhere || !recent || coming < lacking+d.margin(), nil

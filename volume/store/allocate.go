@@ -62,7 +62,12 @@ func (l *log) create(capacity, reserve, fill int64, stop func() error) (*segment
 		return nil, errs.E("store", errs.LimitExceeded, "segment numbers are used up")
 	}
 	h := segment.Header{Volume: st.id.Volume, Incarnation: st.id.Incarnation, Number: n, Seed: st.o.Rand(), Capacity: capacity, Kind: l.kind}
-	return segment.CreateReserved(st.o.FS, st.dir, h, reserve, fill, stop)
+	f, err := segment.CreateReserved(st.o.FS, st.dir, h, reserve, fill, stop)
+	if err != nil {
+		return nil, err
+	}
+	st.counters.allocated.Add(f.Reserved())
+	return f, nil
 }
 
 // makeSegment creates a segment for a group that is waiting. To save time it does not fill the
@@ -78,7 +83,7 @@ func (l *log) makeSegment(group int64) (*segment.File, error) {
 	if !errs.Is(err, errs.StorageFull) {
 		return f, err
 	}
-	l.st.dropBallast()
+	l.st.dropBallast(err)
 	return l.create(capacity, least, 0, nil)
 }
 
@@ -119,11 +124,22 @@ func (l *log) makeRoom(group int64) (allocated bool, err error) {
 		step = 0
 	}
 	ample := (needed + step + stepMin) / stepMin * stepMin
-	if a.Reserve(min(max(ample, needed), a.Capacity)) == nil || a.Reserve(needed) == nil {
+	if l.extendActive(min(max(ample, needed), a.Capacity)) == nil {
 		return true, nil
 	}
-	l.st.dropBallast()
-	return true, a.Reserve(needed)
+	if err := l.extendActive(needed); err != nil {
+		l.st.dropBallast(err)
+		return true, l.extendActive(needed)
+	}
+	return true, nil
+}
+
+// extendActive reserves the space of the active segment up to the offset end.
+func (l *log) extendActive(end int64) error {
+	before := l.active.Reserved()
+	err := l.active.Reserve(end)
+	l.st.counters.allocated.Add(l.active.Reserved() - before)
+	return err
 }
 
 // oversized reports whether an active or spare segment with the given live bytes takes much more

@@ -218,7 +218,7 @@ func (l *log) fail(cause error) error {
 	l.st.counters.failures.Add(1)
 	l.st.o.Logf("segment %s: %v; sealed at %d", segment.Name(a.Number, a.Kind), cause, end)
 	if errs.Is(cause, errs.StorageFull) && l.st.o.Ballast >= 0 { // the file system had not reserved the segment's space
-		l.st.dropBallast()
+		l.st.dropBallast(cause)
 	}
 	for _, id := range l.unsynced {
 		l.st.forget(id, a, end)

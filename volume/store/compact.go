@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -97,7 +98,7 @@ type CompactReport struct {
 // Canceling ctx stops the work within a step, and a later call does not repeat the finished copies.
 //
 // It returns errs.Invalid if dead is out of range, errs.Unavailable if the volume is closed during
-// the call, and errs.StorageFull if there is no room for the copies.
+// the call, and errs.StorageFull if there is no room for the copies or they would free nothing.
 func (st *Store) CompactNow(ctx context.Context, dead float64, progress func(CompactProgress)) (CompactReport, error) {
 	const op = "store.CompactNow"
 	if !(dead >= 0 && dead <= 1) {
@@ -161,6 +162,12 @@ func (r *compactRun) run(ctx context.Context) error {
 			r.reportProgress(s)
 		})
 		r.st.compaction.unlock()
+		if errors.Is(err, errCopiesHeld) && !r.st.freeing.paused() {
+			if err := pace.Sleep(ctx, confirmationPoll); err != nil {
+				return err
+			}
+			continue
+		}
 		if err != nil || !some {
 			return cmp.Or(err, tidyErr)
 		}
@@ -224,21 +231,29 @@ func (st *Store) compactOne(ctx context.Context, deadMin float64) (bool, error) 
 		return false, err
 	}
 	defer st.compaction.unlock()
-	return st.compactNext(ctx, deadMin, segment.NumberMax, nil)
+	return st.compactUnlessHeld(ctx, deadMin)
+}
+
+// compactUnlessHeld is like compactOne, but the caller must hold the compaction lock.
+func (st *Store) compactUnlessHeld(ctx context.Context, deadMin float64) (bool, error) {
+	some, err := st.compactNext(ctx, deadMin, segment.NumberMax, nil)
+	if errors.Is(err, errCopiesHeld) {
+		return false, nil
+	}
+	return some, err
 }
 
 // compactNext is like compactOne, but considers only segments up to number upTo, and the caller
 // must hold the compaction lock. step, if not nil, is called with the size of each copied step.
-// Segments from which nothing can be copied are skipped.
+// Segments from which nothing can be copied are skipped. It returns errCopiesHeld if segments are
+// left only because earlier freeing is unconfirmed.
 func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, step func(s *seg, n int)) (bool, error) {
 	for {
 		_ = st.checkSpace() // the last measurement will do, and tidy reports the failure
-		s, tooLarge := st.pickForCompaction(deadMin, upTo, st.lastDisk().roomForCopies())
-		if s == nil && tooLarge {
-			return false, errs.E("store.Compact", errs.StorageFull, "the live data in the segments does not fit into the free space")
-		}
+		st.checkFreeing()
+		s, err := st.pickNext(deadMin, upTo)
 		if s == nil {
-			return false, nil
+			return false, err
 		}
 		if some, err := st.compact(ctx, s, step); some || err != nil {
 			return some, err
@@ -246,11 +261,39 @@ func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, 
 	}
 }
 
+// pickNext returns the segment for compactNext, or nil and the error that compactNext returns.
+func (st *Store) pickNext(deadMin float64, upTo uint64) (*seg, error) {
+	held, dead := st.freeing.doubt.Load() != nil, deadMin
+	if held {
+		dead = onlyDamaged
+	}
+	gainsMore := func(a, b *seg) bool { return st.gain(a) > st.gain(b) }
+	s, tooLarge := st.pickForCompaction(dead, upTo, st.lastDisk().roomForCopies(), gainsMore)
+	switch {
+	case s != nil:
+		return s, nil
+	case tooLarge:
+		return nil, errs.E("store.Compact", errs.StorageFull, "the live data in the segments does not fit into the free space")
+	case !held || deadMin == onlyDamaged:
+		return nil, nil
+	}
+	if s := st.pickProbe(deadMin, upTo); s != nil {
+		return s, nil
+	}
+	if st.bytesToCopy(deadMin, upTo) > 0 {
+		return nil, errCopiesHeld
+	}
+	return nil, nil
+}
+
 // roomForCopies returns the number of bytes that a compaction may use before it frees its segment.
 // That is normally half of the free space, because deletes and the metadata on the same disk need
 // the rest. Near the reserve, nothing else may be able to free space, so it may use all but 2 MiB,
-// and the ballast.
+// and the ballast. Under a quota, only the space of the released ballast is known to be free.
 func (d *diskState) roomForCopies() int64 {
+	if d.Quota {
+		return max(d.Ballast, d.segment/2)
+	}
 	if d.room < d.margin() {
 		return max(d.Free/2, d.Free+d.ballastFile-2*mib)
 	}
@@ -319,10 +362,10 @@ func (st *Store) needsCompaction(s *seg, dead float64) bool {
 	return s.damaged || s.erase || st.gain(s) >= dead
 }
 
-// pickForCompaction returns the candidate segment with the largest dead fraction whose live records
+// pickForCompaction returns the best candidate segment, in the order of better, whose live records
 // fit in room bytes. It marks the segment as being compacted, which prevents its removal until
 // endCompaction. tooLarge reports whether a candidate was skipped for lack of room.
-func (st *Store) pickForCompaction(deadMin float64, upTo uint64, room int64) (best *seg, tooLarge bool) {
+func (st *Store) pickForCompaction(deadMin float64, upTo uint64, room int64, better func(a, b *seg) bool) (best *seg, tooLarge bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	for _, s := range *st.segments.Load() {
@@ -330,7 +373,7 @@ func (st *Store) pickForCompaction(deadMin float64, upTo uint64, room int64) (be
 		case s.Number > upTo || !st.needsCompaction(s, deadMin):
 		case s.bytes.Load() > room:
 			tooLarge = true
-		case best == nil || st.gain(s) > st.gain(best):
+		case best == nil || better(s, best):
 			best = s
 		}
 	}

@@ -30,8 +30,8 @@ func (st *Store) Erase(ctx context.Context) (left []string, err error) {
 	if err != nil {
 		return nil, errs.Wrap(op, cmp.Or(context.Cause(inner), err))
 	}
-	// No segment has a dead fraction of 2, so only marked and damaged segments are compacted.
-	r := compactRun{st: st, dead: 2, upTo: segment.NumberMax, begin: time.Now()}
+	// Segments that are marked for erasure are compacted like damaged ones.
+	r := compactRun{st: st, dead: onlyDamaged, upTo: segment.NumberMax, begin: time.Now()}
 	if err := r.run(inner); err != nil {
 		return nil, errs.Wrap(op, cmp.Or(context.Cause(inner), err))
 	}

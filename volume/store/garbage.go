@@ -71,6 +71,10 @@ func (st *Store) gain(s *seg) float64 {
 // reclaimable estimates the bytes that the background work is about to free, if it compacts the
 // segments with at least the given dead fraction.
 func (st *Store) reclaimable(dead float64) (bytes int64) {
+	if st.freeing.paused() {
+		return 0
+	}
+	bytes = st.freeing.awaitedBytes()
 	room := st.lastDisk().roomForCopies()
 	st.mu.Lock()
 	defer st.mu.Unlock()

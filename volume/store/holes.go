@@ -131,19 +131,24 @@ func (st *Store) punch(s *seg, holes []hole) error {
 			bytes += h.To - h.From
 		}
 	}
+	return st.freeChecked(s, func() (int64, error) { return st.punchSafe(s, safe, bytes) })
+}
+
+// punchSafe punches holes of the given total size, and returns by how much s has shrunk.
+func (st *Store) punchSafe(s *seg, safe []segment.Gap, bytes int64) (int64, error) {
 	switch err := s.Punch(st.o.FS, safe); {
 	case errors.Is(err, errors.ErrUnsupported):
 		st.disableHoles()
-		return nil
+		return 0, nil
 	case errors.Is(err, segment.ErrShared):
-		return nil
+		return 0, nil
 	case err != nil:
-		return err
+		return 0, err
 	}
 	freed, err := st.countHoles(s, bytes)
 	st.counters.punched.Add(freed)
 	st.counters.returned.Add(freed)
-	return err
+	return freed, err
 }
 
 var errProven = errors.New("the hole is below a durable_to")

@@ -8,7 +8,6 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/pace"
-	"minikv/volume/segment"
 )
 
 // janitor runs the store's background work. Its tidying task watches the free space, removes dead
@@ -205,7 +204,7 @@ func (st *Store) Tidy(ctx context.Context) error {
 	if st.o.CompactDead <= 0 || !st.compaction.tryLock() {
 		return nil
 	}
-	some, err := st.compactNext(inner, st.compactionThreshold(), segment.NumberMax, nil)
+	some, err := st.compactUnlessHeld(inner, st.compactionThreshold())
 	st.compaction.unlock()
 	if err != nil {
 		return err
@@ -225,6 +224,7 @@ func (st *Store) tidy(ctx context.Context) error {
 		return errClosed
 	}
 	// Every step runs even after an error, because it may free the space that an earlier one lacked.
+	st.testQuota()
 	spaceErr := st.checkSpace()
 	st.probeHoles()
 	st.findUnlinked(false)
@@ -237,6 +237,7 @@ func (st *Store) tidy(ctx context.Context) error {
 		return s.damaged || st.worthSealing(s) || st.oversized(s.File, s.bytes.Load())
 	})
 	garbageErr := st.freeGarbage(ctx)
+	st.checkFreeing()
 	failed := cmp.Or(spaceErr, smallSpareErr, largeSpareErr, sealErr, garbageErr)
 	if err := ctx.Err(); err != nil {
 		return err

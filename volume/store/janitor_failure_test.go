@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 
+	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
 )
@@ -153,7 +154,7 @@ func TestBallastFailureDoesNotBlockTidying(t *testing.T) {
 	for _, b := range mustList(t)(st.List(object.BlobID{}, 1000)) {
 		must(t, st.Delete(ctx, b.ID))
 	}
-	st.dropBallast()
+	st.dropBallast(errs.E("test", errs.StorageFull, "no space"))
 	fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath(ballastName, vfs.Kinds(vfs.OpCreate)), syscall.EIO)})
 	if st.Tidy(ctx) == nil {
 		t.Fatal("nobody is told")

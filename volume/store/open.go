@@ -37,6 +37,7 @@ func Open(dir string, o Options) (*Store, error) {
 	st.segments.Store(&map[uint32]*seg{})
 	st.disk.state.Store(new(diskState))
 	st.disk.ballast = vfs.OpenBallast(o.FS, o.FS.PathJoin(dir, ballastName))
+	st.freeing.firstFree, _ = st.unusedBytes() // open reports a disk that cannot be measured
 	st.inFlight.init()
 	st.meter.opened = time.Now()
 	st.small = newLog(st, segment.Small, o.smallGroup())

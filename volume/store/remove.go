@@ -62,6 +62,13 @@ func (st *Store) remove(ctx context.Context, s *seg) (bool, error) {
 		}
 		s.readyToRemove = true
 	}
+	err := st.freeChecked(s, func() (int64, error) { return st.removeFile(s) })
+	return err == nil, err
+}
+
+// removeFile removes and closes the file of a segment, and returns the disk space that it took.
+func (st *Store) removeFile(s *seg) (int64, error) {
+	bytes, _ := s.Allocated() // after an error, the removal is not checked
 	var err error
 	if s.Replaced(st.o.FS) { // the volume did not write that file, so it does not delete it
 		err = st.o.FS.Rename(s.Path(), s.Path()+checkedSuffix)
@@ -69,15 +76,15 @@ func (st *Store) remove(ctx context.Context, s *seg) (bool, error) {
 		err = st.o.FS.Remove(s.Path())
 	}
 	if err != nil && !vfs.IsNotExist(err) {
-		return false, errs.WrapKind("", errs.Unavailable, err)
+		return 0, errs.WrapKind("", errs.Unavailable, err)
 	}
 	if err := vfs.SyncDir(st.o.FS, st.dir); err != nil {
-		return false, errs.WrapKind("", errs.Unavailable, err)
+		return 0, errs.WrapKind("", errs.Unavailable, err)
 	}
 	st.alterSegments(func(m map[uint32]*seg) { delete(m, uint32(s.Number)) })
 	st.index.Drop(uint32(s.Number))
 	s.Release()
-	return true, nil
+	return bytes, nil
 }
 
 // prepareRemoval verifies that s has no live blobs, and durably rewrites its control records that

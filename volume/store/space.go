@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"minikv/internal/errs"
 	"minikv/internal/pace"
@@ -48,6 +49,9 @@ type diskMonitor struct {
 	refused int64 // the size of a refused prepare, until it would fit
 	// settled is the number of bytes that were written and freed at the last vfs.SettleUsage.
 	settled int64
+	// quota is true from a write that a disk quota has refused until testQuota finds room.
+	quota         bool
+	quotaTestedAt time.Time // when it last found none
 }
 
 // lastDisk returns the latest measurement of the disk.
@@ -112,10 +116,14 @@ func (st *Store) checkSpace() error {
 	}
 	var ballastErr error
 	size := st.ballastFor(d)
-	grows := size > m.ballast.Size() && d.Free >= d.Reserve+d.Ballast
+	grows := size > m.ballast.Size() && d.Free >= d.Reserve+d.Ballast && !m.quota
 	shrinks := size < m.ballast.Size() && st.o.Ballast >= 0
 	if grows || shrinks {
 		ballastErr = m.ballast.Resize(size)
+		if st.isQuota(ballastErr) {
+			m.quota = true
+			st.releaseBallast()
+		}
 		if d, err = st.measureDisk(); err != nil {
 			return err
 		}
@@ -158,7 +166,16 @@ func (st *Store) measureDisk() (*diskState, error) {
 		d.Ballast += st.o.Space.MissingBallast()
 	}
 	d.room = d.Free + min(copies, d.Reserve/2) - d.Reserve - d.Ballast
+	if st.disk.quota {
+		d.setQuota()
+	}
 	return d, nil
+}
+
+// setQuota marks d as the state of a disk whose quota is used up.
+func (d *diskState) setQuota() {
+	d.Quota = true
+	d.room = min(d.room, -quotaHeadroom)
 }
 
 // publishDisk makes d the latest measurement. The caller must hold disk.mu.
@@ -171,7 +188,7 @@ func (st *Store) publishDisk(d *diskState) {
 	noBallast := st.o.Ballast >= 0 && m.ballast.Size() == 0
 	full := d.room < m.refused || noBallast
 	m.state.Store(d)
-	st.exhausted.Store(d.Free < d.Reserve/2 || noBallast)
+	st.exhausted.Store(d.Free < d.Reserve/2 || noBallast || d.Quota)
 	if st.full.Swap(full) == full {
 		return
 	}
@@ -186,15 +203,27 @@ func (st *Store) fullError() error {
 	return errs.E("store.Prepare", errs.StorageFull, "the disk of this volume is full: %v", st.lastDisk().Shortfall)
 }
 
-// dropBallast removes the ballast file to free its space. Prepares are refused until the ballast is
-// recreated.
-func (st *Store) dropBallast() {
+// dropBallast removes the ballast file to free its space, after a write has failed with the error
+// cause. Prepares are refused until the ballast is recreated.
+func (st *Store) dropBallast(cause error) {
 	m := &st.disk
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer st.janitor.wakeUp()
+	if st.isQuota(cause) {
+		m.quota = true
+		d := *st.lastDisk()
+		d.setQuota()
+		st.publishDisk(&d)
+	}
 	st.exhausted.Store(true)
 	st.full.Store(true)
+	st.releaseBallast()
+}
+
+// releaseBallast removes the ballast file, if there is one. The caller must hold disk.mu.
+func (st *Store) releaseBallast() {
+	m := &st.disk
 	size := m.ballast.Size()
 	if size == 0 || st.o.Ballast < 0 {
 		return
@@ -202,6 +231,9 @@ func (st *Store) dropBallast() {
 	if err := m.ballast.Release(); err != nil {
 		st.o.Logf("disk full: cannot release the ballast: %v", err)
 		return
+	}
+	if m.quota { // btrfs credits a quota only at its next commit
+		vfs.SettleUsage(st.o.FS, st.dir)
 	}
 	st.o.Logf("disk full: released the ballast of %d bytes", size)
 }

@@ -43,11 +43,19 @@ type Stats struct {
 	Freeable int64
 	// WriteError is the last error of a log whose writes keep failing for another reason than space.
 	WriteError string
+	// Quota is true if the volume is full because a disk quota is used up. Lacking is then 0.
+	Quota bool
+	// FreeingOverdue is true while space that the volume has freed is late to become free space.
+	FreeingOverdue bool
+	// CompactionPaused is true once that has lasted so long that something must be keeping the data.
+	CompactionPaused bool
 }
 
 type counters struct {
 	prepares, deletes, reads, readErrors, groups, syncs, bytes           atomic.Int64
 	compacted, copied, checkpoints, failures, removed, punched, returned atomic.Int64
+
+	allocated atomic.Int64 // the bytes that the logs have reserved for segments
 }
 
 func (*counters) newestEpoch(newest *atomic.Uint64, epoch uint64) {
@@ -76,10 +84,12 @@ func (st *Store) Stats() Stats {
 		// not fit (d.Write), so that it is negative while prepares wait or are refused.
 		Room: d.room - d.margin() - max(st.admission.waiting.Load(), d.Write), Waiting: st.admission.waiting.Load(),
 	}
+	s.Quota = d.Quota
+	s.FreeingOverdue, s.CompactionPaused = st.freeing.overdue(), st.freeing.paused()
 	if d.low() {
 		s.Freeable = st.reclaimable(noSpaceDeadRatio) + st.compaction.copiesInFlight()
 	}
-	if s.Full {
+	if s.Full && !s.Quota {
 		s.Lacking = max(d.Lacking(), 1)
 	}
 	st.mu.Lock()

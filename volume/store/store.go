@@ -77,6 +77,7 @@ type Store struct {
 	noHoles    atomic.Bool // the file system cannot punch holes
 	disk       diskMonitor
 	admission  admission
+	freeing    freeingCheck
 	closing    atomic.Bool
 	counters   counters
 	meter      loadMeter
