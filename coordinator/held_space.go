@@ -106,22 +106,26 @@ func (c *Coordinator) HeldIfShort() *coordpb.Held {
 	}
 	held := proto.CloneOf(c.Held())
 	if held != nil {
-		held.LackingBytes = c.mostLacking()
+		c.explainShortage(held)
 	}
 	return held
 }
 
-// mostLacking returns the most bytes that any full disk lacks.
-func (c *Coordinator) mostLacking() uint64 {
-	_, most := c.space.state()
+// explainShortage adds to held the most bytes that any full disk lacks, and the known causes.
+func (c *Coordinator) explainShortage(held *coordpb.Held) {
+	_, held.LackingBytes = c.space.state()
+	add := func(r *coordpb.VolumeRoom) {
+		held.LackingBytes = max(held.LackingBytes, uint64(r.GetLackingBytes()))
+		held.Quota = held.Quota || r.GetQuota()
+		held.NotFreeing = held.NotFreeing || (r.GetNotFreeing() && r.GetBytes() < 0)
+	}
 	if c.cfg.VolumeRoom != nil {
-		most = max(most, uint64(c.cfg.VolumeRoom().LackingBytes))
+		add(c.cfg.VolumeRoom())
 	}
 	now := c.cfg.Clock.Now()
 	for _, h := range c.registry.Volumes.All() {
 		if now.Sub(h.At) < suspectAfter {
-			most = max(most, uint64(h.Last.GetRoom().GetLackingBytes()))
+			add(h.Last.GetRoom())
 		}
 	}
-	return most
 }

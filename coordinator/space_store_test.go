@@ -154,6 +154,7 @@ func (s *spaceStore) setVolume(a scriptArgs) {
 		v.report.Room = &coordpb.VolumeRoom{
 			Bytes: room, WaitingBytes: a.bytes("waiting", 0), ReclaimingBytes: a.bytes("reclaiming", 0),
 			FreeableBytes: a.bytes("freeable", 0), UnusedBytes: a.bytes("unused", 0), Prepares: v.report.Room.GetPrepares(),
+			NotFreeing: a.has("not-freeing"),
 		}
 		if a.has("old-release") {
 			v.report.Room = nil

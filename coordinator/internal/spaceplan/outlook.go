@@ -4,6 +4,9 @@ package spaceplan
 
 // FreeingBytes returns how much the leader can free for writes that wait.
 func (o Observation) FreeingBytes() uint64 {
+	if o.Rooms.dropsInVain() {
+		return o.shrinkingBytes()
+	}
 	history := o.History() // read before the queue, into which these bytes move
 	kept := history.Volumes + history.Metadata
 	droppable := kept - min(kept, o.Untrimmable)

@@ -20,6 +20,9 @@ import (
 //  5. While writes are refused, the oldest history of all buckets is dropped, in steps that double
 //     (Planner.ForFullDisk).
 //
+// Steps 2 to 5 are not taken for a volume which reports that deletes free no space, as under a
+// snapshot of its file system, nor for the metadata, which is likely to be on that file system.
+//
 // Whatever the room, writes push out the history above the soft delete limit (Planner.ForLimit).
 // Live objects, noncurrent versions and the objects of snapshots are never given up.
 
@@ -161,7 +164,7 @@ func (p *Planner) lackingForMetadata(o Observation) uint64 {
 	mostlyInline := written.Metadata > written.Volumes
 	// If only the leader's disk fills up, another coordinator takes over.
 	othersHaveRoom := o.Clustered && v.room >= garbageRoom(v.size)
-	if !mostlyInline || othersHaveRoom {
+	if !mostlyInline || othersHaveRoom || o.Rooms.dropsInVain() {
 		return 0
 	}
 	return uint64(max(0, historyRoom(int64(o.Size.Metadata), 0)-o.Disk().Room))
@@ -183,6 +186,10 @@ func (p *Planner) chargeWriters(forWaiting, lacking meta.Space) meta.Writes {
 // ForFullDisk drops history, even below the soft delete limit, while writes are refused for lack of
 // space and there is no garbage to free instead.
 func (p *Planner) ForFullDisk(o Observation) Action {
+	if o.Rooms.dropsInVain() {
+		p.fullPercent = 0
+		return Action{}
+	}
 	crowding := o.crowdingHistory()
 	if crowding == 0 && o.garbageIsEnough() {
 		return Action{}

@@ -18,6 +18,7 @@ type Volume struct {
 	room, waiting, reclaiming int64
 	freeable, unused          int64
 	prepares                  uint64
+	notFreeing                bool
 }
 
 // NewVolume describes a volume on a disk of the given size, from its report r.
@@ -28,7 +29,7 @@ func NewVolume(number uint32, size, writable int64, r *coordpb.VolumeRoom) Volum
 	return Volume{
 		number: number, size: size, writable: writable,
 		room: r.Bytes, waiting: r.WaitingBytes, reclaiming: r.ReclaimingBytes,
-		freeable: r.FreeableBytes, unused: r.UnusedBytes, prepares: r.Prepares,
+		freeable: r.FreeableBytes, unused: r.UnusedBytes, prepares: r.Prepares, notFreeing: r.NotFreeing,
 	}
 }
 
@@ -45,7 +46,9 @@ type Survey struct {
 	store    int64 // the room of the store as a whole
 	volumes  []Volume
 	uneven   []uint32
-	tightest Volume // the volume with the least room that is not uneven
+	tightest Volume // the volume with the least room that is not uneven, and frees space
+	// stuck is true if a volume that is not uneven is low on space, and deletes free none there.
+	stuck    bool
 	prepares uint64 // changes when any volume stores a blob
 	// capacity is the most bytes of objects that the volumes can take if they free all their garbage.
 	capacity  int64
@@ -62,9 +65,12 @@ func NewSurvey(l *metapb.Layout, store int64, volumes []Volume) *Survey {
 	}
 	for _, v := range volumes {
 		s.prepares += v.prepares
-		if v.writable < usual-v.size/unevenShare {
+		switch {
+		case v.writable < usual-v.size/unevenShare:
 			s.uneven = append(s.uneven, v.number)
-		} else if v.room < s.tightest.room {
+		case v.notFreeing:
+			s.stuck = s.stuck || v.room < garbageRoom(v.size)
+		case v.room < s.tightest.room:
 			s.tightest = v
 		}
 	}
@@ -74,6 +80,9 @@ func NewSurvey(l *metapb.Layout, store int64, volumes []Volume) *Survey {
 
 // WritesWait reports whether writes wait for room on the tightest volume. s may be nil.
 func (s *Survey) WritesWait() bool { return s != nil && s.tightest.waiting > 0 }
+
+// dropsInVain reports whether only volumes on which deletes free no space lack room. s may be nil.
+func (s *Survey) dropsInVain() bool { return s != nil && s.stuck && s.tightest.room >= 0 }
 
 // Skippable returns the numbers of the volumes that writes do not wait for.
 func (s *Survey) Skippable() []uint32 { return s.skippable }
