@@ -10,6 +10,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/object"
 	"minikv/internal/ops"
+	"minikv/internal/space"
 	"minikv/proto/coordpb"
 )
 
@@ -129,6 +130,12 @@ func (n *Node) reclaimNotice() string {
 	notice := " The setting volume.reserve keeps some space free; see minikv status."
 	if lacking := h.GetLackingBytes(); lacking > 0 {
 		notice = " A disk needs " + ops.BytesText(lacking) + " more free space to accept any write, or a lower volume.reserve."
+	}
+	if h.GetQuota() {
+		notice = " On the server, " + space.QuotaIsUsedUp + "."
+	}
+	if h.GetNotFreeing() {
+		return notice + " On the server, " + space.NotFreeing + "."
 	}
 	text := ops.ComesBack(h.GetDeletedBytes(), time.UnixMilli(h.GetDeletedDueMs()))
 	if text == "" {

@@ -105,5 +105,6 @@ func roomOf(st store.Stats) *coordpb.VolumeRoom {
 	return &coordpb.VolumeRoom{
 		Bytes: st.Room, WaitingBytes: st.Waiting, ReclaimingBytes: st.Reclaiming,
 		UnusedBytes: st.SegmentBytes - st.Bytes, FreeableBytes: st.Freeable, LackingBytes: st.Lacking, Prepares: uint64(st.Prepares),
+		NotFreeing: st.FreeingOverdue, Quota: st.Quota,
 	}
 }

@@ -87,6 +87,8 @@ type Disk struct {
 	Cause      string `json:"cause,omitempty"`       // why the disk is not up
 	State      string `json:"state,omitempty"`       // state of the disk's volume: in, draining, out or removed
 	Full       bool   `json:"full"`                  // whether the disk rejects new objects for lack of space
+	Quota      bool   `json:"quota,omitempty"`       // it is full because a disk quota is used up
+	NotFreeing bool   `json:"not_freeing,omitempty"` // deleted data does not become free space on it
 	Metadata   bool   `json:"metadata"`              // whether the disk has a current copy of the metadata
 	Shards     uint32 `json:"shards"`                // number of shards on the disk, including slots of erasure-coded pools
 	Capacity   uint64 `json:"capacity"`              // size of the file system in bytes

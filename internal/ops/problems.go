@@ -141,7 +141,10 @@ var (
 	ProblemVolumeUnreachable = newProblem("volume-unreachable", Degraded,
 		"A volume does not answer.", "Start its node. If it is permanently lost, run `minikv node remove --force`. If no data depends on the volume, the remedy is `minikv node remove`.")
 	ProblemVolumeFull = newProblem("volume-full", Degraded,
-		"A volume accepts no new blobs, because its disk is full.", "Free space, lower `volume.reserve`, delete objects, or add a node.")
+		"A volume accepts no new blobs, because its disk is full.", "Free space, lower `volume.reserve`, delete objects, or add a node. If the message names a disk quota, raise it.")
+	ProblemVolumeNotFreeing = newProblem("volume-not-freeing", Degraded,
+		"Deleted data does not become free space on a volume's disk, so its compaction is paused.",
+		"Remove the [snapshots of the file system](../guides/troubleshooting.md#deletes-free-no-space), hard links or reflinks that keep the data. The volume resumes by itself.")
 	ProblemVolumeWritesFailing = newProblem("volume-writes-failing", Degraded,
 		"A volume's writes keep failing, for another reason than space.",
 		"Check its disk and file system for the error in the message. The volume retries, and the report ends when a write succeeds.")

@@ -257,6 +257,8 @@ type StatusVolume struct {
 	InDoubtSeconds float64 `json:"in_doubt_counted_seconds_ago"`    // seconds since the blobs in doubt were counted; negative if they have not been counted yet
 	Cause          string  `json:"cause,omitempty"`                 // why the volume is unreachable
 	WriteError     string  `json:"write_error,omitempty"`           // the error with which the volume's writes keep failing
+	Quota          bool    `json:"quota,omitempty"`                 // the volume is full because a disk quota is used up
+	NotFreeing     bool    `json:"not_freeing,omitempty"`           // deleted data does not become free space, so compaction is paused
 }
 
 // StatusNode is a node with its roles. The fields that nodes report to the leader are missing while

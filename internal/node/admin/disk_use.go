@@ -43,10 +43,15 @@ func describeDiskUse(ctx context.Context, a *ops.StatusAnswer, v View, cfg *conf
 	compression, _ := object.ParseCompression(cfg.Compression)
 	a.DiskUse = divideDiskUse(sum, a, rawPerByte(live, overhead, compression > object.CompressOff, a))
 	a.DiskUse.Missing = missing
-	if sum.Garbage >= max(garbageNoteBytes, sum.Live/4) {
+	if sum.Garbage >= max(garbageNoteBytes, sum.Live/4) && !anyNotFreeing(a) {
 		a.Notes = append(a.Notes, fmt.Sprintf("the volumes have not yet freed %s of deleted data; minikv compact rewrites its segments",
 			ops.BytesText(uint64(sum.Garbage))))
 	}
+}
+
+// anyNotFreeing reports whether deletes and compaction free no space on some volume.
+func anyNotFreeing(a *ops.StatusAnswer) bool {
+	return slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.NotFreeing })
 }
 
 // storageNode is a node with a coordinator or a volume.

@@ -10,6 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
+	"minikv/internal/space"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -37,6 +38,7 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 			d.Used = v.Used
 			d.Free = v.Free
 			d.Full = v.Full
+			d.Quota, d.NotFreeing = v.Quota, v.NotFreeing
 			if d.Health == "" && v.Up {
 				d.Health = ops.DiskUp
 			}
@@ -155,6 +157,10 @@ func diskAdvice(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 		return fmt.Sprintf("%s is empty: remove it with minikv disk remove %s", name, handle)
 	case d.Number != 0 && !in:
 		return fmt.Sprintf("%s is being drained, with %d shards to go%s", name, d.Shards, movesOutlook(moves))
+	case d.Full && d.Quota:
+		return name + " accepts no new objects, because " + space.QuotaIsUsedUp
+	case d.Full && d.NotFreeing:
+		return name + " is full and accepts no new objects: free space on it, or add a disk with minikv disk add PATH"
 	case d.Full:
 		return name + " is full and accepts no new objects: free space on it, delete objects, or add a disk with minikv disk add PATH"
 	case d.Unlisted:

@@ -14,6 +14,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/internal/rpc"
+	"minikv/internal/space"
 	"minikv/proto/metapb"
 )
 
@@ -117,7 +118,7 @@ func spaceNeededText(lacking uint64) string {
 func judgeSpace(a *ops.StatusAnswer, r *report) {
 	full := slices.ContainsFunc(a.Coordinators, func(c ops.StatusCoordinator) bool { return c.StorageFull }) ||
 		slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Full })
-	if !full || a.Counts == nil {
+	if !full || a.Counts == nil || anyNotFreeing(a) {
 		return
 	}
 	if text := ops.ComesBack(a.Counts.QueuedBytes, time.UnixMilli(a.Counts.QueuedDueMs)); text != "" {
@@ -356,8 +357,13 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		case !v.Up && isBeyondBrokenLink(a, v.Node):
 		case !v.Up:
 			judgeUnreachable(a, l, &v, r)
+		case v.Full && v.Quota:
+			r.add(ops.ProblemVolumeFull, "volume %d on %s accepts no new blobs, because %s", v.Number, v.Node, space.QuotaIsUsedUp)
 		case v.Full:
 			r.add(ops.ProblemVolumeFull, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, spaceNeededText(v.SpaceLacking))
+		}
+		if v.NotFreeing {
+			r.add(ops.ProblemVolumeNotFreeing, "volume %d on %s has paused compaction: %s", v.Number, v.Node, space.NotFreeing)
 		}
 		if v.WriteError != "" {
 			r.add(ops.ProblemVolumeWritesFailing, "the writes of volume %d on %s keep failing: %s", v.Number, v.Node, v.WriteError)

@@ -306,6 +306,7 @@ func statusVolumes(ctx context.Context, v View, l *metapb.Layout) []ops.StatusVo
 				s.InDoubtEpoch = st.InDoubtEpoch
 				s.InDoubtSeconds = seconds(st.InDoubtSeenMs)
 				s.WriteError = st.WriteError
+				s.Quota, s.NotFreeing = st.Quota, st.NotFreeing
 				if st.DiskTotal > 0 {
 					s.Capacity = st.DiskTotal
 				}

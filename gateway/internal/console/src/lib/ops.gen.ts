@@ -352,6 +352,8 @@ export type Disk = {
   cause?: string;
   state?: string;
   full: boolean;
+  quota?: boolean;
+  not_freeing?: boolean;
   metadata: boolean;
   shards: number;
   capacity: number;
@@ -1690,6 +1692,8 @@ export type StatusVolume = {
   in_doubt_counted_seconds_ago: number;
   cause?: string;
   write_error?: string;
+  quota?: boolean;
+  not_freeing?: boolean;
 };
 
 export type StatusWorker = {
