@@ -52,6 +52,8 @@ type freeingCheck struct {
 	varies      bool  // the free space has changed since then; some file systems report a constant
 	unconfirmed unconfirmed
 	probe       probe
+	// settledAllocated is counters.allocated when confirmFreeing last had the usage updated.
+	settledAllocated int64
 }
 
 // doubt is the state of a volume with too much unconfirmed freeing.
@@ -132,19 +134,19 @@ func (st *Store) freeChecked(s *seg, free func() (int64, error)) error {
 	f := &st.freeing
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	st.confirmFreeing()
 	before, known := st.measureLevel()
 	bytes, err := free()
 	after, stillKnown := st.measureLevel()
 	if bytes <= 0 || !known || !stillKnown {
 		return err
 	}
-	st.confirmFreeing(before)
 	if 2*(after-before) >= bytes {
 		st.noteFreed(s, bytes, min(after-before, bytes))
 	} else {
 		f.noteUnconfirmed(s, bytes, before)
 	}
-	st.confirmFreeing(after)
+	st.confirmFreeing()
 	st.judgeFreeing()
 	return err
 }
@@ -197,19 +199,36 @@ func (st *Store) checkFreeing() {
 		f.unconfirmed.settled = true
 		vfs.SettleUsage(st.o.FS, st.dir)
 	}
-	if level, ok := st.measureLevel(); ok {
-		st.confirmFreeing(level)
-		st.judgeFreeing()
-	}
+	st.confirmFreeing()
+	st.judgeFreeing()
 }
 
 // confirmFreeing ends all doubt if the level has risen far enough. The caller must hold freeing.mu.
-func (st *Store) confirmFreeing(level int64) {
+func (st *Store) confirmFreeing() {
 	f := &st.freeing
-	probeWorked := time.Now().Before(f.probe.until) && f.probe.rise.reached(level)
-	if probeWorked || f.unconfirmed.rise.reached(level) {
+	if f.unconfirmed.bytes == 0 || !st.levelHasRisen() {
+		return
+	}
+	// btrfs counts new allocations late, which looks like a rise.
+	if allocated := st.counters.allocated.Load(); allocated != f.settledAllocated {
+		f.settledAllocated = allocated
+		vfs.SettleUsage(st.o.FS, st.dir)
+	}
+	if st.levelHasRisen() {
 		st.trustFreeing()
 	}
+}
+
+// levelHasRisen reports whether the space of the unconfirmed freeing, or of a probe, has arrived.
+// The caller must hold freeing.mu.
+func (st *Store) levelHasRisen() bool {
+	f := &st.freeing
+	level, ok := st.measureLevel()
+	if !ok {
+		return false
+	}
+	probeWorked := time.Now().Before(f.probe.until) && f.probe.rise.reached(level)
+	return probeWorked || f.unconfirmed.rise.reached(level)
 }
 
 // trustFreeing forgets all evidence, and lets compaction go on. The caller must hold freeing.mu.

@@ -312,3 +312,39 @@ func TestConstantFreeSpaceIsNoEvidence(t *testing.T) {
 		require.False(t, st.Stats().CompactionPaused)
 	})
 }
+
+// lateUsage is a file system that, like btrfs, may report an old usage until it is settled.
+type lateUsage struct {
+	vfs.FS
+	old atomic.Pointer[vfs.DiskUsage]
+}
+
+func (fs *lateUsage) SettleUsage(string) { fs.old.Store(nil) }
+
+func (fs *lateUsage) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
+	if u := fs.old.Load(); u != nil {
+		return *u, nil
+	}
+	return fs.FS.GetDiskUsage(dir)
+}
+
+func TestWritesThatAreCountedLateDoNotEndThePause(t *testing.T) {
+	runFreeingTest(t, false, func(t *testing.T, v *freeingTest) {
+		late, o := &lateUsage{FS: v.mem}, v.o
+		must(t, v.Close())
+		o.FS = late
+		var err error
+		v.Store, err = Open("/v", o)
+		must(t, err)
+		defer v.Close()
+		v.pause()
+		u, err := v.mem.GetDiskUsage("/v")
+		must(t, err)
+		late.old.Store(&u)
+		for n := range 24 {
+			put(t, v.Store, freeingBlobs+n, freeingLength)
+		}
+		v.pass(2 * time.Second)
+		require.True(t, v.Stats().CompactionPaused)
+	})
+}
