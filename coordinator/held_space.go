@@ -114,6 +114,7 @@ func (c *Coordinator) HeldIfShort() *coordpb.Held {
 // explainShortage adds to held the most bytes that any full disk lacks, and the known causes.
 func (c *Coordinator) explainShortage(held *coordpb.Held) {
 	_, held.LackingBytes = c.space.state()
+	held.Quota = c.space.shortfall().Quota
 	add := func(r *coordpb.VolumeRoom) {
 		held.LackingBytes = max(held.LackingBytes, uint64(r.GetLackingBytes()))
 		held.Quota = held.Quota || r.GetQuota()

@@ -204,6 +204,7 @@ type StatusCoordinator struct {
 	SnapshotIndex uint64 `json:"snapshot_index"`           // log index of the latest snapshot
 	StorageFull   bool   `json:"storage_full"`             // whether the coordinator rejects writes because its disk is full
 	SpaceLacking  uint64 `json:"space_lacking,omitempty"`  // bytes that must become free before the coordinator accepts writes
+	Quota         bool   `json:"quota,omitempty"`          // the disk is full because a disk quota is used up
 	Version       string `json:"version,omitempty"`        // minikv version
 	Metadata      string `json:"metadata,omitempty"`       // result of the comparison with the other coordinators: same, differs or "not compared"
 	ComparedIndex uint64 `json:"compared_index,omitempty"` // log index at which the metadata was compared

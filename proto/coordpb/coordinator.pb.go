@@ -867,7 +867,8 @@ type StatusReply struct {
 	// The bytes that must be freed on the coordinator's disk before it accepts writes again, or 0 if
 	// it accepts them.
 	SpaceLacking uint64 `protobuf:"varint,60,opt,name=space_lacking,json=spaceLacking,proto3" json:"space_lacking,omitempty"`
-	Held         *Held  `protobuf:"bytes,61,opt,name=held,proto3" json:"held,omitempty"` // set only by the leader
+	Quota        bool   `protobuf:"varint,500,opt,name=quota,proto3" json:"quota,omitempty"` // the disk is full because a disk quota is used up
+	Held         *Held  `protobuf:"bytes,61,opt,name=held,proto3" json:"held,omitempty"`     // set only by the leader
 	// Why the leader does not follow its wall clock, in words for operators. It is empty if the
 	// leader does.
 	ClockWarning string `protobuf:"bytes,80,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`
@@ -1104,6 +1105,13 @@ func (x *StatusReply) GetSpaceLacking() uint64 {
 		return x.SpaceLacking
 	}
 	return 0
+}
+
+func (x *StatusReply) GetQuota() bool {
+	if x != nil {
+		return x.Quota
+	}
+	return false
 }
 
 func (x *StatusReply) GetHeld() *Held {
@@ -3699,7 +3707,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\n" +
 	"CommitMark\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x15\n" +
-	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"\xdc\n" +
+	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"\xf3\n" +
 	"\n" +
 	"\vStatusReply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
@@ -3729,7 +3737,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"\tkept_from\x18# \x01(\x04R\bkeptFrom\x12!\n" +
 	"\flost_entries\x18$ \x01(\x04R\vlostEntries\x127\n" +
 	"\adigests\x18\" \x03(\v2\x1d.minikv.coordinator.v1.DigestR\adigests\x12#\n" +
-	"\rspace_lacking\x18< \x01(\x04R\fspaceLacking\x12/\n" +
+	"\rspace_lacking\x18< \x01(\x04R\fspaceLacking\x12\x15\n" +
+	"\x05quota\x18\xf4\x03 \x01(\bR\x05quota\x12/\n" +
 	"\x04held\x18= \x01(\v2\x1b.minikv.coordinator.v1.HeldR\x04held\x12#\n" +
 	"\rclock_warning\x18P \x01(\tR\fclockWarning\x12\x1c\n" +
 	"\tsearching\x18Q \x01(\bR\tsearching\x12\"\n" +

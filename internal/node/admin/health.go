@@ -114,6 +114,14 @@ func spaceNeededText(lacking uint64) string {
 	return fmt.Sprintf(" until %s more are free, or volume.reserve is lowered", ops.BytesText(lacking))
 }
 
+// shortageText is like spaceNeededText for a coordinator, whose disk may have a quota.
+func shortageText(c ops.StatusCoordinator) string {
+	if c.Quota {
+		return " (" + space.QuotaIsUsedUp + ")"
+	}
+	return spaceNeededText(c.SpaceLacking)
+}
+
 // judgeSpace reports how much space will be reclaimed from deleted data, if a disk is full.
 func judgeSpace(a *ops.StatusAnswer, r *report) {
 	full := slices.ContainsFunc(a.Coordinators, func(c ops.StatusCoordinator) bool { return c.StorageFull }) ||
@@ -182,9 +190,9 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 		case c.StorageFull && c.State == "leader":
 			note, remedy := leaderSuccessor(a)
 			r.addWithRemedy(ops.ProblemLeaderFull, remedy, "the disk of the leader %s is full: writes are refused%s%s",
-				c.Node, spaceNeededText(c.SpaceLacking), note)
+				c.Node, shortageText(c), note)
 		case c.StorageFull:
-			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, spaceNeededText(c.SpaceLacking))
+			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, shortageText(c))
 		}
 	}
 }

@@ -234,7 +234,7 @@ func statusCoordinators(replies []*coordpb.StatusReply, cfg *config.Config) []op
 		all = append(all, ops.StatusCoordinator{
 			Node: r.Node, Incarnation: r.Incarnation, State: strings.ToLower(r.State), Up: true, Term: r.Term, CommitIndex: r.CommitIndex,
 			AppliedIndex: r.AppliedIndex, LastIndex: r.LastIndex, SnapshotIndex: r.SnapshotIndex,
-			StorageFull: r.StorageFull, SpaceLacking: r.SpaceLacking, Version: r.Version,
+			StorageFull: r.StorageFull, SpaceLacking: r.SpaceLacking, Quota: r.Quota, Version: r.Version,
 			Cluster: r.Cluster, KeptFrom: r.KeptFrom, LostEntries: r.LostEntries, Damage: r.Damage, RepairFailed: r.RepairFailed,
 		})
 		if c := &all[len(all)-1]; c.State == "leader" && !r.Ready {

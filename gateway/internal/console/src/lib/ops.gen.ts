@@ -1520,6 +1520,7 @@ export type StatusCoordinator = {
   snapshot_index: number;
   storage_full: boolean;
   space_lacking?: number;
+  quota?: boolean;
   version?: string;
   metadata?: string;
   compared_index?: number;
