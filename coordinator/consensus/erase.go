@@ -134,7 +134,7 @@ func (n *Node) renewState(ctx context.Context) error {
 // including quarantined ones.
 func (n *Node) renewSnapshots(ctx context.Context, beyond uint64) error {
 	s := n.snaps
-	old, err := s.fs.List(s.dir)
+	old, err := vfs.ListOwn(s.fs, s.dir)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (n *Node) renewSnapshots(ctx context.Context, beyond uint64) error {
 		return errors.Join(err, errs.E("", errs.Conflict, "the new snapshot ends at entry %d, before entry %d", m.Index, beyond+1))
 	}
 	return await(ctx, "an older snapshot is still in use, or cannot be removed", func() (bool, error) {
-		names, err := s.fs.List(s.dir)
+		names, err := vfs.ListOwn(s.fs, s.dir)
 		names = slices.DeleteFunc(names, func(name string) bool { return !isOld(name) })
 		for _, name := range names {
 			switch {

@@ -65,7 +65,7 @@ func checkFormats(fs vfs.FS, dir string) error {
 // pathsIn returns the paths of the entries of dir, except those with one of the given suffixes. It
 // ignores an error in listing dir.
 func pathsIn(fs vfs.FS, dir string, skipSuffixes ...string) (paths []string) {
-	names, _ := fs.List(dir)
+	names, _ := vfs.ListOwn(fs, dir)
 names:
 	for _, name := range names {
 		for _, suffix := range skipSuffixes {

@@ -133,7 +133,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 
 // ids returns the IDs of the complete snapshots that are not quarantined, newest first.
 func (s *snapshotStore) ids() ([]string, error) {
-	names, err := s.fs.List(s.dir)
+	names, err := vfs.ListOwn(s.fs, s.dir)
 	if err != nil {
 		return nil, errs.Wrap("consensus.snapshotStore", err)
 	}

@@ -32,7 +32,7 @@ const (
 
 // dirFiles returns the sorted names of the files in dir.
 func dirFiles(fs vfs.FS, dir string) ([]string, error) {
-	names, err := fs.List(dir)
+	names, err := vfs.ListOwn(fs, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,7 @@ func (t tree) list() (map[string]vfs.FileInfo, error) {
 		info, err := t.fs.Stat(t.path(name))
 		var children []string
 		if err == nil && info.IsDir() {
-			children, err = t.fs.List(t.path(name))
+			children, err = vfs.ListOwn(t.fs, t.path(name))
 		}
 		if vfs.IsNotExist(err) {
 			return nil
