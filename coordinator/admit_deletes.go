@@ -17,8 +17,8 @@ import (
 // those bytes. Some deletes never free anything: they add a delete marker, or a snapshot keeps
 // their object. Without a limit, they would use up the space that all other deletes need (I11).
 
-// deleteWaitMax is how long a delete waits for earlier ones to be digested. Its gateway then repeats
-// it for some time, and finally answers SlowDown.
+// deleteWaitMax is how long a delete waits for earlier ones to be digested. Its gateway then
+// repeats it for some time, and finally answers SlowDown.
 const deleteWaitMax = 3 * time.Second
 
 var (

@@ -47,8 +47,8 @@ type spaceMonitor struct {
 	allowanceUsed int   // bytes that metered commands have added since space became short
 	deletesAdded  int64 // the same for deletes
 
-	// A quota does not show in the free space, so a trial allocation looks for one: at the start, after
-	// a write has found no space, and until the quota has room again.
+	// A quota does not show in the free space, so a trial allocation looks for one: at the start,
+	// after a write has found no space, and until the quota has room again.
 	suspectsQuota bool
 	quotaTried    time.Time
 }

@@ -45,3 +45,8 @@ func (c *Coordinator) HearVolumes(volumes []*coordpb.NodeVolume) {
 
 // BeginTerm makes the coordinator treat all heartbeats as those of an earlier term.
 func (c *Coordinator) BeginTerm() { c.registry.Volumes.Begin(c.cfg.Clock.Now()) }
+
+// OutlookFor returns the outlook in the reply to a heartbeat of v, while no volume is full.
+func (c *Coordinator) OutlookFor(v *coordpb.NodeVolume) *coordpb.SpaceOutlook {
+	return c.outlookFor(&coordpb.JoinRequest{Volumes: []*coordpb.NodeVolume{v}}, nil)
+}

@@ -109,7 +109,7 @@ func (s *spaceScript) do(command string, a scriptArgs) (result string) {
 	case "shrink":
 		return s.shrinkStep(a.duration())
 	case "outlook":
-		return s.outlook(a.has("if-low"))
+		return s.outlook(a)
 	case "reserve":
 		return s.reserve()
 	default:
@@ -221,10 +221,13 @@ func (s *spaceScript) shrinkStep(after time.Duration) string {
 	return cmp.Or(strings.Join(calls, ", "), "nothing")
 }
 
-func (s *spaceScript) outlook(onlyIfLow bool) string {
+func (s *spaceScript) outlook(a scriptArgs) string {
 	o := s.Outlook()
-	if onlyIfLow {
+	if a.has("if-low") {
 		o = s.OutlookIfLow()
+	}
+	if a.has("for-heartbeat") {
+		o = s.OutlookFor(s.volumes[0].report)
 	}
 	if o == nil {
 		return "none"

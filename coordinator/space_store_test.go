@@ -292,6 +292,9 @@ func (s *spaceStore) deleteCommand(bucket string, a scriptArgs) *metapb.Command 
 		objects.Keys = append(objects.Keys, &metapb.DeleteKey{Key: key, Version: version})
 		batch.Ops = append(batch.Ops, &metapb.BatchOp{Key: key, Version: version, Op: &metapb.BatchOp_Delete{Delete: true}})
 	}
+	if a.has("only-gets") {
+		batch.Ops = []*metapb.BatchOp{{Key: "key", Op: &metapb.BatchOp_Get{Get: true}}}
+	}
 	if a.has("batch") {
 		return &metapb.Command{Op: &metapb.Command_Batch{Batch: batch}}
 	}

@@ -208,7 +208,7 @@ func (a *allocationTrial) try(size int64) error {
 
 // removeLogLeftovers removes the files with which an earlier process has secured space.
 func removeLogLeftovers(fs vfs.FS, dir string) {
-	for _, name := range []string{trialName, nextName} {
+	for _, name := range []string{trialName, nextName, metaReserveName + tmpSuffix} {
 		if _, err := fs.Stat(fs.PathJoin(dir, name)); err == nil {
 			_ = fs.Remove(fs.PathJoin(dir, name)) // after a failure, the file only takes space
 		}

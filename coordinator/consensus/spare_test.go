@@ -22,9 +22,8 @@ func TestLogUsesItsSpareOnAFullDisk(t *testing.T) {
 		mem := vfs.NewMem()
 		fs := vfs.NewInject(mem, vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
 			_, err := mem.Stat(mem.PathJoin(testLogDir, metaReserveName))
-			isMeta := strings.HasSuffix(op.Path, walMetaName+".tmp")
-			meta := isMeta && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpPreallocate) && err == nil
-			segment := !isMeta && op.Kind == vfs.OpPreallocate && !strings.HasSuffix(op.Path, metaReserveName)
+			meta := op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, walMetaName+".tmp") && err == nil
+			segment := op.Kind == vfs.OpPreallocate && !strings.HasSuffix(op.Path, metaReserveName)
 			if full.Load() && (meta || segment) {
 				return vfs.Fault{Err: syscall.ENOSPC}
 			}
