@@ -96,6 +96,8 @@ func (s *spaceScript) do(command string, a scriptArgs) (result string) {
 		s.trimmer = s.Trimmer()
 	case "tick":
 		must(s.t, s.TickOnce(s.t.Context()))
+	case "jump":
+		s.clock.jump(a.duration())
 	case "wait":
 		s.clock.move(a.duration())
 	case "put":
@@ -341,5 +343,25 @@ func TestEarlyTrimsAreLoggedWithTheirReasonOnceAMinute(t *testing.T) {
 		require.Equal(t, low, reasonsAfter("volume room=0", "put a", "step"))
 		require.Empty(t, reasonsAfter("put a", "step 59s"))
 		require.Equal(t, low, reasonsAfter("put a", "step"))
+	})
+}
+
+func TestTrimmerMeasuresTheDatabaseAfterWrites(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s := &spaceScript{openSpaceStore(t, scriptArgs{t, []datadriven.CmdArg{{Key: "default-reserve"}}})}
+		before := s.Reserve(s.diskSize)
+		s.db.set(databaseState{bytes: 10 * mib})
+		s.lines("bucket a")
+		require.InDelta(t, before+20*mib, s.Reserve(s.diskSize), 10)
+	})
+}
+
+func TestTrimmerReadsTheHistoriesOnlyForTheirAgeWhileThereIsRoom(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s := &spaceScript{openSpaceStore(t, scriptArgs{t: t})}
+		s.lines("bucket a deleted=3")
+		before := s.Status().Reads
+		s.step(time.Minute)
+		require.Equal(t, before+1, s.Status().Reads)
 	})
 }

@@ -138,3 +138,34 @@ func TestStoreWithRoomNeedsNoCostlyInputsForWrites(t *testing.T) {
 	require.Zero(t, s.ForWrites(o))
 	require.False(t, o.ShrinkIsDue())
 }
+
+func TestNothingIsPlannedWithoutHistoryOrBetweenTwoTrims(t *testing.T) {
+	s, full := newTestStore(), &coordpb.VolumeRoom{Bytes: -mib}
+	o := s.begin(full, meta.Space{Volumes: mib})
+	require.Equal(t, DropOldest, s.ForFullDisk(o).Kind)
+	require.Zero(t, s.ForFullDisk(o))
+	s.history = meta.Space{}
+	require.Zero(t, s.ForWrites(o))
+}
+
+func TestWritesOfAnEarlierTermDoNotMakeTheStoreBusy(t *testing.T) {
+	s := newTestStore()
+	s.Now = -time.Hour // a monotonic clock may begin at any value
+	require.False(t, s.begin(&coordpb.VolumeRoom{Bytes: mib, Prepares: 7}, meta.Space{}).Hurry)
+	require.True(t, s.begin(&coordpb.VolumeRoom{Bytes: mib, Prepares: 8}, meta.Space{}).Hurry)
+}
+
+func TestWritesOfTheLargestWriterAddUp(t *testing.T) {
+	var load writeLoad
+	other := meta.Writer{BucketID: "other"}
+	for _, by := range []meta.Writer{writer, writer, other} {
+		load.update(0, new(Survey), meta.Writes{by: {Volumes: mib}})
+	}
+	require.Equal(t, writer, load.largest)
+}
+
+func TestBallastDoesNotShrinkBeforeTheDatabaseIsOpen(t *testing.T) {
+	require.EqualValues(t, 100*mib, Ballast(testDisk, 0, 0, 100*mib))
+	require.EqualValues(t, 7*mib, Ballast(testDisk, 1, 0, 100*mib))
+	require.EqualValues(t, mib, Ballast(testDisk, 0, mib, 100*mib), "unless it is set")
+}
