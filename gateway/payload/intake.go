@@ -188,8 +188,7 @@ func (in *intake) beginSpooling() {
 	if in.queue != nil || in.write == nil {
 		return
 	}
-	inDemand := in.s.writes.inDemand(0) || (in.framer != nil && in.s.framing.inDemand(0))
-	if !inDemand || !in.createQueue(in.queueBytesMax()) {
+	if !in.isMemoryInDemand() || !in.createQueue(in.queueBytesMax()) {
 		return
 	}
 	in.copyBlob()
@@ -199,6 +198,15 @@ func (in *intake) beginSpooling() {
 	}
 	in.spooled = true
 	in.releaseBlob()
+}
+
+// isMemoryInDemand reports whether uploads hold half of their memory. Their frames count, although
+// they have a budget of their own, which can also run short by itself.
+func (in *intake) isMemoryInDemand() bool {
+	if in.s.writes.inDemand(in.s.framing.Used()) {
+		return true
+	}
+	return in.framer != nil && in.s.framing.inDemand(0)
 }
 
 func (in *intake) createQueue(bytes int64) bool {

@@ -252,6 +252,22 @@ func TestFastClientsAndPlentifulMemoryNeedNoSpool(t *testing.T) {
 	})
 }
 
+func TestFramesCountTowardHalfOfTheUploadMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const frames = 6 << 20
+		dir := newFakeSpool()
+		s := spoolStore(t, newCluster(1, 1, 1, 1<<20), dir, Options{BudgetBytes: 64 << 20})
+		defer s.writes.forceAcquire(s.writes.commonSize()/2 - frames).release()
+		want := body(1 << 20)
+		require.NoError(t, uploadAndCompare(s, want, steady(64<<10), clientUpload(len(want)), nil))
+		require.Zero(t, dir.written.Load())
+
+		defer s.framing.forceAcquire(frames).release()
+		require.NoError(t, uploadAndCompare(s, want, steady(64<<10), clientUpload(len(want)), nil))
+		require.Positive(t, dir.written.Load())
+	})
+}
+
 func TestSpoolIsEncryptedAndDetectsDamage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		secret := []byte("a secret of the client")
