@@ -40,6 +40,9 @@ const (
 	// catchUpFactor limits the history that one step drops to this multiple of what was written, so
 	// that a disk which frees space slowly does not cost the whole history.
 	catchUpFactor = 2
+	// waitingBytesMin is the least that waiting writes count for in one step. A volume can lack many
+	// times the size of a small write, which must not time out while the history goes row by row.
+	waitingBytesMin = 256 << 10
 	// historyShare is the part of the capacity, as a divisor, that is the default soft delete limit.
 	historyShare = 10
 )

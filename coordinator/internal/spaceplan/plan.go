@@ -122,7 +122,7 @@ func (p *Planner) ForWrites(o Observation) Action {
 		return Action{}
 	}
 	v := o.Rooms.tightest
-	forWaiting := meta.Space{Volumes: uint64(float64(v.waiting) * v.scale(o.Size))}
+	forWaiting := meta.Space{Volumes: uint64(float64(v.owedForWaiting()) * v.scale(o.Size))}
 	// If only inline objects are left, their rows go, one compaction at a time.
 	onlyRows := history.Volumes <= o.Untrimmable
 	if onlyRows && o.sharesTightDisk() {
@@ -133,6 +133,14 @@ func (p *Planner) ForWrites(o Observation) Action {
 		lacking.Metadata = max(lacking.Metadata, forWaiting.Metadata)
 	}
 	return Action{Kind: DropForWriters, Reason: reason, Amount: lacking, Debts: p.chargeWriters(forWaiting, lacking)}
+}
+
+// owedForWaiting returns the bytes that one step frees on v for the writes that wait there.
+func (v Volume) owedForWaiting() int64 {
+	if v.waiting == 0 {
+		return 0
+	}
+	return max(v.waiting, waitingBytesMin)
 }
 
 func reasonToFreeAhead(o Observation, lacking meta.Space) Reason {
