@@ -202,7 +202,9 @@ func (s *spaceMonitor) checkLocked() {
 			s.cfg.Log.Info("the coordinator's disk has free space again", zap.Uint64("free", free))
 		}
 		s.short = false
-		s.lacking, s.allowanceUsed, s.deletesAdded = 0, 0, 0
+		s.lacking = 0
+		s.allowanceUsed = 0
+		s.deletesAdded = 0
 		s.missingBallast.Store(0)
 		return
 	}
@@ -259,7 +261,9 @@ func (s *spaceMonitor) resizeBallast(size int64) (ok bool) {
 		s.cfg.Log.Warn("cannot create the ballast file", zap.Error(err))
 	}
 	if vfs.IsQuota(err) {
-		s.last.Quota, s.suspectsQuota, s.quotaTried = true, true, s.checked
+		s.last.Quota = true
+		s.suspectsQuota = true
+		s.quotaTried = s.checked
 	}
 	return err == nil
 }

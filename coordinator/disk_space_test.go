@@ -48,7 +48,7 @@ func TestDiskIsCheckedMoreOftenNearTheReserve(t *testing.T) {
 		d.mem.SetNeighbor(900 << 20)
 		time.Sleep(spaceEvery - 1)
 		require.Greater(t, d.disk().Room, int64(littleRoom), "the result is cached")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.Less(t, d.disk().Room, int64(littleRoom))
 
 		d.mem.SetNeighbor(1 << 30)

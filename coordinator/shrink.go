@@ -57,7 +57,9 @@ func (c *Coordinator) observeDatabase() spaceplan.Database {
 	c.compaction.mu.Lock()
 	defer c.compaction.mu.Unlock()
 	trimmed := c.compaction.trimmed
-	db.Compacting, db.Stalled, db.Deletes = c.compaction.running, c.compaction.stalled, c.compaction.deletes
+	db.Compacting = c.compaction.running
+	db.Stalled = c.compaction.stalled
+	db.Deletes = c.compaction.deletes
 	db.Changed = func() int64 { return c.db.UncompactedBytes() + trimmed }
 	return db
 }

@@ -90,7 +90,9 @@ func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error)
 		size := max(withoutHeadroom(uint64(st.Size())), smallest)
 		info.SizeLimit = min(info.SizeLimit, uint32(size))
 		f.updateTailSpace(func(t *tailSpace) {
-			t.name, t.file, t.limit = segment.FileName(info), uint64(st.Size()), uint64(info.SizeLimit)
+			t.name = segment.FileName(info)
+			t.file = uint64(st.Size())
+			t.limit = uint64(info.SizeLimit)
 		})
 	}
 	w, err := f.Filer.RecoverTail(info)

@@ -44,9 +44,9 @@ func (v *linkedVolume) ReadAt(ctx context.Context, id object.BlobID, dst []byte,
 }
 
 // linkAll puts all volumes behind equal links, and resets their counts of calls.
-func (c *cluster) linkAll(partTime time.Duration, parts int) {
+func (c *cluster) linkAll(partTime time.Duration) {
 	c.forEachVolume(func(number uint32, v *fakeVolume) {
-		c.volumes[number], v.calls = &linkedVolume{v, partTime, parts}, 0
+		c.volumes[number], v.calls = &linkedVolume{fakeVolume: v, partTime: partTime}, 0
 	})
 }
 
@@ -65,7 +65,7 @@ func TestSlowReadIsNotRepeatedWhileDataArrives(t *testing.T) {
 				c, data := codedCluster(twoPlusTwo, 4, 1<<20), body(1<<20)
 				s := newStore(t, c, Options{VolumeTimeout: 5 * time.Second})
 				_, run := put(t, s, data, WriteOptions{Code: coding.code})
-				c.linkAll(900*time.Millisecond, 0)
+				c.linkAll(900 * time.Millisecond)
 				got, err := readAll(s, run, 0, run.Length)
 				require.NoError(t, err)
 				require.Equal(t, data, got)
@@ -102,12 +102,12 @@ func TestReadMayBeSilentLongerOnAFullLink(t *testing.T) {
 				cluster := newCluster(3, 3, 4, 1<<20)
 				s := newStore(t, cluster, Options{})
 				_, run := put(t, s, body(1<<20), WriteOptions{})
-				cluster.linkAll(c.latestTook/parts, 0)
+				cluster.linkAll(c.latestTook / parts)
 				_, err := readAll(s, run, 0, run.Length)
 				require.NoError(t, err)
 				time.Sleep(c.idle)
 
-				cluster.linkAll(0, 0)
+				cluster.linkAll(0)
 				first := cluster.firstSource(s, run)
 				cluster.volumes[first] = &linkedVolume{fakeVolume: cluster.fakes[first], partTime: time.Hour}
 				began := time.Now()
@@ -132,7 +132,7 @@ func TestReadLeavesAVolumeThatOthersOutpace(t *testing.T) {
 				c, data := codedCluster(twoPlusTwo, 4, 1<<20), body(16<<20)
 				s := newStore(t, c, Options{})
 				_, run := put(t, s, data, WriteOptions{Code: code})
-				c.linkAll(time.Millisecond, 0)
+				c.linkAll(time.Millisecond)
 				sick := c.firstSource(s, run)%4 + 1 // the very first read would have nothing to be compared with
 				c.volumes[sick] = &linkedVolume{fakeVolume: c.fakes[sick], partTime: 500 * time.Millisecond}
 				began := time.Now()
@@ -163,7 +163,7 @@ func TestFarReadsDecodeTheNearestPieces(t *testing.T) {
 				isNear := func(volume uint32) bool { return volume <= 2 }
 				s := newStore(t, cluster, Options{Distance: func(v *metapb.VolumeRow) int { return int(min(v.Number/3, 1)) }})
 				_, run := put(t, s, data, WriteOptions{Code: c.code, Key: c.key})
-				cluster.linkAll(time.Millisecond, 0)
+				cluster.linkAll(time.Millisecond)
 				cluster.Layout().Volumes[0].Address = "n1:5001"
 				if c.lost != 0 {
 					clear(cluster.fakes[c.lost].blobs)

@@ -24,7 +24,8 @@ func (b *backend) coordinatorReply() *coordpb.StatusReply {
 		SnapshotIndex: st.SnapshotIndex, StorageFull: st.StorageFull, Version: version,
 		Cluster: hex.EncodeToString(b.coord.ClusterID()), RaftAddress: b.ports.RaftAddress, Waiting: st.Waiting,
 		ProposalsQueued: st.Queued, ProposalsInFlight: st.InFlight, ProposalsUnknown: st.Unknown,
-		Level: meta.Level, Digests: digestsReply(st.Digests), SpaceLacking: st.Lacking, Quota: st.Quota, Held: b.coord.Held(), KeptFrom: st.KeptFrom,
+		Level: meta.Level, Digests: digestsReply(st.Digests), SpaceLacking: st.Lacking, Quota: st.Quota,
+		Held: b.coord.Held(), KeptFrom: st.KeptFrom,
 		LostEntries: st.LostEntries, ClockWarning: st.ClockWarning, Searching: st.Searching,
 	}
 	if own := b.own(); r.StorageFull && len(own) == 1 { // the volume on the same disk may need more

@@ -252,8 +252,9 @@ func TryAllocation(fs FS, name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	err = Preallocate(f, size)
-	return cmp.Or(err, f.Close(), fs.Remove(name))
+	err = cmp.Or(Preallocate(f, size), f.Close())
+	removeErr := fs.Remove(name) // also after a failure, which may have allocated a part
+	return cmp.Or(err, removeErr)
 }
 
 // allocator is a File that can reserve space and grow to that size, as with fallocate(2).
