@@ -14,7 +14,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/pprof"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -24,6 +23,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"minikv/internal/buildinfo"
+	"minikv/internal/pace"
 	"minikv/internal/tracing"
 )
 
@@ -89,10 +89,10 @@ type Sample struct {
 }
 
 // Gauges is a prometheus.Collector that calls Samples for the current values on each scrape.
-// Samples must not block.
+// Samples may wait only briefly, because other scrapes wait for it.
 type Gauges struct {
 	Samples func() []Sample
-	mu      sync.Mutex
+	mu      pace.Mutex
 }
 
 // Describe sends nothing. That makes the collector unchecked, so that Samples may return different
