@@ -57,7 +57,7 @@ func (p *Place) Midway() bool { return p.after != nil }
 // done.
 func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Place) (Collected, error) {
 	const op = "upkeep.Collect"
-	c := collector{m: m, v: v, down: map[uint32]bool{}}
+	c := collector{m: m, v: v, down: map[uint32]bool{}, silent: map[uint32]bool{}}
 	var err error
 	if c.layout, err = readLayout(ctx, m); err != nil {
 		return c.result, errs.Wrap(op, err)
@@ -111,6 +111,7 @@ type collector struct {
 	layout   *metapb.Layout
 	result   Collected
 	down     map[uint32]bool // volumes that have failed during this call
+	silent   map[uint32]bool // volumes that have failed to delete abandoned blobs
 	firstErr error           // the first error of a volume
 }
 
@@ -184,17 +185,20 @@ func (c *collector) deleteRuns(ctx context.Context, runs []*metapb.QueueEntry) e
 	}
 	c.flush(ctx, byVolume)
 	var gone [][]byte
+	var deleted []*metapb.Run
 	for i, e := range runs {
 		if unknown[i] || slices.ContainsFunc(replicas[i], func(v uint32) bool { return c.down[v] }) {
 			c.result.Waited++
 			continue
 		}
 		gone = append(gone, e.Key)
+		deleted = append(deleted, e.Row.Run)
 		c.result.Blobs += blobCount(e.Row.Run)
 	}
 	if len(gone) == 0 {
 		return ctx.Err()
 	}
+	c.deleteAbandoned(ctx, deleted)
 	collect := &metapb.CollectRuns{QueueKeys: gone}
 	_, err := Propose(ctx, c.m, "upkeep.Collect", &metapb.Command{Op: &metapb.Command_CollectRuns{CollectRuns: collect}})
 	if err == nil {
