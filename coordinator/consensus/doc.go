@@ -113,9 +113,9 @@
 //     leader adds none. Otherwise an entry commits without a majority. TestOnlySentEntriesCount,
 //     TestDeposedLeaderExtendsNoRequest
 //   - In each term, a coordinator votes for one candidate, whose log is not older than its own.
-//     Storing a vote takes two writes, and the first write clears the candidate of the earlier
-//     term. Otherwise a half-written vote counts for the wrong candidate.
-//     TestAHalfWrittenVoteIsNoVote
+//     Raft sets the term and the candidate of a vote separately, but they are stored with one
+//     write. Otherwise a half-written vote counts for the wrong candidate.
+//     TestAHalfWrittenVoteIsNoVote, TestAVoteSurvivesACrash
 //   - A term can have two leaders only if a coordinator's directory was restored from a copy, so
 //     that it forgot its vote. Leaders and candidates therefore send the time, in nanoseconds, at
 //     which each term of their log began. If a term began twice, or the sender's log lacks entries

@@ -26,7 +26,7 @@ const (
 //
 // The first candidate is often refused because the others have not timed out yet, and the next may
 // lack entries that the first has. Candidates therefore repeat the pre-vote after half the timeout.
-// The election that follows gets the full timeout, because votes are synced and a disk may be busy.
+// The election that follows gets voteTimeout, because votes are synced and a disk may be busy.
 func (n *Node) watchSilence() {
 	timeout := n.opts.ElectionTimeout
 	t := time.NewTicker(timeout / silenceTicks)
@@ -49,8 +49,10 @@ func (n *Node) watchSilence() {
 		switch _, leader := n.raft.LeaderWithID(); {
 		case state == raft.Candidate && n.raft.CurrentTerm() == term:
 			err = n.setTimeouts(n.lease())
-		case state == raft.Candidate && n.raft.ReloadableConfig().ElectionTimeout < timeout:
-			err = n.forceTimeoutCheck(timeout)
+		case state == raft.Candidate:
+			if d := n.voteTimeout(); n.raft.ReloadableConfig().ElectionTimeout != d {
+				err = n.forceTimeoutCheck(d)
+			}
 		case state == raft.Follower && leader != "" && s.timedOut(n.raft.LastContact(), n.rank):
 			err = n.forceTimeoutCheck(timeout)
 		default:
@@ -60,6 +62,16 @@ func (n *Node) watchSilence() {
 			n.opts.Log.Warn("cannot change the election timeouts", zap.Error(err))
 		}
 	}
+}
+
+// voteTimeout returns the election timeout plus the time of a candidate's own two writes, of its
+// term and its vote. Raft starts its timer before them, but may ask for votes only after them, and
+// each voter then makes the same writes. The addition is rounded down to zero on a fast disk, and
+// is limited, so that one stalled write does not delay the next election for long.
+func (n *Node) voteTimeout() time.Duration {
+	timeout := n.opts.ElectionTimeout
+	writes := 2 * time.Duration(n.log.termWriteTime.Load())
+	return timeout + min(writes.Truncate(timeout/silenceTicks), timeout)
 }
 
 // forceTimeoutCheck sets Raft's timeouts to d and makes Raft react immediately. Raft does so only
