@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/vfs"
 )
@@ -416,11 +417,46 @@ func (st *site) auditRedundancy() {
 		st.recover(false)
 		st.must(st.minikv("verify", "--deep").failure(), "verify at the healthy site "+st.name)
 	}
-	for _, p := range mustCall(st, ops.PoolList, nil).Pools {
-		if p.Present != p.Whole {
-			st.failf("%s is healthy, but a pool is not whole: %+v", st.name, p)
-		}
+	st.auditPools()
+}
+
+// auditPools checks that every pool is whole. minikv pool list counts late replicas as missing,
+// while the status overlooks them for a bounded time. So the check waits, but only while the status
+// reports such replicas, and only for that time.
+func (st *site) auditPools() {
+	limit := object.LateReplicaWait + 5*time.Second // the requests of a poll take time too
+	if st.clocksJump() {
+		limit += object.LateReplicaWait
 	}
+	var degraded []ops.Pool
+	waited := false
+	st.eventually(limit, func() error {
+		// Ask before and after the list, because a replica may arrive or become late in between.
+		wasLate := st.hasLateReplicas()
+		degraded = st.degradedPools()
+		if len(degraded) == 0 || !wasLate && !st.hasLateReplicas() {
+			return nil
+		}
+		waited = true
+		return fmt.Errorf("%s still overlooks late replicas, and a pool is not whole: %+v", st.name, degraded)
+	})
+	if waited && len(degraded) > 0 {
+		// A replica that has not arrived in time degrades the status until it is repaired.
+		st.recover(false)
+		degraded = st.degradedPools()
+	}
+	if len(degraded) > 0 {
+		st.failf("%s is healthy, but a pool is not whole: %+v", st.name, degraded)
+	}
+}
+
+func (st *site) degradedPools() []ops.Pool {
+	return filter(mustCall(st, ops.PoolList, nil).Pools, func(p ops.Pool) bool { return p.Present != p.Whole })
+}
+
+func (st *site) hasLateReplicas() bool {
+	damage := mustCall(st, ops.Status, nil).Damage
+	return damage != nil && damage.OnTheirWay > 0
 }
 
 // auditAgreement waits until the coordinators have compared their metadata and found it equal.
