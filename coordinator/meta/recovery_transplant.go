@@ -32,6 +32,8 @@ type transplanter struct {
 	code object.Code
 	// counts holds the store's statistics, so that stripes are counted as Apply counts them.
 	counts Machine
+	// obsolete holds the runs with lost blobs that only the parts of deleted bodies reference.
+	obsolete map[object.RunBase]bool
 }
 
 // Transplant changes the database of a backup so that it describes the data on the volumes of
@@ -58,16 +60,19 @@ func (t *transplanter) rewriteTables(to Destination) error {
 		return err
 	}
 	stats.Pools, stats.Missing = nil, 0
+	if err := t.findObsolete(to.Lost); err != nil {
+		return err
+	}
 	for _, table := range []byte{tableObjects, tableVersions, tablePast, tableParts, tableRuns, tableQueue} {
 		if err := scanTable(t.db, []byte{table}, t.rewrite); err != nil {
 			return err
 		}
 	}
-	obsolete := []byte{
+	dropped := []byte{
 		tableMoved, tableSuccessors, // these only serve reads that were in flight
 		tableMissing, tableMissingCounts, tableRebalance, tablePools, tableVolumes, tableShards,
 	}
-	for _, table := range obsolete {
+	for _, table := range dropped {
 		if err := t.b.DeleteRange([]byte{table}, []byte{table + 1}); err != nil {
 			return err
 		}
@@ -84,6 +89,56 @@ func (t *transplanter) rewriteTables(to Destination) error {
 		return err
 	}
 	return putRow(t.b, statsKey, stats)
+}
+
+// findObsolete finds the runs with lost blobs that nobody can read any longer. A deleted body keeps
+// its runs alive until the collector releases its parts, which a paused store does not do. Without
+// this, the status would report lost data that belongs to no object.
+func (t *transplanter) findObsolete(lost []object.BlobID) error {
+	if len(lost) == 0 {
+		return nil
+	}
+	deadReferences := map[object.RunBase]uint64{}
+	for _, blob := range lost {
+		deadReferences[blob.Run()] = 0
+	}
+	err := scanQueuedSlices(t.db, func(s *metapb.Slice) {
+		base, err := object.BlobIDFrom(object.RunOfSlice(s).GetBase())
+		if _, isLost := deadReferences[base.Run()]; isLost && err == nil {
+			deadReferences[base.Run()]++
+		}
+	})
+	if err != nil {
+		return err
+	}
+	t.obsolete = map[object.RunBase]bool{}
+	for base, dead := range deadReferences {
+		row := new(metapb.RunRow)
+		if _, err := load(t.db, runKey(base[:]), row); err != nil {
+			return err
+		}
+		t.obsolete[base] = dead > 0 && dead == row.References
+	}
+	return nil
+}
+
+// scanQueuedSlices visits the slices of the bodies in the deletion queue.
+func scanQueuedSlices(db *kv.DB, visit func(*metapb.Slice)) error {
+	visitPart := func(_, value []byte) (bool, error) {
+		part := new(metapb.PartRow)
+		err := decodeRow(value, part)
+		for _, s := range part.Slices {
+			visit(s)
+		}
+		return true, err
+	}
+	return scanTable(db, []byte{tableQueue}, func(_, value []byte) (bool, error) {
+		row := new(metapb.QueueRow)
+		if err := decodeRow(value, row); err != nil || len(row.BodyId) == 0 {
+			return true, err
+		}
+		return true, scanTable(db, tableKey(tableParts, row.BodyId), visitPart)
+	})
 }
 
 // rewrite gives the runs in a row their new pools. It drops the rows of unreferenced runs, whose
@@ -128,6 +183,10 @@ func (t *transplanter) rewrite(key, value []byte) (bool, error) {
 			return true, t.b.Delete(key)
 		}
 		recode(row.Run)
+		if base, err := object.BlobIDFrom(row.Run.GetBase()); err == nil && t.obsolete[base.Run()] {
+			// The row stays for its parts, but no volume is expected to have a blob of it.
+			row.Run.Ranges, changed = nil, true
+		}
 		// Many rows can share a run, so the pools' totals are counted from its one RunRow.
 		t.counts.txn.stripes = t.counts.txn.stripes[:0]
 		t.counts.txn.countStripes(row.Run, 1)
@@ -189,6 +248,9 @@ func (t *transplanter) takeLayout(l *metapb.Layout) error {
 func (t *transplanter) recordLost(to Destination) error {
 	counts := map[string]uint64{}
 	for _, blob := range to.Lost {
+		if t.obsolete[blob.Run()] {
+			continue
+		}
 		for slot := range max(1, blob.Code().Pieces()) {
 			id := blob.Sibling(slot)
 			shard := layout.Of(to.Layout, id)

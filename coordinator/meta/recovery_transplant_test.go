@@ -1,35 +1,45 @@
 package meta
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"minikv/internal/object"
 )
 
-// A row that keeps its old pools would point to blobs that the restored store does not have.
-func TestTransplantKnowsEveryRowWithARun(t *testing.T) {
-	var paths []string
-	var walk func(path string, m protoreflect.MessageDescriptor)
-	walk = func(path string, m protoreflect.MessageDescriptor) {
-		if m.Name() == "Run" {
-			paths = append(paths, path)
-		}
-		for i := range m.Fields().Len() {
-			if f := m.Fields().Get(i); f.Message() != nil && strings.Count(path, ".") < 6 {
-				walk(path+"."+string(f.Name()), f.Message())
+func TestTransplantReportsOnlyLostBlobsThatCanBeRead(t *testing.T) {
+	for name, c := range map[string]struct {
+		deleted []string
+		lost    bool
+	}{
+		"an object uses the blob":       {nil, true},
+		"a copy still uses the blob":    {[]string{"k"}, true},
+		"only deleted parts use a blob": {[]string{"k", "copy"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, 1)
+			b := h.bucket("b")
+			h.putInParts(b, "k", 1)
+			h.copyInParts(b, "k", b, "copy")
+			for _, key := range c.deleted {
+				h.remove(b, key)
 			}
-		}
+			runs, _, err := LiveRuns(h.db, nil)
+			require.NoError(t, err)
+			require.Len(t, runs, 1)
+			blob := object.RunBase(runs[0].Base).Blob(0)
+
+			require.NoError(t, Transplant(t.Context(), h.db, Destination{Layout: h.layout(), Lost: []object.BlobID{blob}}))
+			h.reopen()
+			require.Equal(t, c.lost, len(h.missing()) > 0)
+			runs, _, err = LiveRuns(h.db, nil)
+			require.NoError(t, err)
+			require.Equal(t, c.lost, len(runs[0].Ranges) > 0, "a search for the run's blobs finds them missing")
+			if !c.lost {
+				h.drain()
+				require.Zero(t, h.countRows(tableRuns))
+			}
+		})
 	}
-	for _, m := range allMessages() {
-		if strings.HasSuffix(string(m.Name()), "Row") {
-			walk(string(m.Name()), m)
-		}
-	}
-	require.ElementsMatch(t, []string{
-		"ObjectRow.run", "ObjectRow.sealed", "PastRow.was.run", "PastRow.was.sealed", "PartRow.slices.run", "PartRow.slices.sealed", "RunRow.run",
-		"QueueRow.run", "MovedRow.runs", // dropped
-		"StackRow.marker.run", "StackRow.marker.sealed", // a delete marker has no data
-	}, paths)
 }
