@@ -33,8 +33,10 @@ func (s *Service) Run(ctx context.Context) {
 		if leading, cancel, err := s.Coordinator.WhileLeading(ctx); err == nil {
 			s.lead(leading)
 			cancel()
-			s.learn(func(k *knowledge) { *k = knowledge{} }) // other leaders may change the repository
 		}
+		// Other leaders may change the repository. A requested backup can outlast the term, so what it
+		// learns afterwards is forgotten too.
+		s.learn(func(k *knowledge) { *k = knowledge{} })
 		_ = pace.Sleep(ctx, tickEvery) // the loop checks ctx
 	}
 }
