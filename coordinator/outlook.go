@@ -27,7 +27,7 @@ func (c *Coordinator) largestObject(o spaceplan.Observation) *int64 {
 		return nil
 	}
 	deleted := history.Volumes + history.Metadata + queued.Deleted
-	return new(o.Rooms.LargestObject(int64(deleted), o.Database().Bytes))
+	return new(o.Rooms.LargestObject(int64(deleted), o.Database()))
 }
 
 // OutlookIfLow returns the Outlook while space is low, and otherwise nil.

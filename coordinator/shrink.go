@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -17,6 +18,7 @@ const shrinkRetryPause = 10 * time.Second
 type database interface {
 	StateBytes() uint64
 	UncompactedBytes() int64
+	OversizedSnapshotBytes() (int64, error)
 	AwaitsSnapshot() bool
 	Shrink(context.Context) error
 	ShrinkSnapshots(context.Context) error
@@ -30,6 +32,10 @@ type compactionState struct {
 	stalled bool
 	deletes int64
 	trimmed int64 // bytes of history rows that were dropped since the last one began
+
+	// compared is the size of the metadata when oversized snapshots were last replaced. One that is
+	// still oversized at that size has a large MANIFEST, which a new snapshot would have too.
+	compared atomic.Int64
 }
 
 func (s *compactionState) update(change func(*compactionState)) {
@@ -61,15 +67,38 @@ func (c *Coordinator) observeDatabase() spaceplan.Database {
 	db.Stalled = c.compaction.stalled
 	db.Deletes = c.compaction.deletes
 	db.Changed = func() int64 { return c.db.UncompactedBytes() + trimmed }
+	db.OversizedSnapshots = c.oversizedSnapshots
 	return db
+}
+
+// snapshotsAreCompared reports whether the metadata has kept its size since shrinkSnapshots.
+func (c *Coordinator) snapshotsAreCompared() bool {
+	return c.compaction.compared.Load() == c.space.metadata.Load()
+}
+
+// oversizedSnapshots returns the most bytes that shrinkSnapshots can free.
+func (c *Coordinator) oversizedSnapshots() int64 {
+	if c.snapshotsAreCompared() {
+		return 0
+	}
+	bytes, _ := c.db.OversizedSnapshotBytes() // the shrinker logs snapshots that cannot be read
+	return bytes
+}
+
+func (c *Coordinator) shrinkSnapshots(ctx context.Context) error {
+	size := c.space.metadata.Load()
+	if err := c.db.ShrinkSnapshots(ctx); err != nil {
+		return err
+	}
+	c.compaction.compared.Store(size)
+	return nil
 }
 
 // shrinker frees the space of deleted metadata, on every coordinator. Its times are monotonic.
 type shrinker struct {
-	c        *Coordinator
-	compared int64 // the size of the metadata when the snapshots were last compared with it
-	next     time.Duration
-	retryAt  time.Duration
+	c       *Coordinator
+	next    time.Duration
+	retryAt time.Duration
 }
 
 func (c *Coordinator) newShrinker() *shrinker {
@@ -109,12 +138,10 @@ func (s *shrinker) step(ctx context.Context) error {
 	if err := c.ReclaimOnce(); err != nil {
 		return err
 	}
-	size := c.space.metadata.Load()
-	if size == s.compared {
+	if c.snapshotsAreCompared() {
 		return nil
 	}
-	s.compared = size
-	return c.db.ShrinkSnapshots(ctx)
+	return c.shrinkSnapshots(ctx)
 }
 
 // due returns the work that the database needs at once, or nil.
@@ -124,6 +151,8 @@ func (s *shrinker) due(o spaceplan.Observation, late bool) func(context.Context)
 		return s.c.shrink
 	case o.DeletesWait(): // a large database compacts itself in parts
 		return s.c.db.Snapshot
+	case o.SnapshotsAreDue():
+		return s.c.shrinkSnapshots
 	}
 	return nil
 }

@@ -182,7 +182,7 @@ func (s *spaceStore) setFree(bytes int64) {
 
 func (s *spaceStore) setDatabase(a scriptArgs) {
 	s.db.set(databaseState{
-		bytes: a.bytes("size", 0), changed: a.bytes("changed", 0),
+		bytes: a.bytes("size", 0), changed: a.bytes("changed", 0), oversized: a.bytes("oversized-snapshots", 0),
 		awaitsSnapshot: a.has("awaits-snapshot"), compaction: a.text("compaction", "works"),
 	})
 	synctest.Wait() // for a compaction that has hung
@@ -324,6 +324,7 @@ type fakeDatabase struct {
 
 type databaseState struct {
 	bytes, changed int64
+	oversized      int64 // new snapshots do not change it
 	awaitsSnapshot bool
 	compaction     string // works, fails, lacks-space or hangs
 }
@@ -358,10 +359,12 @@ func (d *fakeDatabase) takeCalls() (calls []string) {
 	return calls
 }
 
-func (d *fakeDatabase) StateBytes() uint64             { return uint64(d.get().bytes) }
-func (d *fakeDatabase) UncompactedBytes() int64        { return d.get().changed }
-func (d *fakeDatabase) AwaitsSnapshot() bool           { return d.get().awaitsSnapshot }
-func (d *fakeDatabase) Snapshot(context.Context) error { return d.record("takes a snapshot") }
+func (d *fakeDatabase) StateBytes() uint64                     { return uint64(d.get().bytes) }
+func (d *fakeDatabase) UncompactedBytes() int64                { return d.get().changed }
+func (d *fakeDatabase) AwaitsSnapshot() bool                   { return d.get().awaitsSnapshot }
+func (d *fakeDatabase) Snapshot(context.Context) error         { return d.record("takes a snapshot") }
+func (d *fakeDatabase) OversizedSnapshotBytes() (int64, error) { return d.get().oversized, nil }
+
 func (d *fakeDatabase) ShrinkSnapshots(context.Context) error {
 	return d.record("shrinks old snapshots")
 }

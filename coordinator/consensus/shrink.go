@@ -3,10 +3,7 @@ package consensus
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"minikv/internal/errs"
 	"minikv/internal/space"
@@ -15,13 +12,28 @@ import (
 // shrinkBytesMin is the least space that is worth new snapshots.
 const shrinkBytesMin = 4 << 20
 
-// ShrinkSnapshots replaces the snapshots if one of them is more than twice as large as the
-// database. Their hard links keep the tables of deleted rows, and a store that is idle after many
-// deletes takes no snapshot by itself.
-func (n *Node) ShrinkSnapshots(ctx context.Context) error {
+// OversizedSnapshotBytes returns the total size of the snapshots that are more than twice as large
+// as the database. Their hard links keep the tables of deleted rows.
+func (n *Node) OversizedSnapshotBytes() (int64, error) {
 	all, err := n.snaps.List()
-	oversized := func(m *raft.SnapshotMeta) bool { return uint64(m.Size) > 2*n.StateBytes()+shrinkBytesMin }
-	if err == nil && slices.ContainsFunc(all, oversized) {
+	if err != nil {
+		return 0, errs.Wrap("consensus.OversizedSnapshotBytes", err)
+	}
+	limit := 2*int64(n.StateBytes()) + shrinkBytesMin
+	var total int64
+	for _, m := range all {
+		if m.Size > limit {
+			total += m.Size
+		}
+	}
+	return total, nil
+}
+
+// ShrinkSnapshots replaces the snapshots if one of them is oversized. A store that is idle after
+// many deletes takes no snapshot by itself.
+func (n *Node) ShrinkSnapshots(ctx context.Context) error {
+	oversized, err := n.OversizedSnapshotBytes()
+	if oversized > 0 {
 		err = n.replaceAllSnapshots(ctx)
 	}
 	return errs.Wrap("consensus.ShrinkSnapshots", err)

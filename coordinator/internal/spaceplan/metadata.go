@@ -52,22 +52,39 @@ func (o Observation) worthShrinking(share int64) bool {
 	if db.Bytes < shrinkBytesMin || db.Bytes > smallDatabaseMax {
 		return false
 	}
-	if o.Disk().Room >= shrinkRoom && !o.sharesTightDisk() {
-		return false
-	}
-	if db.AwaitsSnapshot { // a compaction would take its room, for tables that it replaces
-		return false
-	}
-	return db.Changed() >= db.Bytes/share
+	return o.shrinksEarly() && db.Changed() >= db.Bytes/share
 }
 
-// shrinkingBytes returns the most room that a compaction which is due or running can make.
-func (o Observation) shrinkingBytes() uint64 {
-	db := o.Database()
-	if db.Stalled || (!db.Compacting && !o.ShrinkIsDue()) {
+// shrinksEarly reports whether the disk is so near its reserve that deleted metadata goes at once.
+func (o Observation) shrinksEarly() bool {
+	if o.Database().AwaitsSnapshot { // shrinking would take its room, for tables that it replaces
+		return false
+	}
+	return o.Disk().Room < shrinkRoom || o.sharesTightDisk()
+}
+
+// SnapshotsAreDue reports whether oversized Raft snapshots should be replaced at once.
+func (o Observation) SnapshotsAreDue() bool { return o.dueSnapshotBytes() > 0 }
+
+func (o Observation) dueSnapshotBytes() int64 {
+	if !o.shrinksEarly() {
 		return 0
 	}
-	return uint64(db.Bytes + workspace(db.Bytes))
+	return o.Database().OversizedSnapshots()
+}
+
+// shrinkingBytes returns the most room that a compaction and new snapshots, which are due or
+// running, can make.
+func (o Observation) shrinkingBytes() uint64 {
+	db := o.Database()
+	if db.Stalled {
+		return 0
+	}
+	bytes := o.dueSnapshotBytes()
+	if db.Compacting || o.ShrinkIsDue() {
+		bytes += db.Bytes + workspace(db.Bytes)
+	}
+	return uint64(bytes)
 }
 
 // crowdingHistory returns the bytes of the history's metadata that must go, so that a small

@@ -73,4 +73,6 @@ type Database struct {
 	AwaitsSnapshot bool
 	// Changed returns the bytes that were written or dropped since the last compaction.
 	Changed func() int64
+	// OversizedSnapshots returns the size of the Raft snapshots that mostly keep deleted rows.
+	OversizedSnapshots func() int64
 }

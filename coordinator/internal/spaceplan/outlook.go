@@ -35,10 +35,10 @@ func (s Status) IsLow() bool { return s.Rooms != nil && (s.Rooms.LimitsObjects()
 func (s *Survey) LimitsObjects() bool { return s.capacity < largestPut }
 
 // LargestObject returns the size above which no object fits, whatever is freed. deleted is the size
-// of the history and of the deletion queue, and database that of the metadata.
-func (s *Survey) LargestObject(deleted, database int64) int64 {
+// of the history and of the deletion queue.
+func (s *Survey) LargestObject(deleted int64, db Database) int64 {
 	if len(s.volumes) > 1 {
 		deleted *= replicaFactor
 	}
-	return s.capacity + deleted + metadataFactor*database
+	return s.capacity + deleted + metadataFactor*db.Bytes + db.OversizedSnapshots()
 }

@@ -38,7 +38,7 @@ func newTestStore() *testStore {
 	s.Observation = Observation{
 		Size:           meta.Space{Volumes: testDisk, Metadata: testDisk},
 		Disk:           func() Disk { return s.disk },
-		Database:       func() Database { return Database{} },
+		Database:       func() Database { return Database{OversizedSnapshots: func() int64 { return 0 }} },
 		History:        func() meta.Space { return s.history },
 		PendingDeletes: func() uint64 { return 0 },
 		AllVotersFull:  func() bool { return s.votersFull },
