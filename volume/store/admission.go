@@ -38,7 +38,8 @@ type admission struct {
 	// turn is held by the first waiting prepare, and guards the following fields.
 	turn      pace.Mutex
 	returned  int64     // counters.returned when it was last seen
-	freedAt   time.Time // when returned last changed, or the shortage began
+	lacked    bool      // the last prepare that was tried had no room
+	freedAt   time.Time // when space was last freed, or the shortage began
 	refusedAt time.Time // when a prepare last made the volume full
 	shortAt   time.Time // when a prepare last had to leave the fast path
 }
@@ -95,6 +96,7 @@ func (st *Store) tryAdmission(n int64, late bool) (done bool, err error) {
 	}
 	d, full := st.lastDisk(), st.full.Load()
 	lacking := max(n, d.Write) - d.room
+	st.admission.noteRoom(lacking <= 0)
 	fits := !full && running+lacking <= 0
 	if fits && running+lacking+d.margin() <= 0 {
 		return true, nil
@@ -109,7 +111,8 @@ func (st *Store) tryAdmission(n int64, late bool) (done bool, err error) {
 	if expected && late {
 		return false, errs.E("store.Prepare", errs.SlowDown, "the disk of this volume is almost full, and space is still being freed")
 	}
-	leaderMayNotKnow := !full && recent && !elsewhere && !late
+	noneRefused := d.Write == 0
+	leaderMayNotKnow := noneRefused && recent && !elsewhere && !late
 	abortsMayCome := full && !elsewhere && time.Since(st.admission.refusedAt) < abortTime
 	if expected || leaderMayNotKnow || abortsMayCome {
 		return false, nil
@@ -119,6 +122,15 @@ func (st *Store) tryAdmission(n int64, late bool) (done bool, err error) {
 	}
 	st.markFull(n)
 	return true, nil
+}
+
+// noteRoom counts the end of a lack of room as freed space. A coordinator on the same disk frees
+// space that counters.returned does not show.
+func (a *admission) noteRoom(hasRoom bool) {
+	if a.lacked && hasRoom {
+		a.freedAt = time.Now()
+	}
+	a.lacked = !hasRoom
 }
 
 // freedRecently reports whether space was freed, or the shortage began, within space.NoticeTime.

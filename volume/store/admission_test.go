@@ -70,6 +70,44 @@ func TestPrepareWaitsOnlyForSpaceThatIsComing(t *testing.T) {
 	})
 }
 
+// TestPrepareWaitsUntilTheLeaderKnowsOfAShortage has a coordinator on the same disk take and free
+// space. The leader promises some only after a delay.
+func TestPrepareWaitsUntilTheLeaderKnowsOfAShortage(t *testing.T) {
+	const size, delay = 40 * mib, space.NoticeTime - time.Second
+	for name, rooms := range map[string][]int64{
+		"the reserve is in use": {-mib},
+		"repeated shortages":    {mib / 2, mib / 2, mib / 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				st, leader, mem := openOnDisk(t, size, true)
+				for n, room := range rooms {
+					must(t, st.Tidy(ctx))
+					mem.SetCapacity(size - st.lastDisk().room + room)
+					must(t, st.Tidy(ctx))
+					time.AfterFunc(delay, func() { leader.freeing.Store(10 * mib) })
+					time.AfterFunc(delay+time.Second/2, func() { mem.SetCapacity(size) })
+					put(t, st, n, 1<<20)
+					leader.freeing.Store(0)
+				}
+			})
+		})
+	}
+}
+
+func TestOnlyTheFirstPrepareOnAFullDiskWaitsForTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st, _, _ := openOnDisk(t, 5*mib, true)
+		for _, wait := range []time.Duration{space.NoticeTime, 0, 0} {
+			began := time.Now()
+			_, err := st.Prepare(ctx, testID(0), object.Epochs{}, [][]byte{testData(0, 1<<20)})
+			wantKind(t, err, errs.StorageFull)
+			require.InDelta(t, wait, time.Since(began), float64(admissionPoll))
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
 func TestShortfallIsExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 5 * mib
