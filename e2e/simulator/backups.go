@@ -55,11 +55,14 @@ type knownBackup struct {
 	held, released bool
 }
 
-// request asks for a backup, and reports whether one was made.
+// request asks for a backup with random options, and reports whether one was made.
 func (r *repository) request() bool {
+	return r.requestWith(&ops.RepoBackupRequest{Check: rand.N(8) == 0, DropDamaged: rand.N(8) == 0})
+}
+
+func (r *repository) requestWith(q *ops.RepoBackupRequest) bool {
 	r.requests.Add(1)
 	defer r.requests.Add(-1)
-	q := &ops.RepoBackupRequest{Check: rand.N(8) == 0, DropDamaged: rand.N(8) == 0}
 	a, err := call(r.home.gateway(), requestMax, ops.RepoBackup, q)
 	r.logf("operator", "requested a backup: %+v, %v", a, err)
 	if err == nil {
@@ -201,10 +204,13 @@ func (s *sim) verifyBackup(opened *repo.Repository, id string, deep bool) (*back
 
 // audit checks that the healthy store makes a complete backup, after which the older ones expire.
 func (r *repository) audit() {
+	request := r.request
 	r.eventually(2*time.Minute, func() error {
-		if r.request() {
+		if request() {
 			return nil
 		}
+		// Both options read all packs back, which a slow repository cannot do within requestMax.
+		request = func() bool { return r.requestWith(new(ops.RepoBackupRequest)) }
 		r.home.recover(false)
 		return fmt.Errorf("%s is healthy, but makes no backup", r.home.name)
 	})
