@@ -9,6 +9,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/lifecycle"
 	"minikv/internal/object"
+	"minikv/internal/storesettings"
 	"minikv/proto/metapb"
 )
 
@@ -25,7 +26,8 @@ const (
 	ClockAhead = 48 * time.Hour
 )
 
-// expiryDuties returns the duties that apply lifecycle rules and times to live.
+// expiryDuties returns the duties that apply lifecycle rules, times to live and the expiry of
+// uploads.
 func (c *Coordinator) expiryDuties() []upkeep.Duty {
 	w := &expiry.Walker{Metadata: c, Day: lifecycle.Day(c.cfg.Day)}
 	idle, pause := min(walkIdle, c.cfg.Day/10), min(walkPause, c.cfg.Day/100)
@@ -49,7 +51,28 @@ func (c *Coordinator) expiryDuties() []upkeep.Duty {
 		{Name: "expire objects in their time", Next: upkeep.Every(dueEvery), Step: func(ctx context.Context, _ time.Time) error {
 			return c.expireDue(ctx, c.expiryTime().UnixMilli())
 		}},
+		c.uploadExpiryDuty(),
 	}
+}
+
+// uploadExpiryDuty returns the duty that applies storesettings.Settings.UploadExpiry. It reads the
+// setting from the local metadata, so that an idle cluster exchanges no messages for it.
+func (c *Coordinator) uploadExpiryDuty() upkeep.Duty {
+	peek := func(_ context.Context, q *metapb.Query) (*metapb.Answer, error) { return c.node.Peek(q) }
+	var lastScan time.Time
+	step := func(ctx context.Context, now time.Time) error {
+		if s := c.Counts(); s.GetUploads() == 0 || meta.ExpiryPaused(s) {
+			return nil
+		}
+		settings, err := storesettings.Read(ctx, peek, c.node.Cluster())
+		after := settings.OrZero().UploadExpiry
+		if err != nil || after == 0 || now.Sub(lastScan).Abs() < expiry.UploadScanInterval(after) {
+			return err
+		}
+		lastScan = now
+		return expiry.AbortIdleUploads(ctx, c, c.expiryTime().Add(-after), object.LifecycleActor)
+	}
+	return upkeep.Duty{Name: "expire abandoned uploads", Next: upkeep.Every(dueEvery), Step: step}
 }
 
 // Unsure returns how far now is ahead of the cluster's trusted time if that exceeds ClockAhead, so

@@ -31,6 +31,7 @@ import (
 	"minikv/gateway/rest"
 	"minikv/internal/object"
 	"minikv/internal/ops"
+	"minikv/internal/pace"
 )
 
 // Gateway is a running gateway: the S3 and REST servers, the components behind them and the
@@ -68,6 +69,8 @@ type Gateway struct {
 
 	closers   []func() // in the order of opening; Close runs them in reverse
 	closeOnce sync.Once
+
+	settingsMu pace.Mutex // serializes the changes of the store's settings
 
 	storeID              atomic.Value // a string, once the store is open
 	restBucketLacksSpace atomic.Bool  // a full disk has prevented creating the REST bucket
@@ -134,6 +137,7 @@ func (g *Gateway) open(ctx context.Context) error {
 	if err := g.openMinIOFolder(ctx, ready); err != nil {
 		return err
 	}
+	g.applyMinIOSettings(ctx)
 	restBucket, err := g.openBuckets(ctx)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ func (g *Gateway) objectOperations() *ObjectOperations {
 // Operations returns the admin operations that the gateway implements. Call it from Backend.Attach,
 // or later.
 func (g *Gateway) Operations() []ops.Handler {
-	return slices.Concat(g.objectOperations().Handlers(), g.replication.Operations(), g.converter.Operations(),
+	return slices.Concat(g.objectOperations().Handlers(), g.replication.Operations(), g.converter.Operations(), g.settingsOperations(),
 		[]ops.Handler{ops.OriginLosses.Handle(g.takeoverLosses), ops.OriginUpdate.Handle(g.updateFromFolder)})
 }
 
@@ -36,4 +36,5 @@ func (g *Gateway) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	g.objectOperations().AddNotes(ctx, st)
 	g.noteTakeoverLosses(ctx, st)
 	g.noteHiddenPolicies(ctx, st)
+	g.noteOldUploads(ctx, st)
 }

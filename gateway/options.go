@@ -78,7 +78,8 @@ type Options struct {
 	Provision func(*Gateway) func(context.Context) error
 
 	// AsMinIO makes the S3 port answer as MinIO does where its clients depend on that.
-	AsMinIO bool
+	AsMinIO       bool
+	MinIOSettings MinIOSettings
 	// MinIOFolder, if set, is taken over before any client is served.
 	MinIOFolder *MinIOFolder
 	// StatusNotes are added to each status.

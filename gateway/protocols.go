@@ -29,7 +29,7 @@ func (s *Server) protocols(cfg Config, port s3port.Config) []s3port.Protocol {
 		s3.Preflight(),                         // OPTIONS
 		iamapi.Protocol,                        // an action sent to /, signed for IAM or STS or unsigned
 		kmsapi.Protocol,                        // X-Amz-Target: TrentService.*
-		minioapi.Admin(cfg.Directory, cfg.Now), // /minio/admin/, signed for no region
+		minioapi.Admin(cfg.Directory, cfg.Now), // /minio/admin/, unless it means a bucket
 		minioapi.Health(s.checkReady, cfg.dev), // /minio/health/, unsigned
 		minioapi.Metrics,                       // MinIO's paths for Prometheus, not signed for S3
 		standbyapi.Protocol(cfg.meta),          // a POST with Minikv-Standby-Request

@@ -89,6 +89,9 @@ func (g *Gateway) openMinIOFolder(ctx context.Context, ready func(context.Contex
 	if err := g.completePolicyNames(ctx, r); err != nil { // a full store must still start
 		g.log.Warn(policyNamesMissing, zap.Error(err))
 	}
+	if err := g.completeTranslatedPolicies(ctx); err != nil {
+		g.log.Warn("a bucket policy of MinIO with a Deny binds all users if it is set again; the next start tries again", zap.Error(err))
+	}
 	for _, l := range r.Losses {
 		if !l.Accepted {
 			g.log.Warn("not taken over from MinIO; see minikv origin losses", zap.String("loss", l.Property), zap.String("reason", l.Reason))
@@ -103,6 +106,9 @@ func (g *Gateway) openMinIOFolder(ctx context.Context, ready func(context.Contex
 func (g *Gateway) attachFolder(ctx context.Context, bucket string, losses []ops.OriginLoss) error {
 	if bucket == g.opt.RESTBucket {
 		g.log.Warn("the REST API serves this bucket of MinIO, so it cannot be deleted; to avoid that, set MINIKV_REST_BUCKET to another name", zap.String("bucket", bucket))
+	}
+	if err := g.warnIfAnyoneAdministers(ctx, bucket); err != nil {
+		return err
 	}
 	var lost []origin.Loss
 	for _, l := range losses {

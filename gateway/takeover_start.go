@@ -55,6 +55,9 @@ func (g *Gateway) takeOver(ctx context.Context, r *takeoverRecord) error {
 	if err := g.adoptSlashRule(ctx, &r.TakeoverLosses); err != nil {
 		return err
 	}
+	if err := g.storeMinIOSettings(ctx, true); err != nil {
+		return err
+	}
 	return g.writeTakeover(ctx, *r)
 }
 

@@ -54,6 +54,8 @@ func (g *Gateway) repeatTakeover(ctx context.Context, from *miniofolder.Deployme
 			found = append(found, f)
 		}
 	}}
-	_, err = g.opt.MinIOFolder.Prepare(ctx, from, store)
-	return found, err
+	if _, err := g.opt.MinIOFolder.Prepare(ctx, from, store); err != nil || !apply {
+		return found, err
+	}
+	return found, g.recordTranslatedPolicies(ctx, from, added)
 }

@@ -3,7 +3,8 @@
 // state that the scan saw, so an object that changes before the command is applied is left alone.
 // The scan's position is stored in the metadata, where the next leader continues.
 //
-// The main type is [Walker]. Begin with [Walker.Step].
+// The main type is [Walker]. Begin with [Walker.Step]. [AbortIdleUploads] applies the store's own
+// expiry of multipart uploads.
 package expiry
 
 import (

@@ -3,8 +3,6 @@ package documents
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
-	"strings"
 
 	"minikv/internal/lifecycle"
 )
@@ -21,25 +19,13 @@ func (t *Type) ParseAsMinIO(body []byte) (Document, error) {
 	return t.Parse(body)
 }
 
-var (
-	policyFields = strings.Fields("Version Id Statement Sid Effect Principal NotPrincipal AWS Action NotAction Resource NotResource Condition")
-	jsonField    = regexp.MustCompile(`"[A-Za-z]+"\s*:`)
-)
-
-// parseMinIOPolicy accepts the names of fields in any letter case. A policy without statements,
-// with which applications make a bucket private, removes the policy.
+// parseMinIOPolicy also accepts a policy without statements, with which applications make a bucket
+// private. That removes the policy.
 func parseMinIOPolicy(body []byte) (Document, error) {
 	if hasNoStatements(body) {
 		return nil, nil
 	}
-	return parsePolicy(jsonField.ReplaceAllFunc(body, func(field []byte) []byte {
-		for _, name := range policyFields {
-			if strings.EqualFold(name, strings.Trim(string(field), "\": \t\r\n")) {
-				return []byte(`"` + name + `":`)
-			}
-		}
-		return field
-	}))
+	return parsePolicy(body)
 }
 
 func hasNoStatements(body []byte) bool {

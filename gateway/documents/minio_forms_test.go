@@ -15,7 +15,7 @@ func FuzzMinIOFormsAreStoredInAWSForm(f *testing.F) {
 	} {
 		f.Add("<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>1</Days></Expiration>" + rule + "</Rule></LifecycleConfiguration>")
 	}
-	f.Add(`{"statement":[{"effect":"Allow","principal":{"aws":"*"},"action":"s3:GetObject","resource":"arn:aws:s3:::b/*"}]}`)
+	f.Add(`{"Statement":[]}`)
 	f.Fuzz(func(t *testing.T, body string) {
 		for _, name := range []string{"lifecycle", "policy"} {
 			if d, err := TypeOf(name).ParseAsMinIO([]byte(body)); err == nil && d != nil {

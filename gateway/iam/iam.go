@@ -122,6 +122,14 @@ func (d *Directory) ByDigits(accountID string) *Account {
 	return StoredAccount(accountID)
 }
 
+// AccountIDs returns the 12-digit IDs of the configured accounts.
+func (d *Directory) AccountIDs() (ids []string) {
+	for _, a := range d.current.Load().byID {
+		ids = append(ids, a.AccountID)
+	}
+	return ids
+}
+
 // ByEmail returns the configured account with an email address, or nil if there is none.
 func (d *Directory) ByEmail(address string) *Account {
 	return d.current.Load().email[strings.ToLower(address)]

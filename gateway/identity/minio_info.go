@@ -58,34 +58,60 @@ const (
 )
 
 var minioInfoActions = []Verb{
-	// info describes the whole store, so it is available only in the account of the store's root.
 	newListing("info", func(d *Draft, _ *struct{}) (any, error) {
 		d.authorizeAs(opInfo)
-		l, err := metaquery.Layout(d.ctx, d.dir.meta.Read)
-		if err != nil {
-			return nil, err
-		}
-		if err := d.May("*"); err != nil {
-			return nil, err
-		}
-		if a := d.dir.settings.Configured(d.change.Account); a == nil || !a.Root {
-			return nil, d.requireRoot()
-		}
-		s, err := metaquery.Stats(d.ctx, d.dir.meta.Read)
-		if err != nil {
-			return nil, err
-		}
-		info := &minioInfo{
-			Mode: "online", DeploymentID: hex.EncodeToString(l.GetCluster().GetId()), Buckets: minioCount{s.GetBuckets()},
-			Objects: minioCount{s.GetObjects()}, Usage: minioSize{s.GetBytes()}, Backend: minioBackend{Type: "Erasure"},
-		}
-		for _, v := range l.GetVolumes() {
-			if v.State != volumeRemoved {
-				info.add(v)
-			}
-		}
-		return info, nil
+		return d.describeStore()
 	}),
+	newListing("storageinfo", func(d *Draft, _ *struct{}) (any, error) {
+		d.authorizeAs(opStorageInfo)
+		info, err := d.describeStore()
+		if err != nil {
+			return nil, err
+		}
+		answer := struct {
+			Disks   []minioDrive
+			Backend minioBackendType
+		}{Backend: erasureBackend}
+		for _, server := range info.Servers {
+			answer.Disks = append(answer.Disks, server.Drives...)
+		}
+		return answer, nil
+	}),
+	accountInfoAction,
+}
+
+// minioBackendType is how storageinfo and accountinfo describe the kind of storage.
+type minioBackendType struct{ Type int }
+
+var erasureBackend = minioBackendType{Type: 2}
+
+// describeStore describes the whole store, so it is available only in the account of the store's
+// root.
+func (d *Draft) describeStore() (*minioInfo, error) {
+	l, err := metaquery.Layout(d.ctx, d.dir.meta.Read)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.May("*"); err != nil {
+		return nil, err
+	}
+	if a := d.dir.settings.Configured(d.change.Account); a == nil || !a.Root {
+		return nil, d.requireRoot()
+	}
+	s, err := metaquery.Stats(d.ctx, d.dir.meta.Read)
+	if err != nil {
+		return nil, err
+	}
+	info := &minioInfo{
+		Mode: "online", DeploymentID: hex.EncodeToString(l.GetCluster().GetId()), Buckets: minioCount{s.GetBuckets()},
+		Objects: minioCount{s.GetObjects()}, Usage: minioSize{s.GetBytes()}, Backend: minioBackend{Type: "Erasure"},
+	}
+	for _, v := range l.GetVolumes() {
+		if v.State != volumeRemoved {
+			info.add(v)
+		}
+	}
+	return info, nil
 }
 
 // SetTargets adds the ARNs of the notification targets, which scripts pass to mc event add.

@@ -108,7 +108,7 @@ func restrictionOf(policy json.RawMessage) json.RawMessage {
 	blank := map[string]string{"Version": `""`, "ID": `""`, "Statement": "null"}
 	for name, value := range fields {
 		if string(value) != blank[name] {
-			return minioadmin.NormalizePolicy(policy)
+			return minioadmin.NormalizeUserPolicy(policy)
 		}
 	}
 	return nil
@@ -208,7 +208,7 @@ var minioKeyActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		q.NewPolicy = minioadmin.NormalizePolicy(q.NewPolicy)
+		q.NewPolicy = minioadmin.NormalizeUserPolicy(q.NewPolicy)
 		if err := checkKeyPolicy(q.NewPolicy); err != nil {
 			return nil, err
 		}

@@ -66,10 +66,11 @@ var (
 	opRemoveKey = newOperation("admin:RemoveServiceAccount", "iam:DeleteAccessKey", "", "")
 	opListKeys  = newOperation("admin:ListServiceAccounts", "iam:ListAccessKeys", "", "")
 
-	opInfo     = newOperation("admin:ServerInfo", "iam:GetAccountSummary", "", "")
-	opUsage    = newOperation("admin:DataUsageInfo", "usage:ListUsage", "", "")
-	opGetQuota = newOperation("admin:GetBucketQuota", "usage:ListUsage", "", "")
-	opSetQuota = newOperation("admin:SetBucketQuota", "usage:PutQuota", "", "")
+	opInfo        = newOperation("admin:ServerInfo", "iam:GetAccountSummary", "", "")
+	opStorageInfo = newOperation("admin:StorageInfo", "", "iam:GetAccountSummary", "")
+	opUsage       = newOperation("admin:DataUsageInfo", "usage:ListUsage", "", "")
+	opGetQuota    = newOperation("admin:GetBucketQuota", "usage:ListUsage", "", "")
+	opSetQuota    = newOperation("admin:SetBucketQuota", "usage:PutQuota", "", "")
 
 	// No `mc admin` call maps to the following actions. They are registered so that a Deny of the
 	// admin action with the same effect refuses them.

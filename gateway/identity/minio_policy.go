@@ -126,7 +126,7 @@ func minioAddPolicy(d *Draft, q *minioPolicyRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := string(minioadmin.NormalizePolicy(q.Policy))
+	text := string(minioadmin.NormalizeUserPolicy(q.Policy))
 	if err := checkSupportedByMinIO(text); err != nil {
 		return nil, d.blockName(q.Name, name, text, err)
 	}

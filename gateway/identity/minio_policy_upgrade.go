@@ -21,7 +21,7 @@ func (x *Directory) AddHidingPolicies(ctx context.Context, ask Ask, policies map
 	texts := map[string]json.RawMessage{"readonly": minioBuiltinText("readonly")}
 	maps.Copy(texts, policies)
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		text := string(minioadmin.NormalizePolicy(texts[name]))
+		text := string(minioadmin.NormalizeUserPolicy(texts[name]))
 		if arn, _ := builtinEquivalent(name, text); arn != "" || !isBuiltinName(name) || isCaseVariant(name) {
 			continue
 		}

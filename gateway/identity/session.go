@@ -83,11 +83,11 @@ var stsActions = []Verb{
 		if err := checkTags(q.Tags); err != nil {
 			return nil, err
 		}
-		if !roleARN.MatchString(q.RoleArn) {
-			// A mistyped role ARN must not yield the caller's own permissions, which may exceed the role's.
-			if strings.HasPrefix(q.RoleArn, "arn:aws:iam:") {
-				return nil, fail(ValidationError, "%s is not the ARN of a role, which is arn:aws:iam::ACCOUNT:role/NAME.", q.RoleArn)
-			}
+		placeholder, err := d.isPlaceholderRole(q.RoleArn)
+		if err != nil {
+			return nil, err
+		}
+		if placeholder {
 			c, err := d.ownSession(q.DurationSeconds, sessionDefault, q.Policy, q.PolicyArns)
 			if err != nil {
 				return nil, err
@@ -96,6 +96,9 @@ var stsActions = []Verb{
 				return nil, err
 			}
 			return struct{ Credentials *Credentials }{c}, nil
+		}
+		if !roleARN.MatchString(q.RoleArn) {
+			return nil, fail(ValidationError, "%s is not the ARN of a role, which is arn:aws:iam::ACCOUNT:role/NAME.", q.RoleArn)
 		}
 		// A role's session would outlast the user's removal from the directory.
 		if d.ask.Who.Rights().FromLDAP() {
@@ -337,6 +340,19 @@ func (d *Draft) managedPolicyText(arn, digits string) (string, error) {
 	return callers.DefaultVersion(row).GetDocument(), nil
 }
 
+// checkSessionPolicy validates the inline policy of a session, and returns the text that applies.
+func (d *Draft) checkSessionPolicy(text string, ofRole bool) (_ string, err error) {
+	if len(text) > sessionPolicyMax {
+		return "", fail(ValidationError, "A session's policy has at most %d characters; this one has %d.", sessionPolicyMax, len(text))
+	}
+	if !ofRole {
+		if text, err = d.sessionPolicy(text); err != nil {
+			return "", err
+		}
+	}
+	return text, d.checkNewPolicy(text)
+}
+
 // issueCredentials completes the session s and encrypts it into a session token. The inline policy
 // limit and the managed policies arns restrict the session.
 func (d *Draft) issueCredentials(s *callers.Session, digits string, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
@@ -348,13 +364,11 @@ func (d *Draft) issueCredentials(s *callers.Session, digits string, life time.Du
 		s.Policies = append(s.Policies, text)
 	}
 	if limit != "" {
-		if len(limit) > sessionPolicyMax {
-			return nil, fail(ValidationError, "A session's policy has at most %d characters; this one has %d.", sessionPolicyMax, len(limit))
-		}
-		if err := d.checkNewPolicy(limit); err != nil {
+		text, err := d.checkSessionPolicy(limit, s.Name != "")
+		if err != nil {
 			return nil, err
 		}
-		s.Policies = append(s.Policies, limit)
+		s.Policies = append(s.Policies, text)
 	}
 	begins := time.Now()
 	ends := begins.Add(life)

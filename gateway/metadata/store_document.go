@@ -3,6 +3,7 @@ package metadata
 import (
 	"context"
 
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -10,8 +11,7 @@ import (
 // StoreDocument returns the named document of the whole store, or nil if there is none. It returns
 // errs.Unsupported if the leader runs a release without such documents.
 func StoreDocument(ctx context.Context, s Store, name string) ([]byte, error) {
-	a, err := s.Read(ctx, &metapb.Query{Q: &metapb.Query_StoreDocument{StoreDocument: &metapb.StoreDocumentQuery{Name: name}}})
-	return a.GetStoreDocument().GetDocument(), err
+	return metaquery.StoreDocument(ctx, s.Read, name)
 }
 
 // SetStoreDocument stores a document of the whole store, or removes it if it is empty. The limits

@@ -3,7 +3,6 @@ package objects
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
@@ -106,7 +105,10 @@ func (o *Objects) authorizeRead(ctx context.Context, ask *Ask, obj *Object) (err
 	if obj.Row != nil && !obj.Row.DeleteMarker {
 		return err
 	}
-	if no := (*Denied)(nil); err != nil && (!errors.As(err, &no) || no.final) {
+	if err == nil {
+		return ask.mayLearnOwnKey(b)
+	}
+	if !lacksAllow(err) {
 		return err
 	}
 	return ask.mayLearnExistence(b)

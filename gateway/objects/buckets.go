@@ -48,8 +48,12 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 }
 
 // admitBucket authorizes a new bucket, and raises the format level as far as its object lock and
-// ownership need. It removes from with an ownership that an outdated cluster would ignore.
+// ownership need. It removes from with a waived ACL, and an ownership that an outdated cluster
+// would ignore.
 func (o *Objects) admitBucket(ctx context.Context, ask Ask, objectLock bool, with documents.Set) error {
+	if err := o.dropWaivedACL(ctx, ask, with); err != nil {
+		return err
+	}
 	if err := ask.mayCreate(with); err != nil {
 		return err
 	}
@@ -159,23 +163,28 @@ func (o *Objects) ListBucketsFor(ctx context.Context, ask Ask, q *metapb.ListBuc
 	if ask.Who != iam.Service {
 		q.Owner = ask.Who.CanonicalID
 	}
-	unlogged := ask
-	unlogged.Heard = nil
-	if unlogged.On(nil) != nil { // a short page is enough to learn whether the refusal is stale
-		if _, err := o.readBuckets(ctx, ask, &metapb.ListBucketsQuery{Owner: q.Owner, Limit: 1}); err != nil {
+	if ask.unlogged().On(nil) != nil { // a short page is enough to learn whether the refusal is stale
+		if _, err := o.readBuckets(ctx, &metapb.ListBucketsQuery{Owner: q.Owner, Limit: 1}); err != nil {
 			return nil, err
 		}
+		if refusal := ask.unlogged().On(nil); refusal != nil {
+			return o.listBucketsLeniently(ctx, ask, q, refusal)
+		}
 	}
-	return o.readBuckets(ctx, ask, q)
-}
-
-func (o *Objects) readBuckets(ctx context.Context, ask Ask, q *metapb.ListBucketsQuery) (*metapb.ListBucketsAnswer, error) {
-	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: q}})
+	page, err := o.readBuckets(ctx, q)
 	if err != nil {
-		return nil, errs.Wrap("objects.ListBuckets", err)
+		return nil, err
 	}
 	if err := ask.On(nil); err != nil { // authorize after the read, which refreshes stale cached permissions
 		return nil, err
+	}
+	return page, nil
+}
+
+func (o *Objects) readBuckets(ctx context.Context, q *metapb.ListBucketsQuery) (*metapb.ListBucketsAnswer, error) {
+	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: q}})
+	if err != nil {
+		return nil, errs.Wrap("objects.ListBuckets", err)
 	}
 	if a.GetListBuckets() == nil {
 		return &metapb.ListBucketsAnswer{}, nil

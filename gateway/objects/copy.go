@@ -79,11 +79,14 @@ func (o *Objects) Copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 
 // authorizeCopy checks the permits of both sides, and authorizes the conditions, tags, lock and ACL
 // of the copy.
-func (o *Objects) authorizeCopy(ctx context.Context, req *CopyRequest) error {
+func (o *Objects) authorizeCopy(ctx context.Context, req *CopyRequest) (err error) {
 	if err := req.requireAction(iam.PutObject); err != nil {
 		return err
 	}
 	if err := req.Source.requireAction(iam.GetObject); err != nil {
+		return err
+	}
+	if req.ACL, err = o.admittedACL(ctx, &req.Permit, req.ACL); err != nil {
 		return err
 	}
 	if !req.ReplaceTags {

@@ -52,27 +52,40 @@ func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery)
 			b.setEffectiveOwner(&row.Owner)
 		}
 	}
-	if b.rules == nil && !b.ownership.Writers() && ask.Who.Rights() == nil { // the caller is the bucket's owner and may read every object
+	if ask.readsEverything(b) {
 		return page, nil
 	}
 	for i := range page.Entries {
-		e := &page.Entries[i]
-		if e.Row == nil || (object.AtOrigin(e.Row) && e.Row.Attributes == nil) { // the entry has no attributes or tags to hide
-			continue
-		}
-		read := ask
-		read.Action = iam.GetObject
-		read.Key = object.Key(e.Key)
-		read.object = objectAccessOf(e.Row)
-		if read.authorize(b) != nil {
-			e.Row.Attributes = &metapb.Attributes{StorageClass: e.Row.GetAttributes().GetStorageClass()}
-		}
-		read.Action = iam.GetObjectTagging
-		if len(e.Row.Tags) > 0 && read.authorize(b) != nil {
-			e.hiddenTags, e.Row.Tags = new(e.Row.Tags), nil
+		if e := &page.Entries[i]; e.Row != nil {
+			e.hiddenTags = ask.hideUnreadable(b, e.Key, e.Row)
 		}
 	}
 	return page, nil
+}
+
+// readsEverything reports whether a caller who may list a bucket is its owner, and no rule can keep
+// it from reading an object.
+func (a *Ask) readsEverything(b bucketAccess) bool {
+	return b.rules == nil && !b.ownership.Writers() && a.Who.Rights() == nil
+}
+
+// hideUnreadable removes from a listed row the attributes and tags that the caller may not read. It
+// returns the removed tags, or nil.
+func (a Ask) hideUnreadable(b bucketAccess, key string, row *metapb.ObjectRow) (hiddenTags *[]*metapb.Pair) {
+	if object.AtOrigin(row) && row.Attributes == nil { // the entry has no attributes or tags to hide
+		return nil
+	}
+	a.Action = iam.GetObject
+	a.Key = object.Key(key)
+	a.object = objectAccessOf(row)
+	if a.authorize(b) != nil {
+		row.Attributes = &metapb.Attributes{StorageClass: row.GetAttributes().GetStorageClass()}
+	}
+	a.Action = iam.GetObjectTagging
+	if len(row.Tags) > 0 && a.authorize(b) != nil {
+		hiddenTags, row.Tags = new(row.Tags), nil
+	}
+	return hiddenTags
 }
 
 // Names is one page of a listing, with only the fields that S3's listings show.

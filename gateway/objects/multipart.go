@@ -54,6 +54,10 @@ func (o *Objects) CreateUpload(ctx context.Context, req CreateUploadRequest) (*m
 		return nil, errs.E(op, errs.Unsupported, "If-Match and If-None-Match on CreateMultipartUpload need format level %d. "+
 			"Raise the level, or send them with CompleteMultipartUpload.", object.LevelUploadConditions)
 	}
+	var err error
+	if req.ACL, err = o.admittedACL(ctx, &req.Permit, req.ACL); err != nil {
+		return nil, errs.Wrap(op, err)
+	}
 	extras := append(extraActions(req.Conditions, req.Tags), lockActions(req.Lock)...)
 	if err := o.authorizeExtras(ctx, &req.Permit, req.ACL, extras...); err != nil {
 		return nil, errs.Wrap(op, err)

@@ -2,7 +2,6 @@ package objects
 
 import (
 	"context"
-	"errors"
 	"path"
 	"strings"
 
@@ -40,19 +39,25 @@ func (a *Ask) ownerAndACL(b bucketAccess, acl *iam.ACL) (owner string, got *iam.
 	return owner, normalizeACL(acl, owner, b.GetOwner())
 }
 
+// mayGiveACL checks the requested ACL of a new object against the bucket's rules and the caller's
+// permissions.
+func (a Ask) mayGiveACL(acl *iam.ACL, b bucketAccess) error {
+	owner, gets := a.ownerAndACL(b, acl)
+	if err := documents.AllowedACL(gets, b.rules); err != nil || gets == nil {
+		return err
+	}
+	return a.mayWriteWithACL(owner, b)
+}
+
 // mayWriteWithACL authorizes the ACL of a new object that owner will own. An anonymous writer does
 // not own the object, so that the bucket's owner can read it, but may choose its ACL like any other
 // writer unless a policy denies that. In buckets from before format level 10, an anonymous writer
 // needs an explicit Allow.
 func (a Ask) mayWriteWithACL(owner string, b bucketAccess) error {
 	a.owner = owner
-	if a.Who == iam.Anonymous && b.GetObjectWriter() && b.ownership.Writers() {
-		unlogged := a
-		unlogged.Heard, unlogged.Terms = nil, nil
-		var denied *Denied
-		if errors.As(unlogged.authorizeAction(iam.PutObjectACL, a.Key, b), &denied) && !denied.final {
-			return nil
-		}
+	anonymousWriter := a.Who == iam.Anonymous && b.GetObjectWriter() && b.ownership.Writers()
+	if anonymousWriter && lacksAllow(a.unlogged().authorizeAction(iam.PutObjectACL, a.Key, b)) {
+		return nil
 	}
 	return a.authorizeAction(iam.PutObjectACL, a.Key, b)
 }

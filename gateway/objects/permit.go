@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/gateway/iam/policy"
 	"minikv/internal/errs"
@@ -298,7 +297,11 @@ func (p *Permit) hideMissingKey(key object.Key, err error) error {
 	}
 	ask := p.ask
 	ask.Key = key
-	if denied := ask.mayLearnExistence(p.bucket); denied != nil {
+	mayLearn := ask.mayLearnExistence
+	if key == p.ask.Key {
+		mayLearn = ask.mayLearnOwnKey
+	}
+	if denied := mayLearn(p.bucket); denied != nil {
 		return denied
 	}
 	return err
@@ -315,14 +318,8 @@ func (o *Objects) authorizeExtras(ctx context.Context, p *Permit, acl *iam.ACL, 
 		if err := ask.authorize(b); err != nil {
 			return err
 		}
-		owner, gets := ask.ownerAndACL(b, acl)
-		if err := documents.AllowedACL(gets, b.rules); err != nil {
+		if err := ask.mayGiveACL(acl, b); err != nil {
 			return err
-		}
-		if gets != nil {
-			if err := ask.mayWriteWithACL(owner, b); err != nil {
-				return err
-			}
 		}
 		if slices.Contains(actions, iam.PutObjectRetention) || slices.Contains(actions, iam.PutObjectLegalHold) {
 			if err := requireObjectLock(b); err != nil {

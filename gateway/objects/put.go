@@ -85,8 +85,11 @@ func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, e
 
 // admitPut checks the permissions, format level, conditions and quota of a PUT before its body is
 // read.
-func (o *Objects) admitPut(ctx context.Context, req *PutRequest) error {
+func (o *Objects) admitPut(ctx context.Context, req *PutRequest) (err error) {
 	if err := req.requireAction(iam.PutObject); err != nil {
+		return err
+	}
+	if req.ACL, err = o.admittedACL(ctx, &req.Permit, req.ACL); err != nil {
 		return err
 	}
 	extras := append(extraActions(req.Conditions, req.Tags), lockActions(req.Lock)...)

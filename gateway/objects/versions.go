@@ -128,6 +128,26 @@ func (o *Objects) ListVersions(ctx context.Context, ask Ask, q *metapb.ListVersi
 	return l, nil
 }
 
+// DescribeVersions is like ListVersions, but omits the attributes and tags that the caller may not
+// read.
+func (o *Objects) DescribeVersions(ctx context.Context, ask Ask, q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error) {
+	l, err := o.ListVersions(ctx, ask, q)
+	if err != nil {
+		return nil, err
+	}
+	b, err := o.loadAccess(ctx, l.Bucket)
+	if err != nil || ask.readsEverything(b) {
+		return l, err
+	}
+	for _, e := range l.Entries {
+		if e.Row != nil {
+			ask.Version = object.VersionID(e.Row)
+			ask.hideUnreadable(b, e.Key, e.Row)
+		}
+	}
+	return l, nil
+}
+
 func (o *Objects) versions(ctx context.Context, q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error) {
 	a, err := o.readVersions(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
 	return a.GetListVersions(), err

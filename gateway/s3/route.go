@@ -2,6 +2,7 @@ package s3
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -184,6 +185,13 @@ func hasSubresource(method string, level Level, sub string) bool {
 		}
 	}
 	return false
+}
+
+// IsBucketSubresource reports whether a query key names a subresource that objects do not have, such
+// as location.
+func IsBucketSubresource(name string) bool {
+	ofObjects := func(op Operation) bool { return op.Level == LevelObject && op.Query == name }
+	return subresources[name] && !slices.ContainsFunc(operations[:], ofObjects)
 }
 
 // checkParams refuses query parameters that the operation does not accept and that would change its

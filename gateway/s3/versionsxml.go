@@ -48,7 +48,11 @@ func (e *Entry) appendVersion(dst []byte, url bool) []byte {
 	dst = appendBool(dst, "IsLatest", !e.Old)
 	dst = e.appendCommonFields(dst)
 	dst = appendOwner(dst, "Owner", e.OwnerID, e.OwnerName)
-	return append(appendStorageClass(dst, e.StorageClass), "</Version>"...)
+	dst = appendStorageClass(dst, e.StorageClass)
+	if e.Described != nil {
+		dst = e.Described.append(dst)
+	}
+	return append(dst, "</Version>"...)
 }
 
 func (e *Entry) appendMarker(dst []byte, url bool) []byte {

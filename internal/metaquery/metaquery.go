@@ -47,3 +47,9 @@ func GetConfig(ctx context.Context, read ReadFunc, q *metapb.GetConfigQuery) (*m
 	a, err := read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: q}})
 	return a.GetGetConfig(), err
 }
+
+// StoreDocument reads a document of the whole store. It returns nil if there is none.
+func StoreDocument(ctx context.Context, read ReadFunc, name string) ([]byte, error) {
+	a, err := read(ctx, &metapb.Query{Q: &metapb.Query_StoreDocument{StoreDocument: &metapb.StoreDocumentQuery{Name: name}}})
+	return a.GetStoreDocument().GetDocument(), err
+}

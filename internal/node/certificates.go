@@ -27,9 +27,10 @@ const (
 // certificates tracks when this node's TLS certificates expire, for the log, the metrics and the
 // status.
 type certificates struct {
-	cfg  *config.Config
-	log  *zap.Logger
-	acme *acme.Manager // nil if ACME is off
+	cfg    *config.Config
+	served []certs.Files
+	log    *zap.Logger
+	acme   *acme.Manager // nil if ACME is off
 
 	mu     sync.Mutex // guards readAt and all
 	readAt time.Time
@@ -38,8 +39,8 @@ type certificates struct {
 	loggedAt map[string]time.Time
 }
 
-func newCertificates(cfg *config.Config, log *zap.Logger) *certificates {
-	return &certificates{cfg: cfg, log: log, loggedAt: map[string]time.Time{}}
+func newCertificates(cfg *config.Config, served []certs.Files, log *zap.Logger) *certificates {
+	return &certificates{cfg: cfg, served: served, log: log, loggedAt: map[string]time.Time{}}
 }
 
 // expiries returns the expiry dates of the certificates, reading their files at most once per
@@ -53,8 +54,8 @@ func (c *certificates) expiries() []certs.Expiry {
 	}
 	c.readAt = time.Now()
 	var found []certs.Expiry
-	if c.cfg.TLS() {
-		if e, err := certs.ServerExpiry(c.cfg.TLSCert, c.cfg.TLSKey); err == nil {
+	for _, files := range c.served {
+		if e, err := certs.ServerExpiry(files.Cert, files.Key); err == nil {
 			found = append(found, e)
 		}
 	}

@@ -64,15 +64,28 @@ func (n *Node) tls() (*tls.Config, error) {
 	if !n.cfg.TLS() {
 		return nil, nil
 	}
-	pair, err := certs.OpenReloader(n.cfg.TLSCert, n.cfg.TLSKey, func(leaf *x509.Certificate, err error) {
+	var all []*certs.Reloader
+	for _, files := range n.serverCertificates() {
+		log := n.log.With(zap.String("file", files.Cert))
+		pair, err := certs.OpenReloader(files.Cert, files.Key, func(leaf *x509.Certificate, err error) {
+			if err != nil {
+				log.Error("cannot load the changed TLS certificate; keeping the previous one", zap.Error(err))
+				return
+			}
+			log.Info("loaded a new TLS certificate", zap.Stringer("serial", leaf.SerialNumber), zap.Time("not_after", leaf.NotAfter))
+		})
 		if err != nil {
-			n.log.Error("cannot load the changed TLS certificate; keeping the previous one", zap.Error(err))
-			return
+			return nil, badSetting("tls-cert %q and tls-key %q: %w", files.Cert, files.Key, err)
 		}
-		n.log.Info("loaded a new TLS certificate", zap.Stringer("serial", leaf.SerialNumber), zap.Time("not_after", leaf.NotAfter))
-	})
-	if err != nil {
-		return nil, badSetting("tls-cert %q and tls-key %q: %w", n.cfg.TLSCert, n.cfg.TLSKey, err)
+		all = append(all, pair)
 	}
-	return &tls.Config{GetCertificate: pair.GetCertificate, MinVersion: tls.VersionTLS12}, nil
+	return &tls.Config{GetCertificate: certs.ByName(all), MinVersion: tls.VersionTLS12}, nil
+}
+
+// serverCertificates returns the certificates of the HTTP ports, the default one first.
+func (n *Node) serverCertificates() []certs.Files {
+	if !n.cfg.TLS() {
+		return nil
+	}
+	return append([]certs.Files{{Cert: n.cfg.TLSCert, Key: n.cfg.TLSKey}}, n.opt.MoreCertificates...)
 }

@@ -236,7 +236,7 @@ func (n *Node) prepare() (err error) {
 	if err := n.listen(); err != nil {
 		return err
 	}
-	n.certs = newCertificates(n.cfg, n.log)
+	n.certs = newCertificates(n.cfg, n.serverCertificates(), n.log)
 	if n.tlsc, err = n.tls(); err != nil {
 		return err
 	}

@@ -103,7 +103,7 @@ func (n *Node) loadAlone(ctx context.Context, backup string, progress ops.Progre
 		}
 	}
 	n.openMonitor()
-	self := newNodeInfo(nil, "", "", nil, newCertificates(n.cfg, n.log))
+	self := newNodeInfo(nil, "", "", nil, newCertificates(n.cfg, n.serverCertificates(), n.log))
 	self.monitor = n.monitor
 	self.disks = n.disks
 	self.now = n.opt.Now

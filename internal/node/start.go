@@ -66,7 +66,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 		Accounts: n.accounts, Alone: !c.Clustered(),
 		S3: n.s3L, REST: n.restL, TLS: n.tlsc, IdleTimeout: c.IdleTimeout, TrustedProxies: c.TrustedProxies,
 		Region: c.Region, RequiredRegion: c.RequiredRegion(), Domains: c.Domains, Websites: c.WebsiteDomains, CORS: c.CORS,
-		AsMinIO: n.opt.AsMinIO,
+		AsMinIO: n.opt.AsMinIO, MinIOSettings: n.opt.MinIOSettings,
 
 		RESTBucket: c.RESTBucket, RESTBucketOnDemand: c.RESTBucketOnDemand, RESTAnonymousRoot: c.Dev,
 		PlaintextBasic: c.PlaintextBasic, PublicMetrics: c.PublicMetrics, Console: n.consoleOptions(), Iceberg: c.Iceberg,

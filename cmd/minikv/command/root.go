@@ -189,7 +189,7 @@ func newRoot(e *env) *cobra.Command {
 		newUndo(e), newUndelete(e), newSnapshot(e), newDiff(e),
 		newTable(e),
 		newWatch(e), newWorker(e),
-		newFormat(e),
+		newFormat(e), newStore(e),
 		newDoctor(e), newBench(e),
 		newImport(e), newExport(e),
 		newAccounts(e), newUsers(e), newGroups(e), newKeys(e), newRoles(e), newUsage(e), newQuota(e), newKeyring(e), newKMS(e),

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/transfer"
 	"minikv/gateway"
+	"minikv/internal/certs"
 	"minikv/internal/miniofolder"
 	"minikv/internal/node"
 	"minikv/internal/node/datadir"
@@ -27,6 +29,11 @@ type MinIOServer struct {
 
 	StatusNotes []string     // see node.Options
 	OnDataDir   func() error // see node.Options
+
+	Settings         gateway.MinIOSettings
+	MoreCertificates []certs.Files // see node.Options
+	// Listen, if not nil, opens the ports.
+	Listen func(ctx context.Context, network, address string) (net.Listener, error)
 }
 
 // Main is like the function Main, in the place of the server.

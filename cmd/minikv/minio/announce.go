@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"minikv/internal/pace"
 	"minikv/internal/units"
 )
@@ -19,8 +21,9 @@ const readyPollInterval = 20 * time.Millisecond
 
 // announce waits until the server is ready, and then prints its URLs. Test suites that start a
 // container wait for the phrases "MinIO Object Storage Server" and "API: http://" from MinIO's
-// banner, so the text must contain them.
-func (p *plan) announce(ctx context.Context) {
+// banner, so the text must contain them. MinIO has printed it to either stream, depending on its
+// release.
+func (p *plan) announce(ctx context.Context, log *zap.Logger) {
 	for !p.isReady(ctx) {
 		if pace.Sleep(ctx, readyPollInterval) != nil {
 			return
@@ -33,6 +36,19 @@ func (p *plan) announce(ctx context.Context) {
 		fmt.Fprintln(&text, "WebUI:", strings.Join(p.listenerURLs(address), "  "))
 	}
 	fmt.Fprint(os.Stdout, text.String())
+	switch {
+	case isSameFile(os.Stdout, os.Stderr):
+	case logFormat() == "json":
+		log.Info(strings.TrimSpace(text.String()))
+	default:
+		fmt.Fprint(os.Stderr, text.String())
+	}
+}
+
+func isSameFile(a, b *os.File) bool {
+	infoA, errA := a.Stat()
+	infoB, errB := b.Stat()
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 // isReady reports whether the readiness check on the S3 port succeeds.

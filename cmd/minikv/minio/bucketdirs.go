@@ -1,34 +1,38 @@
 package minio
 
 import (
+	"bytes"
 	"context"
-	"crypto/tls"
 	"fmt"
-	"net"
-	"net/http"
+	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
-	"minikv/internal/httpclient"
+	"go.uber.org/zap"
+
 	"minikv/internal/node/datadir"
 	"minikv/internal/object"
 	"minikv/internal/pace"
-	"minikv/internal/s3client"
 	"minikv/internal/vfs"
 )
 
 // MinIO stores each bucket as a directory, so its users create buckets with mkdir, before or after
-// the server starts. This file treats an empty directory in the data directory as a request for
-// such a bucket. The directory is removed once the bucket exists, because a later start would
-// otherwise recreate a deleted bucket.
+// the server starts. This file treats a directory in the data directory as a request for such a
+// bucket. Once the bucket exists, the directory is removed if it is empty, and otherwise listed in
+// bucketDirsFile, because a later start would recreate a deleted bucket.
+
+// bucketDirsFile has a line for each directory that requests no bucket.
+const bucketDirsFile = "MINIO-BUCKET-DIRS"
 
 const bucketDirPollInterval = time.Second
 
-// claim prepares the data directory for minikv, and returns the names of the buckets that its empty
-// subdirectories request. It returns an error if the directory holds unrelated files.
+// claim prepares the data directory for minikv, and returns the names of the buckets that its
+// subdirectories request.
 func (p *plan) claim() ([]string, error) {
 	if p.takeover != nil {
 		p.knownDirs = map[string]bool{}
@@ -41,49 +45,72 @@ func (p *plan) claim() ([]string, error) {
 		return nil, p.claimDisks()
 	}
 	entries, err := os.ReadDir(p.data)
-	if os.IsNotExist(err) {
-		return nil, nil
-	}
-	if err != nil {
+	if err != nil && !os.IsNotExist(err) {
 		return nil, fmt.Errorf("%w: uid %d needs read and write permission on the directory", err, os.Getuid())
 	}
-	buckets, others := emptyDirs(p.data)
-	if isStore(p.data) || len(entries) == 0 {
-		return buckets, nil
-	}
-	for _, name := range others {
-		p.note("the directory %s cannot become a bucket: bucket names have 3 to 63 lower-case letters, digits, hyphens and periods", name)
-	}
-	allowed := slices.Concat(buckets, others)
-	for _, e := range entries { // Allow hidden entries, such as .gitkeep and .snapshot.
-		if strings.HasPrefix(e.Name(), ".") {
-			allowed = append(allowed, e.Name())
+	if !isStore(p.data) && len(entries) > 0 {
+		if err := p.claimBesideOtherFiles(entries); err != nil {
+			return nil, err
 		}
 	}
-	return buckets, datadir.Claim(vfs.OS(), p.data, allowed)
+	if err := p.readBucketDirs(); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(bucketDirs(p.data), func(name string) bool { return p.knownDirs[name] }), nil
 }
 
-// emptyDirs returns the empty subdirectories of data that are not hidden and do not belong to
-// minikv. Those with valid bucket names are in buckets, and the rest in others.
-func emptyDirs(data string) (buckets, others []string) {
-	entries, err := os.ReadDir(data)
-	if err != nil {
-		return nil, nil
-	}
+// bucketDirs returns the subdirectories of data that have the name of a bucket, and do not belong to
+// minikv.
+func bucketDirs(data string) (names []string) {
+	entries, _ := os.ReadDir(data) // The directory may not exist yet.
 	for _, e := range entries {
-		if !e.IsDir() || datadir.Own(e.Name()) || strings.HasPrefix(e.Name(), ".") {
-			continue
-		}
-		if within, err := os.ReadDir(filepath.Join(data, e.Name())); err != nil || len(within) > 0 {
-			continue
-		}
-		if _, err := object.ParseBucket(e.Name()); err == nil {
-			buckets = append(buckets, e.Name())
-		} else if !vfs.IsPlatformFile(e.Name()) {
-			others = append(others, e.Name())
+		if _, err := object.ParseBucket(e.Name()); err == nil && e.IsDir() && !datadir.Own(e.Name()) {
+			names = append(names, e.Name())
 		}
 	}
-	return buckets, others
+	return names
+}
+
+func isEmptyDir(path string) bool {
+	dir, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	_, err = dir.Readdirnames(1)
+	return err == io.EOF
+}
+
+// readBucketDirs sets p.knownDirs. In a store without bucketDirsFile, the directories with files
+// have never requested a bucket, and an upgrade does not change that.
+func (p *plan) readBucketDirs() error {
+	p.knownDirs = map[string]bool{}
+	text, err := os.ReadFile(filepath.Join(p.data, bucketDirsFile))
+	unrecorded := os.IsNotExist(err)
+	if err != nil && !unrecorded {
+		return err
+	}
+	listed := strings.Fields(string(text))
+	for _, name := range bucketDirs(p.data) {
+		predatesRecord := unrecorded && !p.storeSettings.IsNew && !isEmptyDir(filepath.Join(p.data, name))
+		if predatesRecord || slices.Contains(listed, name) {
+			p.knownDirs[name] = true
+		}
+	}
+	return nil
+}
+
+// writeBucketDirs stores p.knownDirs in bucketDirsFile, unless that is current.
+func (p *plan) writeBucketDirs() error {
+	var text []byte
+	for _, name := range slices.Sorted(maps.Keys(p.knownDirs)) {
+		text = fmt.Appendln(text, name)
+	}
+	path := filepath.Join(p.data, bucketDirsFile)
+	if stored, err := os.ReadFile(path); err == nil && bytes.Equal(stored, text) {
+		return nil
+	}
+	return vfs.AtomicWriteFile(vfs.OS(), path, text, 0o600)
 }
 
 // newBucketDirs returns the directories on MinIO's only drive that are not in p.knownDirs. Those
@@ -114,9 +141,9 @@ func (p *plan) watchMinIODrive(ctx context.Context) {
 	}
 }
 
-// watchBucketDirs polls the data directory until ctx is done, and turns each empty subdirectory
-// into a bucket.
-func (p *plan) watchBucketDirs(ctx context.Context) {
+// watchBucketDirs polls the data directory until ctx is done, and turns each new subdirectory into
+// a bucket.
+func (p *plan) watchBucketDirs(ctx context.Context, log *zap.Logger) {
 	if p.takeover != nil {
 		p.watchMinIODrive(ctx)
 		return
@@ -125,53 +152,35 @@ func (p *plan) watchBucketDirs(ctx context.Context) {
 	if p.disks != nil || datadir.OneOfSeveral(vfs.OS(), p.data) {
 		return
 	}
-	// done is true for a directory that has its bucket but cannot be removed, such as a mount point.
-	done := map[string]bool{}
-	t := time.NewTicker(bucketDirPollInterval)
-	defer t.Stop()
-	for {
-		buckets, _ := emptyDirs(p.data)
-		for _, name := range buckets {
-			if !done[name] && p.makeBucket(ctx, name) {
-				done[name] = os.Remove(filepath.Join(p.data, name)) != nil
-			}
-		}
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			return
+	for unsaved := true; ctx.Err() == nil; _ = pace.Sleep(ctx, bucketDirPollInterval) {
+		if p.makeRequestedBuckets(ctx, log) || unsaved {
+			unsaved = p.writeBucketDirs() != nil // The disk may be full.
 		}
 	}
 }
 
-// makeBucket creates a bucket with an ordinary S3 request to this process's server. It reports
-// whether the bucket exists afterwards.
-func (p *plan) makeBucket(ctx context.Context, name string) bool {
-	keys := datadir.Credentials{AccessKey: p.settings[rootUser], SecretKey: p.settings[rootPassword]}
-	if keys.AccessKey == "" {
-		keys, _ = datadir.StoredCredentials(p.data) // After an error, the request fails and is repeated.
+// makeRequestedBuckets creates the buckets of new directories, and reports whether p.knownDirs has
+// changed.
+func (p *plan) makeRequestedBuckets(ctx context.Context, log *zap.Logger) (changed bool) {
+	for name := range p.knownDirs {
+		if _, err := os.Stat(filepath.Join(p.data, name)); os.IsNotExist(err) {
+			delete(p.knownDirs, name)
+			changed = true
+		}
 	}
-	root := s3client.Static(keys.AccessKey, keys.SecretKey, "")
-	client := s3client.New(s3client.Config{URL: p.localURL(""), Credentials: root, HTTP: p.client().Do})
-	a, err := client.Send(ctx, s3client.Request{Method: http.MethodPut, Bucket: name})
-	if err != nil {
-		return s3client.Status(err) == http.StatusConflict
+	for _, name := range bucketDirs(p.data) {
+		if p.knownDirs[name] || !p.makeBucket(ctx, name) {
+			continue
+		}
+		dir := filepath.Join(p.data, name)
+		if syscall.Rmdir(dir) == nil {
+			continue
+		}
+		p.knownDirs[name], changed = true, true
+		if !isEmptyDir(dir) {
+			log.Warn("the files in a bucket's directory are no objects, and stay as they are; upload them with minikv cp -r",
+				zap.String("bucket", name), zap.String("directory", dir))
+		}
 	}
-	return a.Body.Close() == nil
-}
-
-// localURL returns the URL of a path on the S3 port of this process's server.
-func (p *plan) localURL(path string) string {
-	host, port, _ := net.SplitHostPort(p.settings["MINIKV_S3"]) // newPlan has validated the address.
-	if host == "" || net.ParseIP(host).IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	return p.scheme() + "://" + net.JoinHostPort(host, port) + path
-}
-
-// client returns an HTTP client for requests to this process's own server. It does not verify the
-// certificate, which is issued for external names. That is safe because the requests contain no
-// secrets.
-func (p *plan) client() *http.Client {
-	return httpclient.New(httpclient.Options{TLS: &tls.Config{InsecureSkipVerify: true}, NoKeepAlive: true, Timeout: 30 * time.Second})
+	return changed
 }

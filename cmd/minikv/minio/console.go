@@ -1,7 +1,6 @@
 package minio
 
 import (
-	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -62,11 +61,8 @@ func (p *plan) skipBusyConsolePort() {
 	if address == "" || p.vars["MINIKV_CONSOLE_ADDRESS"] != "" {
 		return
 	}
-	l, err := net.Listen("tcp", address)
-	if err != nil {
+	if err := p.reserve(address); err != nil {
 		p.note("cannot serve the console at %s: %v; it remains at /console/ on the REST port", address, err)
 		delete(p.settings, "MINIKV_CONSOLE_ADDRESS")
-		return
 	}
-	_ = l.Close()
 }

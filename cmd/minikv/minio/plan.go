@@ -7,13 +7,14 @@ import (
 	"maps"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
+	"sync"
 
 	"github.com/spf13/pflag"
 
 	"minikv/cmd/minikv/minio/env"
+	"minikv/gateway"
+	"minikv/internal/certs"
 	"minikv/internal/config"
 )
 
@@ -34,8 +35,14 @@ type plan struct {
 	ignored  []string  // what MinIO would use, but a store with the legacy rules does not
 	takeover *takeover // nil unless the directories are, or were, MinIO's drives
 	kms      kmsPlan
-	// knownDirs has the entries of MinIO's only drive that request no bucket; see newBucketDirs.
+	// knownDirs has the directories that request no bucket; see bucketdirs.go.
 	knownDirs map[string]bool
+
+	storeSettings gateway.MinIOSettings
+	moreCerts     []certs.Files // the certificates in the subdirectories of certs
+
+	reservedMu sync.Mutex
+	reserved   map[string]net.Listener // by address; see reservePorts
 
 	// caDir is the directory whose CAs subdirectory has the certificates to trust when connecting to
 	// notification targets. It is empty if there is none.
@@ -77,7 +84,7 @@ func newPlan(args, environ []string) (*plan, error) {
 	fs.SortFlags = false
 	address := fs.String("address", "", "address of the S3 API, by default :9000")
 	console := fs.String("console-address", "", "address of the web console")
-	certs := fs.StringP("certs-dir", "S", "", "directory with public.crt and private.key")
+	certsDir := fs.StringP("certs-dir", "S", "", "directory with public.crt and private.key")
 	configDir := fs.StringP("config-dir", "C", "", "directory with config.json and the certs directory")
 	configFile := fs.String("config", "", "MinIO's YAML file with the drives, addresses and root's credentials")
 	asJSON := fs.Bool("json", false, "write the log as JSON")
@@ -133,7 +140,7 @@ func newPlan(args, environ []string) (*plan, error) {
 	if err := p.checkDefaultDrive(); err != nil {
 		return nil, err
 	}
-	if err := p.setTLS(cmp.Or(p.setup.File.CertsDir, *certs), *configDir); err != nil {
+	if err := p.setTLS(cmp.Or(p.setup.File.CertsDir, *certsDir), *configDir); err != nil {
 		return nil, err
 	}
 	if err := p.checkRestrictions(fs.Changed("interface")); err != nil {
@@ -146,6 +153,9 @@ func newPlan(args, environ []string) (*plan, error) {
 		return nil, err
 	}
 	if err := p.planKMS(); err != nil {
+		return nil, err
+	}
+	if err := p.planStoreSettings(); err != nil {
 		return nil, err
 	}
 	p.translate()
@@ -188,27 +198,6 @@ func (p *plan) setAddresses(s3, console string) error {
 	}
 	p.settings["MINIKV_S3"] = s3
 	p.setConsoleAddress(console)
-	return nil
-}
-
-// setTLS enables TLS if there is a certificate in one of the places where MinIO looks for it.
-func (p *plan) setTLS(certs, configDir string) (err error) {
-	if certs == "" && configDir != "" {
-		certs = filepath.Join(configDir, "certs")
-	}
-	if p.certs, err = p.vars.Certificates(certs); err != nil {
-		return usageError{err}
-	}
-	home, _ := os.UserHomeDir() // There may be no home directory.
-	p.caDir = cmp.Or(certs, p.vars["MINIO_CERTS_DIR"], p.certs, filepath.Join(home, ".minio", "certs"))
-	if !exists(filepath.Join(p.caDir, "CAs")) {
-		p.caDir = ""
-	}
-	if p.certs != "" {
-		p.settings["MINIKV_TLS_CERT"], p.settings["MINIKV_TLS_KEY"] = filepath.Join(p.certs, env.CertFile), filepath.Join(p.certs, env.KeyFile)
-	} else if strings.HasPrefix(p.setup.Drives[0], "https://") {
-		p.note("the drives have https URLs, but there is no certificate; like MinIO, the server uses plain HTTP")
-	}
 	return nil
 }
 

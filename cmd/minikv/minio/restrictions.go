@@ -99,6 +99,11 @@ func (p *plan) recordRules() error {
 	if p.setup.LegacyStore != "" {
 		return nil
 	}
+	if p.storeSettings.IsNew {
+		if err := p.markStore(newStoreFile); err != nil {
+			return err
+		}
+	}
 	if p.kms.marks {
 		if err := p.markStore(command.KMSFile); err != nil {
 			return err

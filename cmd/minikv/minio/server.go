@@ -1,10 +1,10 @@
 package minio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -33,6 +33,7 @@ func help(fs *pflag.FlagSet) error {
 func serve(args []string) int {
 	if len(args) == 1 && (args[0] == "--version" || args[0] == "-v" || args[0] == "version") {
 		fmt.Println("minio version", buildinfo.String())
+		fmt.Println("compatible with minio version", env.MinIORelease)
 		return command.ExitOK
 	}
 	p, err := preparedPlan(args)
@@ -79,6 +80,7 @@ func preparedPlan(args []string) (*plan, error) {
 // prepare sets up the data directory, and chooses the settings that depend on its content, on the
 // size of its disk and on free ports.
 func (p *plan) prepare() error {
+	p.storeSettings.IsNew = p.isNewStore()
 	folders, err := p.claim()
 	if err != nil {
 		return err
@@ -95,23 +97,13 @@ func (p *plan) prepare() error {
 	if all != nil {
 		p.settings["MINIKV_DEFAULT_BUCKETS"] = strings.Join(all, ",")
 	}
-	p.skipBusyConsolePort()
-	// MinIO has no REST port, so a conflict on its default address must not prevent the start.
-	if l, err := net.Listen("tcp", "127.0.0.1:5000"); err != nil {
-		p.setDefault("MINIKV_REST", "127.0.0.1:0")
-	} else {
-		_ = l.Close()
-	}
+	p.reservePorts()
 	return nil
 }
 
 // run logs the notes, runs the server until it is stopped, and returns the exit code.
 func (p *plan) run() int {
-	format := strings.ToLower(os.Getenv("MINIKV_LOG_FORMAT"))
-	if format == "" {
-		format = "console"
-	}
-	log, err := telemetry.NewLogger(os.Stderr, zap.InfoLevel, format)
+	log, err := telemetry.NewLogger(os.Stderr, zap.InfoLevel, logFormat())
 	if err != nil {
 		log = zap.NewNop() // minikv serve reports the invalid format.
 	}
@@ -121,7 +113,7 @@ func (p *plan) run() int {
 	_ = log.Sync()
 	ctx, cancel := context.WithCancel(context.Background())
 	var background sync.WaitGroup
-	background.Go(func() { p.announce(ctx); p.watchBucketDirs(ctx) })
+	background.Go(func() { p.announce(ctx, log); p.watchBucketDirs(ctx, log) })
 	defer func() { cancel(); background.Wait() }()
 	args := []string{"serve", "--data", p.data}
 	for i := 1; i < len(p.disks); i++ {
@@ -130,6 +122,7 @@ func (p *plan) run() int {
 	server := command.MinIOServer{
 		StatusNotes: p.statusNotes(), OnDataDir: p.recordRules,
 		CreatesRingKey: !p.kms.only, LacksKMSKey: p.kms.missing,
+		Settings: p.storeSettings, MoreCertificates: p.moreCerts, Listen: p.listen,
 	}
 	server.Secrets.KMSKey = p.kms.key
 	if t := p.takeover; t != nil {
@@ -138,3 +131,5 @@ func (p *plan) run() int {
 	}
 	return server.Main(args)
 }
+
+func logFormat() string { return cmp.Or(strings.ToLower(os.Getenv("MINIKV_LOG_FORMAT")), "console") }

@@ -48,78 +48,34 @@ func listOf(v any) []any {
 	return []any{v}
 }
 
-func hasDeny(text string) bool {
-	_, statements := statementsOf(text)
-	return slices.ContainsFunc(statements, func(s map[string]any) bool { return s["Effect"] == "Deny" })
-}
+func hasDeny(text string) bool { return minioadmin.HasDeny([]byte(text)) }
 
-// canonicalPolicy returns a form of a policy that is independent of order and of equivalent
-// spellings, because MinIO returns the elements of lists in any order.
-func canonicalPolicy(text string) string {
-	policy, statements := statementsOf(text)
-	if policy == nil {
-		return text
-	}
-	if len(statements) == 0 {
-		return ""
-	}
-	for _, s := range statements {
-		if s["Principal"] == "*" {
-			s["Principal"] = map[string]any{"AWS": "*"}
-		}
-	}
-	return canonicalJSON(policy)
-}
-
-func canonicalJSON(v any) string {
-	var parts []string
-	switch v := v.(type) {
-	case map[string]any:
-		for name, value := range v {
-			isID := name == "Sid" || name == "Id" || name == "ID"
-			if value != "" || !isID { // An empty ID is the same as none.
-				parts = append(parts, fmt.Sprintf("%q:%s", name, canonicalJSON(value)))
-			}
-		}
-	case []any:
-		for _, value := range v {
-			parts = append(parts, canonicalJSON(value))
-		}
-	default:
-		return fmt.Sprintf("%q", fmt.Sprint(v))
-	}
-	slices.Sort(parts)
-	parts = slices.Compact(parts)
-	if _, list := v.([]any); list && len(parts) == 1 {
-		return parts[0]
-	}
-	return "(" + strings.Join(parts, ",") + ")"
-}
+func canonicalPolicy(text string) string { return minioadmin.CanonicalPolicy([]byte(text)) }
 
 // adaptPolicy rewrites a bucket policy so that it has the same effect in the target as in the
 // source. It renames the bucket in resources, and accounts for the fact that MinIO applies a bucket
 // policy only to anonymous requests.
 func (r *run) adaptPolicy(_ context.Context, p *pair, text string) (adapted, lost string) {
-	if isMinIO(r.from) && !isMinIO(r.to) {
-		text = string(minioadmin.NormalizePolicy([]byte(text)))
+	switch from, to := isMinIO(r.from), isMinIO(r.to); {
+	case from == to:
+	case from && p.settingsUnread:
+		text = string(minioadmin.ConvertBucketPolicy([]byte(text)))
+	case from:
+		text = string(minioadmin.TranslateBucketPolicy([]byte(text)))
+	case hasDeny(text) && !p.settingsUnread:
+		lost = "MinIO applies the Deny statements of a bucket policy only to anonymous requests"
+	}
+	if canonicalPolicy(text) == "" { // No statement has an effect.
+		return "", lost
 	}
 	policy, statements := statementsOf(text)
-	edited, denies := false, hasDeny(text)
+	renamed := false
 	for _, s := range statements {
 		if p.from != p.to && renameResources(s, p.from, p.to) {
-			edited = true
-		}
-		switch from, to := isMinIO(r.from), isMinIO(r.to); {
-		case from == to || p.settingsUnread:
-		case from && (denies || !isSameForEveryone(s)):
-			// Unlike MinIO, the target would apply the statement to its users too.
-			limitToAnonymous(s)
-			edited = true
-		case s["Effect"] == "Deny":
-			lost = "MinIO applies the Deny statements of a bucket policy only to anonymous requests"
+			renamed = true
 		}
 	}
-	if b, err := json.Marshal(policy); edited && err == nil {
+	if b, err := json.Marshal(policy); renamed && err == nil {
 		text = string(b)
 	}
 	return text, lost
@@ -142,47 +98,6 @@ func renameResources(statement map[string]any, from, to string) (renamed bool) {
 		}
 	}
 	return renamed
-}
-
-// isSameForEveryone reports whether a statement certainly gives a user only what it gives an
-// anonymous client. Such statements stay unchanged, so that `mc anonymous` recognizes its own.
-func isSameForEveryone(s map[string]any) bool {
-	operators, _ := s["Condition"].(map[string]any)
-	for _, condition := range operators {
-		keys, _ := condition.(map[string]any)
-		if len(keys) != 1 || keys["s3:prefix"] == nil {
-			return false
-		}
-	}
-	everyone := s["Principal"] == "*" || canonicalJSON(s["Principal"]) == canonicalJSON(map[string]any{"AWS": "*"})
-	return everyone && !strings.Contains(canonicalJSON(s), "${")
-}
-
-// limitToAnonymous adds a condition to a statement, without replacing one that it has.
-func limitToAnonymous(s map[string]any) {
-	const key = "aws:PrincipalType"
-	equals, limited := member(member(s, "Condition"), "StringEquals"), false
-	for name, values := range equals {
-		if strings.EqualFold(name, key) {
-			equals[name], limited = "Anonymous", true
-			if !slices.Contains(listOf(values), any("Anonymous")) {
-				equals[name] = "Nobody" // The statement never applied in MinIO.
-			}
-		}
-	}
-	if !limited {
-		equals[key] = "Anonymous"
-	}
-}
-
-// member returns the JSON object parent[name], which it creates if necessary.
-func member(parent map[string]any, name string) map[string]any {
-	c, ok := parent[name].(map[string]any)
-	if !ok {
-		c = map[string]any{}
-		parent[name] = c
-	}
-	return c
 }
 
 func isMinIO(s Store) bool {

@@ -89,6 +89,9 @@ func parsePrincipals(n node) (*principals, error) {
 	return p, nil
 }
 
+// IsPrincipal reports whether a Principal element can list a name under a kind, such as AWS.
+func IsPrincipal(kind, name string) bool { return new(principals).add(kind, name) }
+
 func (p *principals) add(kind, v string) bool {
 	switch kind {
 	case "AWS":

@@ -7,7 +7,9 @@ import (
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
+	"minikv/gateway/iam/policy"
 	"minikv/gateway/identity"
+	"minikv/gateway/minioadmin"
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
@@ -25,6 +27,18 @@ func Prepare(ctx context.Context, identities *identity.Directory, bucket object.
 		p.IDs, err = identities.Bind(ctx, p.Policy)
 	}
 	return err
+}
+
+// ParseMinIOPolicy parses a bucket policy, and rewrites it if only MinIO would accept it. The result
+// is nil if the policy has no statement with an effect.
+func ParseMinIOPolicy(bucket object.Bucket, text []byte) (documents.Document, error) {
+	t := documents.TypeOf("policy")
+	d, err := t.Parse(text)
+	valid := err == nil && d.(documents.Choosy).Suits(string(bucket)) == nil
+	if valid || len(text) > policy.BytesMax {
+		return d, err
+	}
+	return t.ParseAsMinIO(minioadmin.ConvertBucketPolicy(text))
 }
 
 // CheckLoggingTarget refuses a target bucket that cannot receive the access logs of source. The

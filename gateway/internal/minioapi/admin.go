@@ -12,15 +12,19 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"minikv/gateway/iam"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/request"
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/minioadmin"
+	"minikv/gateway/objects"
 	"minikv/gateway/s3"
+	"minikv/internal/errs"
 	"minikv/internal/miniofolder/keystream"
 	"minikv/internal/object"
 	"minikv/sigv4"
@@ -38,21 +42,42 @@ func Admin(keys sigv4.Keys, now func() time.Time) s3port.Protocol {
 	return s3port.Protocol{Matches: isAdmin, New: func() s3port.Handler { return &call{verifier: verifier} }}
 }
 
-// isAdmin reports whether r is a request to the admin API, which clients sign with an empty region.
-// Other requests with the same path address a bucket named minio.
+// isAdmin reports whether r is a request to the admin API. Most clients sign those with an empty
+// region. With a region, the same path can address a bucket named minio, which takes precedence.
 func isAdmin(p *s3port.Port, r *http.Request) bool {
-	const scopeWithoutRegion = "//" + sigv4.ServiceS3 + "/aws4_request"
-	if !strings.HasPrefix(r.RequestURI, minioPrefix) || !strings.Contains(r.Header.Get("Authorization"), scopeWithoutRegion) {
+	const scope = "/" + sigv4.ServiceS3 + "/aws4_request"
+	if !strings.HasPrefix(r.RequestURI, minioPrefix) || !strings.Contains(r.Header.Get("Authorization"), scope) {
 		return false
 	}
-	target, err := p.Target(r)
-	return err == nil && !target.VirtualHost
+	if target, err := p.Target(r); err != nil || target.VirtualHost {
+		return false
+	}
+	if strings.Contains(r.Header.Get("Authorization"), "/"+scope) {
+		return true
+	}
+	_, err := p.Objects.Bucket(r.Context(), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: "minio"})
+	return errs.Is(err, errs.NoSuchBucket)
+}
+
+var otherVersion = regexp.MustCompile(`^` + minioPrefix + `(v[0-9]+)/`)
+
+// checkVersion refuses a call of another version of the API. After this status, clients of a later
+// version repeat the call as version 3.
+func checkVersion(path string) error {
+	m := otherVersion.FindStringSubmatch(path)
+	if m == nil || strings.HasPrefix(path, minioVersion) {
+		return nil
+	}
+	return &s3.Error{
+		Code: "XMinioAdminVersionMismatch", Status: http.StatusUpgradeRequired,
+		Message: "This server has version v3 of the admin API, not " + m[1] + ".",
+	}
 }
 
 // call is one request to the admin API.
 type call struct {
 	s3port.Call
-	verifier *sigv4.Verifier // accepts signatures with an empty region
+	verifier *sigv4.Verifier // accepts signatures for any region, or none
 
 	// bucket and key are set only while a key is imported.
 	bucket object.Bucket
@@ -101,6 +126,8 @@ var minioCalls = map[string]minioCall{
 	"set-bucket-quota":            {},
 	"datausageinfo":               {get: true},
 	"info":                        {get: true},
+	"storageinfo":                 {get: true},
+	"accountinfo":                 {get: true},
 
 	"idp/ldap/policy/attach":         {encryptedRequest: true, encryptedResponse: true},
 	"idp/ldap/policy/detach":         {encryptedRequest: true, encryptedResponse: true},
@@ -122,6 +149,9 @@ func Calls() []string {
 func (c *call) Handle() error {
 	c.Operation, c.Headers = "MinIOAdmin", c.HTTP.Header
 	path, query, _ := strings.Cut(c.HTTP.RequestURI, "?")
+	if err := checkVersion(path); err != nil {
+		return err
+	}
 	name := strings.TrimPrefix(path, minioVersion)
 	// These calls may have large bodies, so they authenticate and read the request themselves.
 	if a, ok := transferCalls[name]; ok {
@@ -134,7 +164,7 @@ func (c *call) Handle() error {
 	if err != nil {
 		return err
 	}
-	if err := c.RequireSignedBody(c.verifier, sigv4.ServiceS3, body); err != nil {
+	if err := c.authenticate(body); err != nil {
 		return err
 	}
 	if slices.Contains(liveCalls, name) {
@@ -151,6 +181,14 @@ func (c *call) Handle() error {
 		return c.setConfig(body)
 	}
 	return c.serveIdentityCall(name, query, body)
+}
+
+// authenticate verifies the signature, which covers the body unless the client has chosen otherwise.
+func (c *call) authenticate(body []byte) error {
+	if c.Get("X-Amz-Content-Sha256") == sigv4.UnsignedPayload {
+		return c.RequireSignature(c.verifier, sigv4.ServiceS3)
+	}
+	return c.RequireSignedBody(c.verifier, sigv4.ServiceS3, body)
 }
 
 // serveIdentityCall passes a call in minioCalls to the identity service. Some calls encrypt their

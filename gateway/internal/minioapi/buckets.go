@@ -235,7 +235,7 @@ func (c *call) setDocument(bucket object.Bucket, t *documents.Type, text []byte)
 	if err != nil {
 		return err
 	}
-	d, err := t.Parse(expiryTime.ReplaceAll(text, nil))
+	d, err := parseBucketFile(bucket, t, text)
 	if err != nil {
 		return err
 	}
@@ -251,6 +251,17 @@ func (c *call) setDocument(bucket object.Bucket, t *documents.Type, text []byte)
 	c.tags, _ = d.(documents.Tagging) // SetDocument authorizes again, with the parsed tags.
 	c.tagsPending = false
 	return c.Port.Objects.SetDocument(c.HTTP.Context(), permit, t, d)
+}
+
+func parseBucketFile(bucket object.Bucket, t *documents.Type, text []byte) (documents.Document, error) {
+	if t.Name != "policy" {
+		return t.Parse(expiryTime.ReplaceAll(text, nil))
+	}
+	d, err := bucketconfig.ParseMinIOPolicy(bucket, text)
+	if err == nil && d == nil { // Removing the bucket's policy needs another permission.
+		return nil, s3.NewError(s3.CodeMalformedPolicy, "The policy has no statement with an effect.")
+	}
+	return d, err
 }
 
 func (c *call) setLockFile(bucket object.Bucket, text []byte) error {

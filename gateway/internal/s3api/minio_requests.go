@@ -7,6 +7,7 @@ import (
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam/policy"
+	"minikv/gateway/internal/bucketconfig"
 	"minikv/gateway/minioadmin"
 	"minikv/gateway/s3"
 	"minikv/sigv4"
@@ -31,6 +32,28 @@ func (c *call) adaptMinIOQuery() {
 			c.query[i].Value = strings.ToLower(p.Value)
 		}
 	}
+}
+
+// ignoreBucketSubresources lets a link to an object have parameters of its own, such as session=4.
+func (c *call) ignoreBucketSubresources() {
+	if c.s.asMinIO && c.target.Level == s3.LevelObject && c.onlyReads() {
+		c.query = slices.DeleteFunc(c.query, func(p s3.Param) bool { return s3.IsBucketSubresource(p.Name) })
+	}
+}
+
+// ignoreBearerToken makes a read anonymous if it has a bearer token, which a web page sends along
+// for its own server.
+func (c *call) ignoreBearerToken() {
+	if !c.s.asMinIO || !c.onlyReads() {
+		return
+	}
+	if values := c.HTTP.Header["Authorization"]; len(values) == 1 && strings.HasPrefix(values[0], "Bearer ") {
+		c.HTTP.Header.Del("Authorization")
+	}
+}
+
+func (c *call) onlyReads() bool {
+	return c.HTTP.Method == http.MethodGet || c.HTTP.Method == http.MethodHead
 }
 
 func (c *call) adaptMinIOHeaders() {
@@ -113,12 +136,35 @@ func (c *call) takeMinIOMetadata() {
 
 // parseDocument parses a bucket configuration. It rewrites only one that AWS would refuse.
 func (c *call) parseDocument(t *documents.Type, body []byte) (documents.Document, error) {
+	if t.Name == "policy" {
+		return c.parsePolicy(t, body)
+	}
 	d, err := t.Parse(body)
 	if err == nil || !c.s.asMinIO {
 		return d, err
 	}
-	if t.Name == "policy" && len(body) <= policy.BytesMax {
-		body = minioadmin.NormalizePolicy(body)
-	}
 	return t.ParseAsMinIO(body)
+}
+
+// parsePolicy parses a bucket policy. The one that a takeover has translated is translated again, so
+// that a setup job does not change its meaning.
+func (c *call) parsePolicy(t *documents.Type, body []byte) (documents.Document, error) {
+	ctx := c.HTTP.Context()
+	settings, err := c.s.objects.StoreSettings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if settings.MinIOAccess && len(body) <= policy.BytesMax {
+		translated, err := c.s.objects.WasTranslated(ctx, minioadmin.BucketPolicyDigest(string(c.bucket), body))
+		if err != nil {
+			return nil, err
+		}
+		if translated {
+			return t.ParseAsMinIO(minioadmin.TranslateBucketPolicy(body))
+		}
+	}
+	if c.s.asMinIO || settings.MinIOAccess {
+		return bucketconfig.ParseMinIOPolicy(c.bucket, body)
+	}
+	return t.Parse(body)
 }

@@ -29,7 +29,7 @@ func (c *call) refuseControlAPI() error {
 }
 
 // refuseMisroutedMinIOAdmin returns a helpful error for a MinIO admin request that reached the S3
-// API because it was signed for a region, or is about the KMS. It returns nil if a bucket named
+// API because of its kind of signature, or is about the KMS. It returns nil if a bucket named
 // minio exists, since the request may address that bucket.
 func (c *call) refuseMisroutedMinIOAdmin() error {
 	isKMS := strings.HasPrefix(c.target.RawPath, minioKMSPrefix)
@@ -45,7 +45,7 @@ func (c *call) refuseMisroutedMinIOAdmin() error {
 	if isKMS {
 		return s3.Errorf(s3.CodeNotImplemented, "MinIO's KMS API is not implemented. Use minikv kms.")
 	}
-	return s3.Errorf(s3.CodeNotImplemented, "The bucket minio does not exist. Requests to MinIO's admin API must be signed with an empty region.")
+	return s3.Errorf(s3.CodeNotImplemented, "The bucket minio does not exist. Requests to MinIO's admin API need a signature of version 4 in the Authorization header.")
 }
 
 // refuseMinIOReplication refuses a request from MinIO's bucket replication, which dictates the

@@ -24,6 +24,7 @@ func (s *Server) Protocol() s3port.Protocol {
 // validates the names and headers, and calls the operation's handler. Each handler authorizes the
 // request itself.
 func (c *call) Handle() error {
+	c.ignoreBearerToken()
 	if err := c.authenticate(); err != nil {
 		return err
 	}
@@ -32,6 +33,7 @@ func (c *call) Handle() error {
 	if err := c.locateBucket(c.HTTP.Method); err != nil {
 		return err
 	}
+	c.ignoreBucketSubresources()
 	c.applyBucketCORS()
 	op, routeErr := c.routeListener(c.routeReplication(s3.Route(c.HTTP.Method, c.target.Level, c.query, c.Headers)))
 	c.op = op
@@ -74,7 +76,7 @@ func (c *call) Handle() error {
 	if err := s3.CheckHeaders(op, c.Headers); err != nil {
 		return err
 	}
-	if c.HTTP.Method != http.MethodGet && c.HTTP.Method != http.MethodHead {
+	if !c.onlyReads() {
 		// Refuse unsupported conditions here, so that no handler can ignore one.
 		if _, err := s3.ParseWriteConditions(op, c.Headers); err != nil {
 			return err

@@ -82,17 +82,22 @@ func (c *call) listVersions() error {
 	if err := c.HoldListing(p.MaxKeys); err != nil {
 		return err
 	}
-	page, err := c.s.objects.ListVersions(c.HTTP.Context(), c.ask(), q)
+	list, described := c.s.objects.ListVersions, c.query.Get("metadata") == "true"
+	if described {
+		list = c.s.objects.DescribeVersions
+	}
+	page, err := list(c.HTTP.Context(), c.ask(), q)
 	if err != nil {
 		return err
 	}
 	c.setRegionHeader(page.Bucket)
-	c.s.fillVersions(&res, page)
+	c.s.fillVersions(&res, page, described)
 	c.SendXML(func(dst []byte) []byte { return s3.AppendVersions(dst, &res) })
 	return nil
 }
 
-func (s *Server) fillVersions(res *s3.ListResult, page *metapb.ListVersionsAnswer) {
+// fillVersions converts a page. described adds metadata and tags, as in listWithMetadata.
+func (s *Server) fillVersions(res *s3.ListResult, page *metapb.ListVersionsAnswer, described bool) {
 	for _, e := range page.Entries {
 		res.Next, res.NextPrefix = e.Key, e.Row == nil
 		if e.Row == nil {
@@ -102,6 +107,9 @@ func (s *Server) fillVersions(res *s3.ListResult, page *metapb.ListVersionsAnswe
 		res.NextVersion = objects.VersionMarker(e.Row)
 		out := s.entryOf(e.Key, e.Row)
 		out.DeleteMarker, out.Old = e.Row.DeleteMarker, !e.Latest
+		if described {
+			out.Described = listingMetadata(e.Row)
+		}
 		res.Entries = append(res.Entries, out)
 	}
 	if res.Truncated = page.Truncated; !res.Truncated {

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"minikv/internal/disks"
@@ -28,4 +29,12 @@ func Claim(fs vfs.FS, path string, allowedNames []string) error {
 // coordinator or of a volume.
 func Own(name string) bool {
 	return name == "coordinator" || strings.HasPrefix(name, "coordinator.") || isVolume(name) || name == "lost+found"
+}
+
+// Reserved reports whether a data directory can have an entry of its own with the given name.
+func Reserved(name string) bool {
+	files := []string{
+		markerName, foundedName, credentialsName, ringKeyName, acmeName, nodeIDName, historyName, jobsName, MinIOKeyFile, disks.RecordName,
+	}
+	return Own(name) || slices.Contains(files, name) || strings.HasPrefix(name, "DISK-")
 }

@@ -63,6 +63,8 @@ const (
 	restoringName      = "RESTORING"
 	foundedName        = "FOUNDED"
 	credentialsName    = "credentials.json"
+	historyName        = "history.bin"
+	jobsName           = "jobs.json"
 	coordinatorBallast = "BALLAST"
 	smallFileMax       = 64 << 10
 )
@@ -148,10 +150,10 @@ func (d *Dir) Close() error { return d.lock.Close() }
 func (d *Dir) Coordinator() string { return filepath.Join(d.Path, "coordinator") }
 
 // HistoryFile returns the path of the file with the samples of the node's metrics.
-func (d *Dir) HistoryFile() string { return filepath.Join(d.Path, "history.bin") }
+func (d *Dir) HistoryFile() string { return filepath.Join(d.Path, historyName) }
 
 // JobsFile returns the path of the file with the records of the node's background jobs.
-func (d *Dir) JobsFile() string { return filepath.Join(d.Path, "jobs.json") }
+func (d *Dir) JobsFile() string { return filepath.Join(d.Path, jobsName) }
 
 // HasCoordinator reports whether the coordinator's directory exists and is not empty. With several
 // disks, it reports whether they hold a current copy of it.

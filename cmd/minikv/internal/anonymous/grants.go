@@ -43,12 +43,14 @@ func stringList(element any) []string {
 }
 
 // public reports whether the statement allows something to anonymous users.
-func (s statement) public() bool {
+func (s statement) public() bool { return s["Effect"] == "Allow" && s.namesEverybody() }
+
+func (s statement) namesEverybody() bool {
 	principal := s["Principal"]
 	if byKind, ok := principal.(map[string]any); ok {
 		principal = byKind["AWS"]
 	}
-	return s["Effect"] == "Allow" && (slices.Contains(stringList(principal), "*") || s["NotPrincipal"] != nil)
+	return slices.Contains(stringList(principal), "*") || s["NotPrincipal"] != nil
 }
 
 // editable reports whether the statement allows anonymous access and uses Principal, Action and

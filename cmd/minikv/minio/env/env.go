@@ -130,3 +130,10 @@ func (v Vars) Certificates(named string) (string, error) {
 	}
 	return "", nil
 }
+
+// These are the releases of MinIO's server and client with which the tests compare minikv. Test
+// suites look for such a name in the output of --version.
+const (
+	MinIORelease = "RELEASE.2025-01-20T14-49-07Z"
+	MCRelease    = "RELEASE.2025-08-13T08-35-41Z"
+)

@@ -145,7 +145,7 @@ func (s *session) users() *cobra.Command {
 		status("enable", "enabled"), status("disable", "disabled"),
 		withAliases(s.adminCommand("list ALIAS", "List users", 1, 1, "list user", list), "ls"),
 		s.adminCommand("info ALIAS USER", "Tell of a user", 2, 2, "get user info", info),
-		s.keys("svcacct"))
+		s.userPolicy(), s.keys("svcacct"))
 }
 
 func (s *session) groups() *cobra.Command {
@@ -181,8 +181,8 @@ func (s *session) groups() *cobra.Command {
 		withAliases(s.adminCommand("list ALIAS", "List groups", 1, 1, "list groups", func(ctx context.Context, on *store, _ []string) error {
 			var all []string
 			err := on.admin(ctx, call{Method: http.MethodGet, Path: "groups"}, &all)
-			for _, name := range all {
-				s.printResult(fields{"groupName": name}, "%s", name)
+			if err == nil && (s.json || len(all) > 0) {
+				s.printResult(fields{"groups": all}, "%s", strings.Join(all, "\n"))
 			}
 			return err
 		}), "ls"),

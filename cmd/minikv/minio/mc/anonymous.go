@@ -54,9 +54,11 @@ func (s *session) anonymous() *cobra.Command {
 					return err
 				}
 				s.printResult(fields{"operation": "set-json", "bucket": p.arg}, "Access permission for `%s` is set from `%s`", p.arg, args[0])
+				s.warnAboutPolicy(ctx, p)
 				return nil
 			})
 		}),
+		withAliases(command("list ALIAS/BUCKET[/PREFIX]", "List the prefixes that are open to everybody", 1, 1, s.listAnonymous), "ls"),
 		command("get-json ALIAS/BUCKET", "Print the policy of a bucket", 1, 1, func(ctx context.Context, args []string) error {
 			return s.forEachArg(ctx, args, "get the policy of", func(ctx context.Context, p place) error {
 				text, err := p.policy(ctx)
@@ -74,6 +76,39 @@ func (s *session) anonymous() *cobra.Command {
 		return help(c, args)
 	}
 	return c
+}
+
+func (s *session) listAnonymous(ctx context.Context, args []string) error {
+	return s.forEachArg(ctx, args, "list the anonymous access of", func(ctx context.Context, p place) error {
+		g, err := p.grants(ctx)
+		if err != nil {
+			return err
+		}
+		for _, rule := range g.Rules() {
+			if s.json {
+				s.printJSON(fields{"resource": rule.Resource, "allow": rule.Allows})
+			} else {
+				fmt.Fprintln(s.out, rule.Resource, "=>", rule.Allows)
+			}
+		}
+		return nil
+	})
+}
+
+// warnAboutPolicy names the effects of a bucket's stored policy that its author may not expect.
+func (s *session) warnAboutPolicy(ctx context.Context, p place) {
+	g, err := p.grants(ctx)
+	if err != nil {
+		s.warn("Cannot read the policy back to check it: %s", strings.TrimSuffix(errorText(err), "."))
+		return
+	}
+	if g.DeniesUsers() {
+		s.warn("On minikv, a Deny for `*` also binds users and root. To deny only visitors, as MinIO does, " +
+			`add "Condition": {"StringEquals": {"aws:PrincipalType": "Anonymous"}}`)
+	}
+	if g.LetsAnyoneAdminister() {
+		s.warn("The policy lets anyone delete or configure the bucket `%s`", p.bucket)
+	}
 }
 
 func firstArg(args []string) string {

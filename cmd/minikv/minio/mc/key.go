@@ -3,12 +3,15 @@ package mc
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 type key struct {
@@ -44,15 +47,6 @@ func (s *session) keys(use string) *cobra.Command {
 		}
 		return err
 	}
-	info := func(ctx context.Context, on *store, args []string) error {
-		var k key
-		err := on.admin(ctx, call{Method: http.MethodGet, Path: "info-service-account", Query: query("accessKey", args[0])}, &k)
-		if err == nil {
-			s.printResult(fields{"accessKey": args[0], "parentUser": k.ParentUser, "accountStatus": k.AccountStatus, "policy": k.Policy},
-				"Access Key: %s\nParent User: %s\nStatus: %s\nName: %s", args[0], k.ParentUser, k.AccountStatus, k.Name)
-		}
-		return err
-	}
 	list := func(ctx context.Context, on *store, args []string) error {
 		if len(args) == 0 && use == "accesskey" {
 			if err := s.listAllKeys(ctx, on); errorCode(err) != "AccessDenied" {
@@ -66,30 +60,124 @@ func (s *session) keys(use string) *cobra.Command {
 		}
 		return err
 	}
-	return group(use, "Access keys of users", s.createKey(), status("enable", "on"), status("disable", "off"),
+	return group(use, "Access keys of users", s.createKey(), s.editKey(use), s.keyInfo(), status("enable", "on"), status("disable", "off"),
 		withAliases(s.adminCommand("remove ALIAS ACCESSKEY", "Remove an access key", 2, 2, "remove the access key", remove), "rm"),
-		s.adminCommand("info ALIAS ACCESSKEY", "Tell of an access key", 2, 2, "get the access key", info),
 		withAliases(s.adminCommand("list ALIAS [USER]", "List access keys", 1, 2, "list access keys", list), "ls"))
+}
+
+func (s *session) keyInfo() *cobra.Command {
+	var onlyPolicy bool
+	run := func(ctx context.Context, on *store, args []string) error {
+		var k key
+		if err := on.admin(ctx, call{Method: http.MethodGet, Path: "info-service-account", Query: query("accessKey", args[0])}, &k); err != nil {
+			return err
+		}
+		if onlyPolicy {
+			return s.printKeyPolicy(k)
+		}
+		s.printResult(fields{"accessKey": args[0], "parentUser": k.ParentUser, "accountStatus": k.AccountStatus, "policy": k.Policy},
+			"Access Key: %s\nParent User: %s\nStatus: %s\nName: %s", args[0], k.ParentUser, k.AccountStatus, k.Name)
+		return nil
+	}
+	c := s.adminCommand("info ALIAS ACCESSKEY", "Tell of an access key", 2, 2, "get the access key", run)
+	c.Flags().BoolVar(&onlyPolicy, "policy", false, "print only the key's policy")
+	return c
+}
+
+func (s *session) printKeyPolicy(k key) error {
+	var text string
+	if json.Unmarshal(k.Policy, &text) != nil || text == "" {
+		return fmt.Errorf("the key has no policy of its own, but the permissions of `%s`", k.ParentUser)
+	}
+	_, err := fmt.Fprintln(s.out, text)
+	return err
+}
+
+// keyOptions are the flags that describe a new or changed access key.
+type keyOptions struct {
+	secret, name, description, policyFile, expiry string
+	lifetime                                      duration
+}
+
+func (o *keyOptions) add(f *pflag.FlagSet) {
+	f.StringVar(&o.secret, "secret-key", "", "the secret key")
+	f.StringVar(&o.name, "name", "", "a name")
+	f.StringVar(&o.description, "description", "", "a text")
+	f.StringVar(&o.policyFile, "policy", "", "file with a policy that bounds the key")
+	f.StringVar(&o.expiry, "expiry", "", "when it stops working, such as 2030-01-31 or 2030-01-31T12:00")
+	f.Var(&o.lifetime, "expiry-duration", "how long it works")
+}
+
+// body returns the options as a request. The name of each field begins with prefix.
+func (o *keyOptions) body(prefix string) (fields, error) {
+	body := fields{prefix + "SecretKey": o.secret, prefix + "Name": o.name, prefix + "Description": o.description}
+	if o.policyFile != "" {
+		document, err := readJSONFile(o.policyFile)
+		if err != nil {
+			return nil, err
+		}
+		body[prefix+"Policy"] = document
+	}
+	expiration, err := o.expiration()
+	if !expiration.IsZero() {
+		body[prefix+"Expiration"] = expiration.UTC()
+	}
+	return body, err
+}
+
+// expiration returns the zero time if no flag sets one.
+func (o *keyOptions) expiration() (time.Time, error) {
+	switch {
+	case o.expiry != "" && o.lifetime > 0:
+		return time.Time{}, errors.New("give only one of --expiry and --expiry-duration")
+	case o.lifetime > 0:
+		return time.Now().Add(time.Duration(o.lifetime)), nil
+	case o.expiry == "":
+		return time.Time{}, nil
+	}
+	for _, layout := range []string{time.DateOnly, "2006-01-02T15:04", "2006-01-02T15:04:05", time.RFC3339} {
+		if t, err := time.ParseInLocation(layout, o.expiry, time.Local); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("--expiry: %q is not allowed; allowed: a time such as 2030-01-31 or 2030-01-31T12:00:00Z", o.expiry)
+}
+
+// editKey returns the command that changes an access key. parent is the name of its group.
+func (s *session) editKey(parent string) *cobra.Command {
+	var options keyOptions
+	run := func(ctx context.Context, on *store, args []string) error {
+		if parent == "accesskey" && options == (keyOptions{}) {
+			return errors.New("give at least one property to change")
+		}
+		body, err := options.body("new")
+		if err != nil {
+			return err
+		}
+		request := call{Method: http.MethodPost, Path: "update-service-account", Query: query("accessKey", args[0]), Body: body, Sealed: true}
+		if err := on.admin(ctx, request, nil); err != nil {
+			return err
+		}
+		s.printResult(fields{"accessKey": args[0]}, "Edited service account `%s` successfully.", args[0])
+		return nil
+	}
+	edit := s.adminCommand("edit ALIAS ACCESSKEY", "Change an access key", 2, 2, "edit the access key", run)
+	options.add(edit.Flags())
+	return withAliases(edit, "set")
 }
 
 // createKey returns the command that creates an access key and prints its secret.
 func (s *session) createKey() *cobra.Command {
-	var id, secret, name, description, file string
-	var expiry duration
+	var id string
+	var options keyOptions
 	run := func(ctx context.Context, on *store, args []string) error {
-		body := fields{"accessKey": id, "secretKey": secret, "name": name, "description": description}
+		body, err := options.body("")
+		if err != nil {
+			return err
+		}
+		body["accessKey"] = id
 		if len(args) > 0 {
 			body["targetUser"] = args[0]
-		}
-		if file != "" {
-			document, err := readJSONFile(file)
-			if err != nil {
-				return err
-			}
-			body["policy"] = document
-		}
-		if expiry > 0 {
-			body["expiration"] = time.Now().Add(time.Duration(expiry)).UTC()
 		}
 		var made struct {
 			Credentials struct {
@@ -110,13 +198,8 @@ func (s *session) createKey() *cobra.Command {
 		return nil
 	}
 	create := s.adminCommand("create ALIAS [USER]", "Make an access key", 1, 2, "add a new service account", run)
-	f := create.Flags()
-	f.StringVar(&id, "access-key", "", "the access key, else it is made")
-	f.StringVar(&secret, "secret-key", "", "the secret key, else it is made")
-	f.StringVar(&name, "name", "", "a name")
-	f.StringVar(&description, "description", "", "a text")
-	f.StringVar(&file, "policy", "", "file with a policy that bounds the key")
-	f.Var(&expiry, "expiry-duration", "how long it works")
+	create.Flags().StringVar(&id, "access-key", "", "the access key, else it is made")
+	options.add(create.Flags())
 	return withAliases(create, "add")
 }
 

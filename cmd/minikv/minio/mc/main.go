@@ -77,7 +77,9 @@ func (s *session) root() *cobra.Command {
 	root := &cobra.Command{
 		Use: "mc", Short: "MinIO's client, as minikv has it", SilenceErrors: true, SilenceUsage: true,
 		Long:    "MinIO's client, as minikv has it. A place is ALIAS/BUCKET/KEY, or a file.",
-		Version: buildinfo.String(), CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
+		Version: buildinfo.String() + "\ncompatible with mc version " + env.MCRelease,
+
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	root.SetOut(s.out)
 	root.SetErr(s.err)

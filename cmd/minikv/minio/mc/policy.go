@@ -73,6 +73,34 @@ func (s *session) policies() *cobra.Command {
 		s.adminCommand("info ALIAS POLICY", "Print a policy", 2, 2, "fetch policy", info))
 }
 
+// userPolicy returns the command that prints the policies that are attached to a user as one.
+func (s *session) userPolicy() *cobra.Command {
+	run := func(ctx context.Context, on *store, args []string) error {
+		var u userInfo
+		if err := on.admin(ctx, call{Method: http.MethodGet, Path: "user-info", Query: query("accessKey", args[0])}, &u); err != nil {
+			return err
+		}
+		if u.PolicyName == "" {
+			return fmt.Errorf("no policy is attached to `%s`", args[0])
+		}
+		var statements []any
+		for name := range strings.SplitSeq(u.PolicyName, ",") {
+			var info struct{ Policy struct{ Statement any } }
+			if err := on.admin(ctx, call{Method: http.MethodGet, Path: "info-canned-policy", Query: query("name", name, "v", "2")}, &info); err != nil {
+				return err
+			}
+			list, isList := info.Policy.Statement.([]any)
+			if !isList {
+				list = []any{info.Policy.Statement}
+			}
+			statements = append(statements, list...)
+		}
+		s.printJSON(fields{"Version": "2012-10-17", "Statement": statements})
+		return nil
+	}
+	return s.adminCommand("policy ALIAS USER", "Print the policies of a user", 2, 2, "get the user's policy", run)
+}
+
 // entities returns the command that lists which policies are attached to which users and groups.
 func (s *session) entities() *cobra.Command {
 	var by struct{ user, group, policy []string }
@@ -91,19 +119,26 @@ func (s *session) entities() *cobra.Command {
 				Users, Groups []string
 			}
 		}
+		var result json.RawMessage
 		if err := on.admin(ctx, call{Method: http.MethodGet, Path: "idp/builtin/policy-entities",
-			Query: map[string][]string{"user": by.user, "group": by.group, "policy": by.policy}}, &all); err != nil {
+			Query: map[string][]string{"user": by.user, "group": by.group, "policy": by.policy}}, &result); err != nil {
+			return err
+		}
+		if s.json {
+			s.printResult(fields{"result": result}, "")
+			return nil
+		}
+		if err := json.Unmarshal(result, &all); err != nil {
 			return err
 		}
 		for _, m := range all.UserMappings {
-			s.printResult(fields{"user": m.User, "policies": m.Policies}, "User: %s\n  Policies: %s", m.User, strings.Join(m.Policies, ", "))
+			fmt.Fprintf(s.out, "User: %s\n  Policies: %s\n", m.User, strings.Join(m.Policies, ", "))
 		}
 		for _, m := range all.GroupMappings {
-			s.printResult(fields{"group": m.Group, "policies": m.Policies}, "Group: %s\n  Policies: %s", m.Group, strings.Join(m.Policies, ", "))
+			fmt.Fprintf(s.out, "Group: %s\n  Policies: %s\n", m.Group, strings.Join(m.Policies, ", "))
 		}
 		for _, m := range all.PolicyMappings {
-			s.printResult(fields{"policy": m.Policy, "users": m.Users, "groups": m.Groups}, "Policy: %s\n  Users: %s\n  Groups: %s",
-				m.Policy, strings.Join(m.Users, ", "), strings.Join(m.Groups, ", "))
+			fmt.Fprintf(s.out, "Policy: %s\n  Users: %s\n  Groups: %s\n", m.Policy, strings.Join(m.Users, ", "), strings.Join(m.Groups, ", "))
 		}
 		return nil
 	}

@@ -1,0 +1,85 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/metadata"
+	"minikv/gateway/minioadmin"
+	"minikv/internal/miniofolder"
+	"minikv/internal/object"
+	"minikv/internal/storesettings"
+)
+
+// recordTranslatedPolicies adds the policies of the named buckets of MinIO's folder to the document
+// storesettings.TranslatedPolicies.
+func (g *Gateway) recordTranslatedPolicies(ctx context.Context, folder *miniofolder.Deployment, buckets []string) error {
+	ctx = object.WithCaller(ctx, nil)
+	stored, err := metadata.StoreDocument(ctx, g.Origins, storesettings.TranslatedPolicies)
+	if err != nil {
+		return err
+	}
+	digests := strings.Fields(string(stored))
+	for _, bucket := range buckets {
+		// The takeover names settings that cannot be read as a loss.
+		if s, err := folder.Settings(bucket); err == nil && minioadmin.HasDeny(s.Policy) {
+			digests = append(digests, minioadmin.BucketPolicyDigest(bucket, s.Policy))
+		}
+	}
+	slices.Sort(digests)
+	// The newline keeps the document from being empty, which would mean that there is none.
+	text := strings.Join(slices.Compact(digests), " ") + "\n"
+	return metadata.SetStoreDocument(ctx, g.Origins, storesettings.TranslatedPolicies, []byte(text))
+}
+
+// completeTranslatedPolicies records the policies of all buckets once after a takeover, also after
+// one by an earlier release.
+func (g *Gateway) completeTranslatedPolicies(ctx context.Context) error {
+	stored, err := metadata.StoreDocument(object.WithCaller(ctx, nil), g.Origins, storesettings.TranslatedPolicies)
+	if err != nil || len(stored) > 0 {
+		return err
+	}
+	folder, err := g.opt.MinIOFolder.Open()
+	if err != nil {
+		return nil //nolint:nilerr // The user may have deleted the folder.
+	}
+	defer folder.Close()
+	buckets, err := folder.Buckets()
+	if err != nil {
+		return err
+	}
+	return g.recordTranslatedPolicies(ctx, folder, buckets)
+}
+
+// destructiveActions are the actions on a bucket that no visitor should have.
+var destructiveActions = []iam.Action{iam.DeleteBucket, iam.PutBucketVersioning, "s3:PutLifecycleConfiguration", "s3:PutBucketNotification"}
+
+// warnIfAnyoneAdministers logs a warning if a bucket's policy lets visitors configure or delete it.
+func (g *Gateway) warnIfAnyoneAdministers(ctx context.Context, name string) error {
+	bucket, err := g.Objects.Ruled(ctx, name)
+	if err != nil {
+		return err
+	}
+	var allowed []string
+	for _, action := range destructiveActions {
+		if iam.Decide(&iam.Request{Who: iam.Anonymous, Action: action, Bucket: bucket, Facts: anonymousFacts}).Allowed {
+			allowed = append(allowed, string(action))
+		}
+	}
+	if allowed != nil {
+		g.log.Warn("as on MinIO, the bucket's policy lets anyone administer it; see minikv bucket "+name,
+			zap.String("bucket", name), zap.Strings("actions", allowed))
+	}
+	return nil
+}
+
+func anonymousFacts(key string) []string {
+	if key == "aws:principaltype" {
+		return []string{"Anonymous"}
+	}
+	return nil
+}
