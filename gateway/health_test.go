@@ -75,8 +75,8 @@ func TestMinIOClients(t *testing.T) {
 	require.NotEmpty(t, a.Header.Get("x-minio-error-desc"))
 	require.Equal(t, "NoSuchBucket", f.expect(404, "", "HEAD", "/probe-bucket", nil).Header.Get("x-minio-error-code"))
 
-	a = f.expect(501, "NotImplemented", "GET", "/minio/admin/v3/info", nil)
-	require.Contains(t, a.err(t).Message, "empty region")
+	a = f.send(sign(t, f.request("GET", "/minio/admin/v4/info", nil), aliceKey, aliceSecret, nil))
+	require.Equal(t, 426, a.StatusCode, "signed for a region, and there is no such bucket")
 	f.expect(200, "", "PUT", "/minio", nil)
 	f.expect(501, "NotImplemented", "GET", "/?events=s3:ObjectRemoved:*&events=s3:ObjectCreated:*&ping=10&prefix=&suffix=", nil)
 	f.expect(200, "", "PUT", "/minio/admin/v3/info", nil) // an ordinary key, unless signed for an empty region

@@ -90,7 +90,7 @@ func (g *Gateway) openMinIOFolder(ctx context.Context, ready func(context.Contex
 		g.log.Warn(policyNamesMissing, zap.Error(err))
 	}
 	if err := g.completeTranslatedPolicies(ctx); err != nil {
-		g.log.Warn("a bucket policy of MinIO with a Deny binds all users if it is set again; the next start tries again", zap.Error(err))
+		g.log.Warn("a bucket policy of MinIO also applies to users if it is set again; the next start tries again", zap.Error(err))
 	}
 	for _, l := range r.Losses {
 		if !l.Accepted {

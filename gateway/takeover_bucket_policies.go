@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
@@ -26,7 +27,7 @@ func (g *Gateway) recordTranslatedPolicies(ctx context.Context, folder *miniofol
 	digests := strings.Fields(string(stored))
 	for _, bucket := range buckets {
 		// The takeover names settings that cannot be read as a loss.
-		if s, err := folder.Settings(bucket); err == nil && minioadmin.HasDeny(s.Policy) {
+		if s, err := folder.Settings(bucket); err == nil && !bytes.Equal(minioadmin.TranslateBucketPolicy(s.Policy), s.Policy) {
 			digests = append(digests, minioadmin.BucketPolicyDigest(bucket, s.Policy))
 		}
 	}

@@ -97,7 +97,7 @@ var connectionRows = map[string]string{
 	"cmd/minikv/doctor/s3.go":                   "`minikv doctor cas`",
 	"cmd/minikv/internal/throwaway/fixtures.go": "", // stays in the process
 	"cmd/minikv/internal/buckets/slashes.go":    "", // wraps the client of s3connect.go
-	"cmd/minikv/minio/bucketdirs.go":            "Health checks",
+	"cmd/minikv/minio/local_client.go":          "Health checks",
 	"cmd/minikv/minio/curl/curl.go":             "Built-in `curl`",
 	"cmd/minikv/minio/mc/store.go":              "", // wraps the transport of the next file
 	"cmd/minikv/minio/mc/transport.go":          "Built-in `mc`",

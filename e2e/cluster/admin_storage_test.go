@@ -107,6 +107,13 @@ func (x *adminSuite) bucketSettings(t *testing.T) {
 	require.Equal(t, ops.SlashesDrop, site.Do(t, x.Site, ops.BucketShow, &which).LeadingSlashes)
 }
 
+func (x *adminSuite) storeSettings(t *testing.T) {
+	want := &ops.StoreSettings{MinIOAccess: true, UploadExpirySeconds: 86400}
+	site.Do(t, x.Site, ops.StoreSet, &ops.StoreSetRequest{MinIOAccess: &want.MinIOAccess})
+	site.Do(t, x.Site, ops.StoreSet, &ops.StoreSetRequest{UploadExpirySeconds: &want.UploadExpirySeconds})
+	require.Equal(t, want, site.Do(t, x.Site, ops.StoreShow, &ops.None{}))
+}
+
 func (x *adminSuite) storage(t *testing.T) {
 	const bucket = "compressed"
 	body := site.BodyOf(1 << 20)

@@ -88,6 +88,8 @@ var adminRows = map[string][]adminRow{
 	"node/set-weight": {{request: `{"node":"1","weight":1}`}},
 	"pool/list":       {{}}, "pool/set-replication": {{}}, "pool/add": {{request: `{"code":"2+1"}`}}, "pool/remove": {{request: `{"code":"2+1"}`}},
 	"storage/show": {{request: victimBucket}}, "storage/usage": {{request: victimBucket}}, "storage/stat": {{request: `{"bucket":"bkt","key":"k"}`}},
+	"store/show":      {{}},
+	"store/set":       {{request: `{"minio_access":true}`}, {request: `{"minio_access":false,"upload_expiry_seconds":1}`}},
 	"bucket/show":     {{request: victimBucket}, {request: `{"defaults":true}`}},
 	"bucket/set":      {{request: `{"bucket":"bkt","leading_slashes":"keep"}`}, {request: `{"defaults":true,"leading_slashes":"drop"}`}},
 	"storage/set":     {{request: `{"bucket":"bkt","compress":"on"}`}},
@@ -150,6 +152,7 @@ var extensionRows = map[string][]probe{
 	"minio-s3 PutBucketReplicationResync":  {{method: "PUT", target: "/bkt?replication-reset", checkAllowed: true}},
 	"minio-s3 MinIOListen":                 {{method: "GET", target: "/bkt?events=s3:ObjectCreated:*"}},
 
+	"minio-admin accountinfo":            {{method: "GET", audience: anyIdentity}},
 	"minio-admin trace":                  {{method: "GET", target: "?s3=true"}},
 	"minio-admin log":                    {{method: "GET"}},
 	"minio-admin set-config-kv":          {{method: "PUT", body: "notify_webhook:outside endpoint=OUTSIDE", refusal: inproc.Unsupported}},
@@ -340,7 +343,7 @@ func (v *victim) extensionProbes() (all []probe) {
 	for _, name := range gateway.Extensions() {
 		family, operation, _ := strings.Cut(name, " ")
 		rows, known := extensionRows[name]
-		if row, found := minioRows[operation]; found && family == "minio-admin" {
+		if row, found := minioRows[operation]; found && family == "minio-admin" && !known {
 			names := strings.NewReplacer("=bucket", "=bkt", "key-of-uma", v.key, "uma", "u", "tom", "u2", "team", "g", "used", "p", "spare", "p2", "NEW", "new-name")
 			rows, known = []probe{{method: row.method, target: names.Replace(row.path), body: names.Replace(row.body), audience: ownAccount}}, true
 		}

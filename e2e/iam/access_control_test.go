@@ -38,7 +38,18 @@ import (
 // nothing, and must not cause the server to contact another server.
 func TestAccessControl(t *testing.T) {
 	t.Parallel()
+	for _, minioAccess := range []bool{false, true} {
+		t.Run(fmt.Sprint("minio-access=", minioAccess), func(t *testing.T) {
+			t.Parallel()
+			testAccessControl(t, minioAccess)
+		})
+	}
+}
+
+func testAccessControl(t *testing.T, minioAccess bool) {
 	v := startVictim(t)
+	v.minioAccess = minioAccess
+	v.admin("store/set", fmt.Sprintf(`{"minio_access":%t}`, minioAccess))
 	strangers, probes := v.strangers(), v.probes()
 	admin := v.signIn(v.user("admin", allowAll))
 	state := v.state()
@@ -112,6 +123,8 @@ type victim struct {
 	key      string            // an access key of the user u
 	metadata map[string]string // the locations of the metadata of a table and a view, by kind
 	job      string            // the ID of a restore job
+
+	minioAccess bool // the store's setting
 	// outside is the URL of a test server that counts its requests in outsideCalls.
 	outside      string
 	outsideCalls atomic.Int64
@@ -299,7 +312,7 @@ func (v *victim) state() []string {
 	for _, name := range []string{"undo/status", "undo/jobs", "remote/list", "replicate/status", "storage/show", "job/list", "log/levels", "kms/ListKeys", "keyring/GetKeyring"} {
 		all = append(all, volatileFields.ReplaceAllString(v.admin(name, ""), ""))
 	}
-	all = append(all, v.admin("bucket/show", victimBucket), v.admin("bucket/show", `{"defaults":true}`))
+	all = append(all, v.admin("bucket/show", victimBucket), v.admin("bucket/show", `{"defaults":true}`), v.admin("store/show", ""))
 	provider := fmt.Sprintf(`{"OpenIDConnectProviderArn":"arn:aws:iam::%s:oidc-provider/issuer.test"}`, v.account)
 	all = append(all, v.admin("iam/ListAccounts", ""), v.admin("iam/ListRoles", ""), v.admin("iam/GetOpenIDConnectProvider", provider))
 	for _, verb := range []string{"iam/GetRole", "iam/ListRolePolicies", "iam/ListAttachedRolePolicies"} {

@@ -102,8 +102,8 @@ func TestMcPoliciesKeepMinIOSemantics(t *testing.T) {
 	require.Equal(t, "200", s3.Send(x.URL, x.user, "GET", "/bucket/k", ""))
 	require.Equal(t, inproc.Denied, s3.Send(x.URL, x.user, "PUT", "/bucket/k?tagging&versionId=null", "<Tagging><TagSet/></Tagging>"))
 
-	byID := rule("Deny", "s3:GetObject", "bucket/${aws:userid}/*")
-	require.Equal(t, "NotImplemented", create(byID))
+	untranslatable := rule("Deny", "s3:*", "bucket*/")
+	require.Equal(t, "NotImplemented", create(untranslatable))
 	x.deny("s3:GetObject", "*")
-	require.Equal(t, "NotImplemented", x.callDirectly("minio", "add-service-account", `{"policy":{"Version":"2012-10-17","Statement":`+byID+`}}`))
+	require.Equal(t, "NotImplemented", x.callDirectly("minio", "add-service-account", `{"policy":{"Version":"2012-10-17","Statement":`+untranslatable+`}}`))
 }

@@ -17,6 +17,8 @@ import (
 // equivalentActions maps each call of `mc admin` to its MinIO admin action and to the IAM and REST
 // actions that have the same effect. A call without a row fails TestDenyAppliesToEveryAPI.
 var equivalentActions = map[string]struct{ admin, verbs string }{
+	"accountinfo":                 {"GetPolicy", "iam:GetPolicy iam:GetPolicyVersion"},
+	"storageinfo":                 {"ServerInfo", "iam:GetAccountSummary"},
 	"add-canned-policy":           {"CreatePolicy", "iam:CreatePolicy iam:CreatePolicyVersion iam:SetDefaultPolicyVersion iam:PutPolicy"},
 	"add-service-account":         {"CreateServiceAccount", "iam:CreateAccessKey"},
 	"add-user":                    {"CreateUser", "iam:CreateUser"},

@@ -57,10 +57,14 @@ func TestMinIOAdminCallPermissions(t *testing.T) {
 		}
 		unsigned, body := (&inproc.Sender{Store: p, T: t}).Do(p.URL, inproc.Caller{}, row.method, "/minio/admin/v3/"+name+row.path, row.body)
 		assert.GreaterOrEqual(t, unsigned.StatusCode, 400, "%s without a signature: %s", name, body)
+		forPlain := noAccess
+		if name == "accountinfo" { // It describes only the caller.
+			forPlain = ""
+		}
 		for _, c := range []struct {
 			who  inproc.Caller
 			want string
-		}{{plain, noAccess}, {inproc.Caller{Name: "other", Key: inproc.OtherKey, Secret: inproc.OtherSecret}, row.others}, {admin, ""}, {root, ""}} {
+		}{{plain, forPlain}, {inproc.Caller{Name: "other", Key: inproc.OtherKey, Secret: inproc.OtherSecret}, row.others}, {admin, ""}, {root, ""}} {
 			made++
 			fresh := strings.NewReplacer("NEW", fmt.Sprint("new-", made))
 			got := minioAdmin(p, p.URL, c.who, row.method, name+fresh.Replace(row.path), fresh.Replace(row.body), nil)

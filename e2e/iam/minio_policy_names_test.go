@@ -18,7 +18,7 @@ import (
 const (
 	onlyMine = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::bucket/mine"]}]}`
 	// MinIO accepts this policy, but minikv does not.
-	byUserID = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::bucket/${aws:userid}"]}]}`
+	untranslatablePolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::bucket*/"]}]}`
 )
 
 var builtinNames = []string{"readwrite", "readonly", "writeonly", "diagnostics", "consoleAdmin", "ReadWrite", "AmazonS3FullAccess"}
@@ -126,8 +126,8 @@ func TestAttachmentsKeepTheirMeaningWhenABuiltinPolicyIsHidden(t *testing.T) {
 func TestRefusedPolicyDoesNotFallBackToTheBuiltinOne(t *testing.T) {
 	s := startNamesStore(t)
 	ann := s.CreateUser(inproc.Root, "ann", "")
-	s.sync(map[string]string{"readwrite": byUserID})
-	require.NotEmpty(t, s.admin("PUT", "add-canned-policy?name=writeonly", byUserID))
+	s.sync(map[string]string{"readwrite": untranslatablePolicy})
+	require.NotEmpty(t, s.admin("PUT", "add-canned-policy?name=writeonly", untranslatablePolicy))
 	for _, name := range []string{"readwrite", "writeonly"} {
 		require.Equal(t, "InvalidInput", s.change("attach", name, "ann"))
 	}
@@ -135,7 +135,7 @@ func TestRefusedPolicyDoesNotFallBackToTheBuiltinOne(t *testing.T) {
 	require.Equal(t, "mine", s.writable(s.userWith("bob", "readwrite")))
 
 	require.Empty(t, s.admin("DELETE", "remove-canned-policy?name=writeonly", ""))
-	require.Equal(t, "AccessDenied", minioAdmin(s.Store, s.URL, ann, "PUT", "add-canned-policy?name=writeonly", byUserID, nil))
+	require.Equal(t, "AccessDenied", minioAdmin(s.Store, s.URL, ann, "PUT", "add-canned-policy?name=writeonly", untranslatablePolicy, nil))
 	require.Equal(t, "mine other", s.writable(s.userWith("carl", "writeonly")))
 }
 

@@ -15,6 +15,8 @@ const (
 )
 
 var minioRows = map[string]minioRow{
+	"accountinfo":                 {"GET", "", "", ""},
+	"storageinfo":                 {"GET", "", "", noAccess},
 	"add-canned-policy":           {"PUT", "?name=NEW", inproc.Allows("s3:*", "*"), ""},
 	"add-service-account":         {"PUT", "", `{"targetUser":"uma","accessKey":"NEW","secretKey":"long-secret"}`, noMinIOUser},
 	"add-user":                    {"PUT", "?accessKey=NEW", `{"secretKey":"long-secret"}`, ""},

@@ -25,14 +25,14 @@ func TestUsersFromMinIO(t *testing.T) {
 	s := storePair{harness.StartMinIO(t), harness.Start(t, harness.Options{})}
 	ctx := t.Context()
 	secret := func(user string) string { return user + "-secret-1" }
-	allow := func(actions, resource, more string) json.RawMessage {
-		return json.RawMessage(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` + actions + `"],"Resource":["arn:aws:s3:::` + resource + `"]` + more + `}]}`)
+	allow := func(actions, resource string) json.RawMessage {
+		return json.RawMessage(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` + actions + `"],"Resource":["arn:aws:s3:::` + resource + `"]}]}`)
 	}
 	all := &minioadmin.Identities{
 		Policies: map[string]json.RawMessage{
-			"photos": allow("s3:*", "photos/*", ""), "one": allow("s3:GetObject", "photos/a", ""), "own": allow("s3:*", "${aws:username}/*", ""),
-			"some":    allow(`s3:GetObject","s3:PutObject","s3:DeleteObject","s3:ListBucket`, "photos*", ""),
-			"grouped": allow("s3:*", "*", `,"Condition":{"StringEquals":{"aws:groups":["x"]}}`),
+			"photos": allow("s3:*", "photos/*"), "one": allow("s3:GetObject", "photos/a"), "own": allow("s3:*", "${aws:username}/*"),
+			"some":    allow(`s3:GetObject","s3:PutObject","s3:DeleteObject","s3:ListBucket`, "photos*"),
+			"unusual": allow("s3:*", "photo*/"),
 		},
 		Users: map[string]minioadmin.User{}, UserPolicies: map[string]minioadmin.Mapping{},
 		Groups:        map[string]minioadmin.Group{"team": {Version: 1, Status: "enabled", Members: []string{"dora"}}},
@@ -40,7 +40,7 @@ func TestUsersFromMinIO(t *testing.T) {
 		Keys:          map[string]minioadmin.ServiceAccount{},
 	}
 	for user, policy := range map[string]string{
-		"ann": "photos", "bob": "readonly", "carl": "readwrite", "dora": "", "emil": "own", "fred": "one,writeonly", "gina": "some", "gone": "photos", "odd": "grouped",
+		"ann": "photos", "bob": "readonly", "carl": "readwrite", "dora": "", "emil": "own", "fred": "one,writeonly", "gina": "some", "gone": "photos", "odd": "unusual",
 	} {
 		all.Users[user] = minioadmin.User{SecretKey: secret(user), Status: map[bool]string{true: "disabled", false: "enabled"}[user == "gone"]}
 		if policy != "" {
@@ -50,7 +50,7 @@ func TestUsersFromMinIO(t *testing.T) {
 	for key, of := range map[string]string{"carls-key": "carl", "carls-less": "carl", "roots-key": harness.RootUser} {
 		k := minioadmin.ServiceAccount{Parent: of, AccessKey: key, SecretKey: secret(key), Status: "on", Claims: map[string]any{}}
 		if key == "carls-less" {
-			k.SessionPolicy = allow("s3:GetObject", "photos/*", "")
+			k.SessionPolicy = allow("s3:GetObject", "photos/*")
 		}
 		all.Keys[key] = k
 	}
@@ -66,7 +66,7 @@ func TestUsersFromMinIO(t *testing.T) {
 
 	r := s.run(t, "import", "--from", s.from.S3, "--users")
 	require.Equal(t, 8, r.Code, r.Out+r.Err)
-	require.Contains(t, r.Out, "not taken: policy grouped: The condition key or variable aws:groups is not known here.")
+	require.Contains(t, r.Out, "not taken: policy unusual: The resource arn:aws:s3:::photo*/ names buckets only at MinIO.")
 	require.Contains(t, r.Out, "not taken: user odd: ")
 	require.Contains(t, r.Out, "made: 8 users, 1 groups, 5 policies, 3 access keys")
 	require.NotContains(t, r.Out+r.Err, "-secret-1")

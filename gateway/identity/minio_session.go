@@ -17,9 +17,9 @@ func (d *Draft) hasMinIOAccess() (bool, error) {
 	return settings.MinIOAccess, err
 }
 
-// isPlaceholderRole reports whether AssumeRole ignores the ARN of a role, as MinIO does. An ARN with
-// an account or a role's name of this store may be mistyped, and must not yield the caller's own
-// permissions, which may exceed the role's.
+// isPlaceholderRole reports whether AssumeRole ignores the ARN of a role, as MinIO does. An ARN
+// with an account or a role's name of this store may be mistyped, and must not yield the caller's
+// own permissions, which may exceed the role's.
 func (d *Draft) isPlaceholderRole(arn string) (bool, error) {
 	if !strings.HasPrefix(arn, "arn:aws:iam:") {
 		return true, nil

@@ -21,14 +21,27 @@ func TestTranslateMinIOPolicy(t *testing.T) {
 			text: policy(`"Action":["s3:GetObject","s3:ListBucket"],"Effect":"Deny","Resource":"arn:aws:s3:::${aws:username}/*"`),
 			want: policy(`"Action":["s3:GetObject","s3:ListBucket","s3:GetObjectVersion","s3:GetObjectTagging","s3:GetObjectVersionTagging","s3:ListBucketVersions"],"Effect":"Deny","Resource":["arn:aws:s3:::${aws:username}/*","arn:aws:s3:::${aws:username}"]`),
 		},
-		{text: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::*","Condition":{"StringEquals":{"aws:groups":"g"}}`), err: "aws:groups"},
-		{text: policy(`"Action":"s3:*","Effect":"Allow","Resource":"arn:aws:s3:::${jwt:sub}/*"`), err: "jwt:sub"},
+		{text: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::*","Condition":{"StringEquals":{"svc:Name":"g"}}`), err: "svc:name"},
+		{
+			text: policy(`"Action":"s3:*","Effect":"Allow","Resource":"arn:aws:s3:::*","Condition":{"StringEquals":{"aws:groups":"g"}}`),
+			want: policy(`"Action":"s3:*","Effect":"Allow","Resource":"arn:aws:s3:::*",` +
+				`"Condition":{"StringEquals":{"ldap:groups":"g"},"StringNotEquals":{"aws:PrincipalType":["AssumedRole"]}}`),
+		},
+		{
+			text: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::a","Condition":{"StringEquals":{"jwt:sub":"x"}}`),
+			want: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::a","Condition":{"StringEquals":{"jwt:sub":"x"}}},{` +
+				`"Action":"s3:*","Effect":"Deny","Resource":"*","Condition":{"StringEquals":{"aws:PrincipalType":"AssumedRole"}}`),
+		},
 		{
 			text: policy(`"Action":"s3:ListBucket*","Effect":"Allow","Resource":["arn:aws:s3:::a/","arn:aws:s3:::b/**","arn:aws:s3:::c/?*"]`),
 			want: policy(`"Action":["s3:ListBucket*"],"Effect":"Allow","Resource":["arn:aws:s3:::a/","arn:aws:s3:::b/**","arn:aws:s3:::c/?*","arn:aws:s3:::a","arn:aws:s3:::b"]`),
 		},
 		{text: policy(`"Action":"s3:*","Effect":"Allow","Resource":"arn:aws:s3:::a*/"`), err: "a statement of their own"},
-		{text: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::a/${aws:userid}/*"`), err: "Use aws:username"},
+		{
+			text: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::a/${aws:userid}/*"`),
+			want: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::a/${aws:username}/*"`),
+		},
+		{text: policy(`"Action":"s3:*","Effect":"Deny","Resource":"arn:aws:s3:::a/${aws:userid, 'x'}/*"`), err: "Use aws:username"},
 		{text: "{}", err: "Statement"},
 	} {
 		got, err := translateMinIOPolicy(c.text)

@@ -15,9 +15,9 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// ConvertBucketPolicy rewrites a bucket policy of MinIO so that AWS's grammar accepts it. What has no
-// effect on MinIO grants nothing afterwards. A misspelled action in a Deny stays, so that the parser
-// refuses it.
+// ConvertBucketPolicy rewrites a bucket policy of MinIO so that AWS's grammar accepts it. What has
+// no effect on MinIO grants nothing afterwards. A misspelled action in a Deny stays, so that the
+// parser refuses it.
 func ConvertBucketPolicy(text []byte) []byte {
 	return rewrite(text, func(p object) { convertBucketPolicy(p, false) })
 }
@@ -42,14 +42,17 @@ func TranslateBucketPolicy(text []byte) []byte {
 	})
 }
 
-// BucketPolicyDigest identifies the policy of a bucket, whether it is spelled as its author wrote it
-// or as MinIO stores it.
+// BucketPolicyDigest identifies the policy of a bucket, whether it is spelled as its author wrote
+// it or as MinIO stores it.
 func BucketPolicyDigest(bucket string, text []byte) string {
 	bare := rewrite(text, func(p object) {
 		normalize(p)
 		delete(p, "Id")
 		for _, s := range statementsOf(p) {
 			delete(s, "Sid") // MinIO drops a statement that differs from another only in its Sid.
+			if isEmptyObject(s["Condition"]) {
+				delete(s, "Condition")
+			}
 			for _, keys := range conditionsOf(s) {
 				for key, values := range keys {
 					keys[key] = canonicalValues(values)
@@ -77,7 +80,8 @@ func canonicalValues(values any) []any {
 	return list
 }
 
-// convertBucketPolicy implements ConvertBucketPolicy. stored says that MinIO has accepted the policy.
+// convertBucketPolicy implements ConvertBucketPolicy. stored says that MinIO has accepted the
+// policy.
 func convertBucketPolicy(p object, stored bool) {
 	normalize(p)
 	list, isList := p["Statement"].([]any)

@@ -48,6 +48,11 @@ func normalize(p object) {
 	sids := map[string]bool{}
 	for _, s := range statementsOf(p) {
 		keepElements(s, statementElements)
+		for _, element := range []string{"Action", "Resource"} {
+			if s["Not"+element] != nil && len(listOf(s[element])) == 0 { // MinIO stores both.
+				delete(s, element)
+			}
+		}
 		if principal, ok := s["Principal"].(object); ok {
 			keepElements(principal, principalKinds)
 		}

@@ -1,7 +1,7 @@
 package minioadmin
 
-// A policy that is written for MinIO must keep the meaning that it has there. Unlike AWS, MinIO also
-// matches a bucket against the resource BUCKET/, lets some actions imply others, and has other
+// A policy that is written for MinIO must keep the meaning that it has there. Unlike AWS, MinIO
+// also matches a bucket against the resource BUCKET/, lets some actions imply others, and has other
 // condition keys. This file translates a policy into a text that spells that out.
 
 import (
@@ -48,8 +48,8 @@ var (
 	}}
 )
 
-// TranslatePolicy returns a text that has the effect of a normalized policy of a user, group, key or
-// session under AWS's semantics. It returns text itself if that has the same effect.
+// TranslatePolicy returns a text that has the effect of a normalized policy of a user, group, key
+// or session under AWS's semantics. It returns text itself if that has the same effect.
 func TranslatePolicy(text string) string { return currentTranslation.translate(text) }
 
 // Translations returns the results of TranslatePolicy in this release and in earlier ones.
@@ -132,7 +132,8 @@ func (t translation) buckets(statement object, field string) (arns []string, unt
 	return arns, untranslatable
 }
 
-// UntranslatableResource returns a resource of a policy that TranslatePolicy cannot translate, or "".
+// UntranslatableResource returns a resource of a policy that TranslatePolicy cannot translate, or
+// "".
 func UntranslatableResource(text string) string {
 	for _, s := range statementsOf(decodePolicy([]byte(text))) {
 		for _, element := range []string{"Resource", "NotResource"} {
@@ -164,7 +165,8 @@ var equivalentKeys = map[string]string{"aws:userid": "aws:username", "aws:groups
 
 const principalType = "aws:PrincipalType"
 
-// translateKeys replaces the condition keys and variables of a statement that have other names here.
+// translateKeys replaces the condition keys and variables of a statement that have other names
+// here.
 //
 // The claims of an OpenID token have no value here. That is right for users, but a role stands for
 // those who have a token. An Allow that depends on a claim therefore excludes roles, and for such a

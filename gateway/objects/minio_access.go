@@ -46,7 +46,8 @@ func (o *Objects) waives(ctx context.Context, refusal error) (bool, error) {
 	return settings.MinIOAccess, err
 }
 
-// unlogged returns a copy of the request whose decisions leave no trace, for one that may be waived.
+// unlogged returns a copy of the request whose decisions leave no trace, for one that may be
+// waived.
 func (a Ask) unlogged() *Ask {
 	a.Heard, a.Terms = nil, nil
 	return &a
@@ -121,8 +122,8 @@ func (o *Objects) listUsableBuckets(ctx context.Context, ask Ask, q *metapb.List
 	return page, nil
 }
 
-// isUsable reports whether the caller may list the top level of a bucket or read its location. As on
-// MinIO, what the bucket grants to everybody does not count.
+// isUsable reports whether the caller may list the top level of a bucket or read its location. As
+// on MinIO, what the bucket grants to everybody does not count.
 func (o *Objects) isUsable(ctx context.Context, ask Ask, row *metapb.BucketRow) (bool, error) {
 	ask = ask.unlogged().withConditionKeys(func(key string) ([]string, bool) {
 		value, known := topLevelListing[key]

@@ -187,8 +187,8 @@ func hasSubresource(method string, level Level, sub string) bool {
 	return false
 }
 
-// IsBucketSubresource reports whether a query key names a subresource that objects do not have, such
-// as location.
+// IsBucketSubresource reports whether a query key names a subresource that objects do not have,
+// such as location.
 func IsBucketSubresource(name string) bool {
 	ofObjects := func(op Operation) bool { return op.Level == LevelObject && op.Query == name }
 	return subresources[name] && !slices.ContainsFunc(operations[:], ofObjects)

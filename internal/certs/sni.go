@@ -5,8 +5,8 @@ import "crypto/tls"
 // Files names the PEM files of a server's certificate chain and key.
 type Files struct{ Cert, Key string }
 
-// ByName returns a function for tls.Config.GetCertificate that serves the first certificate with the
-// name that the client asks for. Other clients get the first of all.
+// ByName returns a function for tls.Config.GetCertificate that serves the first certificate with
+// the name that the client asks for. Other clients get the first of all.
 func ByName(all []*Reloader) func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if len(all) == 1 {
 		return all[0].GetCertificate

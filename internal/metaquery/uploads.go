@@ -48,7 +48,8 @@ type IdleUpload struct {
 }
 
 // IdleUploads iterates over the uploads that began, and received their last part, before the Unix
-// time beforeMs. It leaves out those of imports and of read-only buckets, which no client can abort.
+// time beforeMs. It leaves out those of imports and of read-only buckets, which no client can
+// abort.
 func IdleUploads(ctx context.Context, read ReadFunc, beforeMs int64) iter.Seq2[*IdleUpload, error] {
 	return func(yield func(*IdleUpload, error) bool) {
 		for b, err := range Buckets(ctx, read, &metapb.ListBucketsQuery{Limit: uploadsPage}) {

@@ -70,5 +70,5 @@ func (s *Settings) OrZero() Settings {
 }
 
 // TranslatedPolicies is the name of the store document that lists the digests of those bucket
-// policies with a Deny that a takeover has translated, separated by spaces.
+// policies that a takeover has translated, separated by spaces.
 const TranslatedPolicies = "minio-policies"

@@ -23,7 +23,7 @@ var rootGroups = []struct{ title, commands string }{
 	{"Migration", "import export origin"},
 	{"Event and Replication", "watch notify replicate remote worker"},
 	{"Cluster", "node disk pool storage convert rebalance raft metadata cert"},
-	{"Backup and Maintenance", "repo backup restore resume verify repair compact job volume format clock"},
+	{"Backup and Maintenance", "repo backup restore resume verify repair compact job volume format store clock"},
 	{"Monitoring", "trace top log metrics settings"},
 	{"Diagnostic", "bench doctor"},
 }

@@ -59,8 +59,8 @@ func (p *plan) claim() ([]string, error) {
 	return slices.DeleteFunc(bucketDirs(p.data), func(name string) bool { return p.knownDirs[name] }), nil
 }
 
-// bucketDirs returns the subdirectories of data that have the name of a bucket, and do not belong to
-// minikv.
+// bucketDirs returns the subdirectories of data that have the name of a bucket, and do not belong
+// to minikv.
 func bucketDirs(data string) (names []string) {
 	entries, _ := os.ReadDir(data) // The directory may not exist yet.
 	for _, e := range entries {

@@ -21,8 +21,8 @@ const (
 )
 
 // claimBesideOtherFiles makes the data directory, which has the given entries, that of a new store.
-// Like MinIO, it leaves other files alone. It refuses what may be the rest of another store, because
-// an empty one would then take its place.
+// Like MinIO, it leaves other files alone. It refuses what may be the rest of another store,
+// because an empty one would then take its place.
 func (p *plan) claimBesideOtherFiles(entries []os.DirEntry) error {
 	var allowed, others []string
 	for _, e := range entries {

@@ -111,20 +111,27 @@ func TestDefaultBuckets(t *testing.T) {
 	require.Error(t, err)
 }
 
-// TestClaimAcceptsOnlyEmptyDirectories checks that a new data directory may contain empty
-// subdirectories, which request buckets, but no unrelated files.
-func TestClaimAcceptsOnlyEmptyDirectories(t *testing.T) {
+// TestClaimRefusesOnlyWhatAStoreHasLeft checks which entries a new data directory may have, and
+// which of them request buckets.
+func TestClaimRefusesOnlyWhatAStoreHasLeft(t *testing.T) {
 	for _, c := range []struct {
 		there string // the entries to create; a directory ends with a slash
 		want  string
 		fails string
 	}{
 		{there: "photos/ .gitkeep lost+found/ Not_a_bucket/ b/", want: "photos"},
-		{there: "photos/a.jpg", fails: "photos"},
-		{there: "notes.txt", fails: "notes.txt"},
+		{there: "photos/a.jpg uploads/.gitkeep notes.txt", want: "photos uploads"},
+		{there: "photos/2024/a.jpg/xl.meta", fails: "no .minio.sys"},
+		{there: "disk1/.minio.sys/", fails: "disk1 has the data of another store"},
+		{there: "store/minikv.json", fails: "store has the data of another store"},
+		{there: "notes.txt coordinator/", fails: `contains "coordinator"`},
+		{there: "volume-1/a", fails: `contains "volume-1"`},
+		{there: "credentials.json", fails: "credentials.json"},
+		{there: "ring.key", fails: "ring.key"},
 		{there: ""},
 	} {
 		p := &plan{data: t.TempDir()}
+		p.storeSettings.IsNew = true
 		for _, name := range strings.Fields(c.there) {
 			path := filepath.Join(p.data, name)
 			require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))

@@ -98,7 +98,7 @@ func TestUpgradeAddsThePoliciesThatATakeoverLeftOut(t *testing.T) {
 	f := newFolder(t, newest, oneDrive)
 	old, stop := f.startMinIO(t)
 	old.putPayroll()
-	old.createPolicy("consoleAdmin", policy("Allow", "s3:*", "media/${aws:userid}"))
+	old.createPolicy("consoleAdmin", policy("Allow", "s3:*", "media*/"))
 	old.createPolicy("ReadWrite", policy("Allow", "s3:*", "*"))
 	old.createPolicy("readwrite", policy("Allow", "s3:*", "media/*"))
 	old.createPolicy("writeonly", []byte(`{"Version":"2012-10-17","Statement":[`+

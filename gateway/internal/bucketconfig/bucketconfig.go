@@ -29,8 +29,8 @@ func Prepare(ctx context.Context, identities *identity.Directory, bucket object.
 	return err
 }
 
-// ParseMinIOPolicy parses a bucket policy, and rewrites it if only MinIO would accept it. The result
-// is nil if the policy has no statement with an effect.
+// ParseMinIOPolicy parses a bucket policy, and rewrites it if only MinIO would accept it. The
+// result is nil if the policy has no statement with an effect.
 func ParseMinIOPolicy(bucket object.Bucket, text []byte) (documents.Document, error) {
 	t := documents.TypeOf("policy")
 	d, err := t.Parse(text)

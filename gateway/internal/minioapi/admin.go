@@ -183,7 +183,8 @@ func (c *call) Handle() error {
 	return c.serveIdentityCall(name, query, body)
 }
 
-// authenticate verifies the signature, which covers the body unless the client has chosen otherwise.
+// authenticate verifies the signature, which covers the body unless the client has chosen
+// otherwise.
 func (c *call) authenticate(body []byte) error {
 	if c.Get("X-Amz-Content-Sha256") == sigv4.UnsignedPayload {
 		return c.RequireSignature(c.verifier, sigv4.ServiceS3)

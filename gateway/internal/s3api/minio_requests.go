@@ -146,8 +146,8 @@ func (c *call) parseDocument(t *documents.Type, body []byte) (documents.Document
 	return t.ParseAsMinIO(body)
 }
 
-// parsePolicy parses a bucket policy. The one that a takeover has translated is translated again, so
-// that a setup job does not change its meaning.
+// parsePolicy parses a bucket policy. The one that a takeover has translated is translated again,
+// so that a setup job does not change its meaning.
 func (c *call) parsePolicy(t *documents.Type, body []byte) (documents.Document, error) {
 	ctx := c.HTTP.Context()
 	settings, err := c.s.objects.StoreSettings(ctx)
