@@ -234,6 +234,9 @@ func (v *victim) s3Probes() (all []probe) {
 	}
 	const alias = "/bkt--before-s3alias"
 	return append(all,
+		probe{name: "s3 GetObject of a missing key", method: "GET", target: "/bkt/missing"},
+		probe{name: "s3 PutObject with an ACL", method: "PUT", target: "/bkt/k", header: []string{"x-amz-acl", "public-read"}},
+		probe{name: "s3 ListBuckets with a prefix", method: "GET", target: "/?prefix=s&max-buckets=1", audience: ownBuckets},
 		probe{name: "s3 GetObject of an alias", method: "GET", target: alias + "/secret-deleted", checkAllowed: true},
 		probe{name: "s3 GetObject with a leading slash", method: "GET", target: "/bkt//k", checkAllowed: true},
 		probe{name: "s3 PutObject with a leading slash and dots", method: "PUT", target: "/bkt//x/../theirs/k"},

@@ -48,7 +48,6 @@ func TestAccessControl(t *testing.T) {
 
 func testAccessControl(t *testing.T, minioAccess bool) {
 	v := startVictim(t)
-	v.minioAccess = minioAccess
 	v.admin("store/set", fmt.Sprintf(`{"minio_access":%t}`, minioAccess))
 	strangers, probes := v.strangers(), v.probes()
 	admin := v.signIn(v.user("admin", allowAll))
@@ -123,8 +122,6 @@ type victim struct {
 	key      string            // an access key of the user u
 	metadata map[string]string // the locations of the metadata of a table and a view, by kind
 	job      string            // the ID of a restore job
-
-	minioAccess bool // the store's setting
 	// outside is the URL of a test server that counts its requests in outsideCalls.
 	outside      string
 	outsideCalls atomic.Int64

@@ -76,6 +76,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 		st.recover(false)
 	}
 	s.resumeIfRestored() // giving up lost volumes restores the metadata
+	s.auditUploadExpiry()
 	for _, b := range s.buckets {
 		b.auditDerivedState()
 	}

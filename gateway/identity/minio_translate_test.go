@@ -34,7 +34,7 @@ func TestTranslateMinIOPolicy(t *testing.T) {
 		},
 		{
 			text: policy(`"Action":"s3:ListBucket*","Effect":"Allow","Resource":["arn:aws:s3:::a/","arn:aws:s3:::b/**","arn:aws:s3:::c/?*"]`),
-			want: policy(`"Action":["s3:ListBucket*"],"Effect":"Allow","Resource":["arn:aws:s3:::a/","arn:aws:s3:::b/**","arn:aws:s3:::c/?*","arn:aws:s3:::a","arn:aws:s3:::b"]`),
+			want: policy(`"Action":"s3:ListBucket*","Effect":"Allow","Resource":["arn:aws:s3:::a/","arn:aws:s3:::b/**","arn:aws:s3:::c/?*","arn:aws:s3:::a","arn:aws:s3:::b"]`),
 		},
 		{text: policy(`"Action":"s3:*","Effect":"Allow","Resource":"arn:aws:s3:::a*/"`), err: "a statement of their own"},
 		{

@@ -137,6 +137,7 @@ var anonymousRows = []row{
 	{line: `mc anonymous set none $B/p/`, setup: policy(`"Action":["s3:GetObject"],"Resource":["@/*.jpg"]`), exitDiffers: reasonStillPublic},
 	{line: `mc anonymous set download $B`, setup: policy(`"Action":["s3:PutObject"],"Resource":["@/*"],"Condition":{"IpAddress":{"aws:SourceIp":["192.0.2.0/24"]}}`)},
 	{line: `mc anonymous set none $B; mc anonymous get $B; mc anonymous set-json policy.json $B; mc anonymous get $B`, setup: policy(`"Action":["s3:GetObject"],"Resource":["@/*"]`)},
+	{line: `mc anonymous list $B; mc anonymous list $B/q --json`, setup: `mc anonymous set download $B/p; mc anonymous set upload $B/q/; mc anonymous set public $B/r`, output: "text"},
 	{line: `mc anonymous set everything $B`, refused: "unknown permission"},
 	{line: `mc policy set download $B/p; mc policy upload $B/q`, minioLine: `mc anonymous set download $B/p; mc anonymous set upload $B/q`},
 }
@@ -186,6 +187,10 @@ var adminRows = append([]row{
 	{line: `mc admin policy detach s readonly --group $N-group`, setup: member + `; mc admin policy attach s readonly -g $N-group`},
 	{line: `mc admin policy set s readonly user=$N`, minioLine: `mc admin policy attach s readonly --user $N`, setup: user},
 	{line: `mc admin policy entities s --user $N --group $N-group --policy readonly | grep -c $N >/dev/null`, setup: member + `; mc admin policy attach s readonly -u $N`},
+	{line: `mc admin policy entities s --user $N --json | grep -o '"userMappings.*'; mc admin group ls s --json | grep -c '"groups":.*"'$N-group`,
+		setup: member + `; mc admin policy attach s readonly -u $N`, output: "text"},
+	{line: `mc admin user policy s $N`, setup: user + "; " + document + `; mc admin policy create s $N p.json; mc admin policy attach s $N -u $N`, output: "Version Statement"},
+	{line: `mc admin user policy s $N`, setup: user},
 	{line: `mc admin info --json s`, output: "status"},
 	{line: `mc admin service restart s && mc admin service restart s --wait --json`, minioLine: `true`}, // the built-in mc has nothing to restart
 	{line: `mc admin cluster iam export s; mc admin cluster iam export s --output users.zip`},
@@ -214,6 +219,13 @@ func keyRows(keys, create string) []row {
 		{line: keys + ` ` + create + ` s $N --access-key $N-key --secret-key key-secret --name a --description "b c" --policy p.json; ` + keys + ` disable s $N-key`, setup: user + "; " + document},
 		{line: keys + ` disable s $N-key; ` + keys + ` enable s $N-key; ` + keys + ` info s $N-key; ` + keys + ` list s $N | grep $N-key`, setup: key},
 		{line: keys + ` remove s $N-key`, setup: key},
+		{line: keys + ` ` + create + ` s $N --access-key $N-key --secret-key key-secret --expiry 2099-01-31`, setup: user},
+		{line: keys + ` edit s $N-key --secret-key new-secret --name a --description "b c" --policy p.json --expiry 2099-01-31T12:00`, setup: key + "; " + document},
+		{line: keys + ` edit s $N-key`, setup: key},
+		{line: keys + ` edit s $N-key --expiry soon`, setup: key, refused: "--expiry"},
+		{line: keys + ` edit s $N-key --expiry-duration 48h`, setup: key, minioLine: `mc admin accesskey edit s $N-key --expiry-duration 48h`},
+		{line: keys + ` info s $N-key --policy | grep -c s3:GetObject\"`, minioLine: `mc admin user svcacct info s $N-key --policy | grep -c s3:GetObject\"`,
+			setup: key + "; " + document + `; mc admin accesskey edit s $N-key --policy p.json`, output: "text"},
 	}
 }
 

@@ -90,6 +90,8 @@ export interface Operations {
   "storage/show": { request: StorageShowRequest; response: StorageAnswer };
   "storage/stat": { request: StorageStatRequest; response: StorageUsageAnswer };
   "storage/usage": { request: StorageUsageRequest; response: StorageUsageAnswer };
+  "store/set": { request: StoreSetRequest; response: StoreSettings };
+  "store/show": { request: None; response: StoreSettings };
   "top": { request: TopRequest; response: None };
   "trace": { request: TraceRequest; response: None };
   "undo/cancel": { request: RestoreJobsRequest; response: RestoreJobs };
@@ -1754,6 +1756,16 @@ export type StorageUsageAnswer = {
 export type StorageUsageRequest = {
   bucket: string;
   prefix?: string;
+};
+
+export type StoreSetRequest = {
+  minio_access?: boolean;
+  upload_expiry_seconds?: number;
+};
+
+export type StoreSettings = {
+  minio_access: boolean;
+  upload_expiry_seconds: number;
 };
 
 export type StreamDropped = {
