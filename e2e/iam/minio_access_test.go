@@ -137,6 +137,7 @@ func TestOnlyAnUnknownRoleIsAPlaceholder(t *testing.T) {
 		require.Equal(t, want, assume(arn), arn)
 	}
 	session, _, _ := s.STS(s.Ann, "AssumeRole", "RoleArn", placeholder, "RoleSessionName", "test")
+	s.Session = session
 	s.Expect(session, "200", "GET /bkt/k")
 	s.Expect(session, inproc.Denied, "PUT /bkt/k data")
 	s.Give(`{"Effect":"Deny","Action":"sts:AssumeRole","Resource":"*"}`)
@@ -150,6 +151,7 @@ func TestAPolicyWithClaimsGivesRolesNothing(t *testing.T) {
 		`{"Statement":{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"111111111111"}}}`))
 	session, _, code := s.STS(s.Owner, "AssumeRole", "RoleArn", "arn:aws:iam::111111111111:role/staff", "RoleSessionName", "test")
 	require.Empty(t, code)
+	s.Session = session
 	for i, statements := range []string{
 		inproc.Statement("Allow", "s3:GetObject", "*", "'StringNotEquals':{'jwt:groups':'interns'}"),
 		inproc.AllowsAll + "," + inproc.Statement("Deny", "s3:GetObject", "*", "'StringEquals':{'jwt:groups':'interns'}"),

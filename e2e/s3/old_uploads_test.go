@@ -18,7 +18,7 @@ import (
 
 func TestAbandonedUploadsAreNotedAndExpireFromTheirLastPart(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle-day", "1s"}})
+	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})
 	c, bucket, ctx := n.AWS(), n.Bucket(t), t.Context()
 	begin := func(key string) *s3.CreateMultipartUploadOutput {
 		u, err := c.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key})

@@ -64,10 +64,10 @@ func (a Ask) mayLearnOwnKey(b bucketAccess) error {
 // admittedACL returns the ACL that a new object gets. MinIO ignores ACLs, so the object is private
 // if only the setting admits the request. Other refusals are left to authorizeExtras.
 func (o *Objects) admittedACL(ctx context.Context, p *Permit, acl *iam.ACL) (*iam.ACL, error) {
-	if !lacksAllow(p.checkACL(acl)) {
+	if p.checkACL(acl) == nil {
 		return acl, nil
 	}
-	if err := o.Renew(ctx, p); err != nil { // A cached row may lack a new Deny.
+	if err := o.Renew(ctx, p); err != nil { // The cached rules may be stale.
 		return nil, err
 	}
 	if waived, err := o.waives(ctx, p.checkACL(acl)); waived || err != nil {

@@ -95,6 +95,7 @@ var classes = []class{
 	}},
 	{"A Deny reaches further", false, func(d difference) bool {
 		combines := d.is("get tags", "put tags", "put with tags", "put with acl", "copy", "list versions", "get missing", "list buckets")
+		combines = combines || (d.is("delete version") && d.own().has("", "DeleteObjectVersion"))
 		lacksSession := d.caller == session && d.ours[sessionRefused] && d.sc.policies[user].has("Deny", "NotAction")
 		return lacksSession || (combines && (d.own().has("Deny", "") || d.own().has("Allow", "NotAction")))
 	}},
