@@ -70,7 +70,7 @@ func (c *Coordinator) uploadExpiryDuty() upkeep.Duty {
 			return err
 		}
 		lastScan = now
-		return expiry.AbortIdleUploads(ctx, c, c.expiryTime().Add(-after), object.LifecycleActor)
+		return expiry.AbortIdleUploads(ctx, c, c.expiryTime().Add(-after), object.LifecycleActor, c.cfg.Log)
 	}
 	return upkeep.Duty{Name: "expire abandoned uploads", Next: upkeep.Every(dueEvery), Step: step}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"go.uber.org/zap"
+
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
@@ -17,8 +19,8 @@ func UploadScanInterval(after time.Duration) time.Duration { return min(after/10
 
 // AbortIdleUploads aborts the multipart uploads that have received no part since the time before.
 // Each gets a command of its own right after its parts were read, so that a client that resumes an
-// upload during a long scan does not lose it. by is Walker.By.
-func AbortIdleUploads(ctx context.Context, m upkeep.Metadata, before time.Time, by string) error {
+// upload during a long scan does not lose it. by is Walker.By. It logs each abort.
+func AbortIdleUploads(ctx context.Context, m upkeep.Metadata, before time.Time, by string, log *zap.Logger) error {
 	const op = "expiry.AbortIdleUploads"
 	read := func(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 		q.Asker = asker
@@ -37,6 +39,9 @@ func AbortIdleUploads(ctx context.Context, m upkeep.Metadata, before time.Time, 
 		bucketChanged := errs.Is(err, errs.StaleIAM) || errs.Is(err, errs.StaleBucket) || errs.Is(err, errs.NoSuchBucket)
 		if err != nil && !bucketChanged {
 			return err
+		}
+		if err == nil {
+			log.Info("an abandoned multipart upload has expired; see minikv store", zap.String("bucket", b.Name), zap.String("key", idle.Upload.Key))
 		}
 	}
 	return nil

@@ -39,9 +39,15 @@ func TestOnlyANewStoreGetsMinIOsSettings(t *testing.T) {
 
 	existing := harness.Start(t, harness.Options{})
 	require.Zero(t, storeSettings(t, existing))
-	existing.SetWrap(asMinIO(t, existing.Data))
+	existing.SetWrap(asMinIO(t, existing.Data, "MINIO_API_STALE_UPLOADS_EXPIRY=0", "MINIO_DEFAULT_BUCKETS=site"))
 	existing.Restart()
 	require.Zero(t, storeSettings(t, existing))
+	harness.AwaitLog(t, existing, "ignoring MINIO_API_STALE_UPLOADS_EXPIRY")
+	const mistyped = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
+		`"Resource":"arn:aws:s3:::site/*","Conditions":{"IpAddress":{"aws:SourceIp":"10.0.0.0/8"}}}]}`
+	_, err := existing.AWS().PutBucketPolicy(t.Context(), &s3.PutBucketPolicyInput{Bucket: new("site"), Policy: new(mistyped)})
+	require.ErrorContains(t, err, "Unknown field Conditions")
+
 	existing.SetWrap(asMinIO(t, existing.Data, "MINIO_API_STALE_UPLOADS_EXPIRY=48h"))
 	existing.Restart()
 	require.Equal(t, ops.StoreSettings{UploadExpirySeconds: 2 * 86400}, storeSettings(t, existing))
@@ -143,6 +149,7 @@ func TestMcWarnsAboutTheEffectsOfABucketPolicy(t *testing.T) {
 	for statement, want := range map[string]string{
 		deny: "also binds users and root",
 		deny + `,"Condition":{"StringEquals":{"aws:PrincipalType":"Anonymous"}}`: "",
+		`"Effect":"Allow","Action":"s3:GetObject","Conditions":{}`:               "have no effect: the element Conditions",
 		`"Effect":"Allow","Action":["s3:HeadBucket","s3:DeleteBucket"]`:          "lets anyone delete or configure",
 	} {
 		set := r.container(t.Context(), alias, "mc anonymous set-json /dev/stdin m/site")

@@ -95,10 +95,3 @@ func asList(v any) []any {
 	}
 	return []any{v}
 }
-
-func stringsOf(v any) []string {
-	return each(asList(v), func(e any) string {
-		s, _ := e.(string)
-		return s
-	})
-}

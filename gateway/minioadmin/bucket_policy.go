@@ -191,6 +191,7 @@ func convertActions(statement object, stored bool) (hasEffect bool) {
 	case len(given) == 0 || slices.Contains(given, ""): // The parser refuses that.
 	case kept == nil && element == "Action":
 		return false
+	case kept == nil && statement["Effect"] == "Allow" && !stored: // The parser refuses that, and so does MinIO.
 	case kept == nil && statement["Action"] == nil:
 		delete(statement, element)
 		statement["Action"] = "s3:*"

@@ -27,7 +27,7 @@ func TestConvertBucketPolicy(t *testing.T) {
 	for _, c := range []struct{ given, want string }{
 		{allowAnyone + `'Action':['s3:ListBucket','s3:HeadBucket','s3:GetObjectAcl'],'Resource':'@'`, allowAnyone + `'Action':['s3:ListBucket'],'Resource':'@'`},
 		{denyAnyone + `'Action':'s3:DeleteBucketCors','Resource':'@'`, denyAnyone + `'Action':['s3:PutBucketCORS'],'Resource':'@'`},
-		{allowAnyone + `'NotAction':'s3:HeadBucket','Resource':'@'`, allowAnyone + `'Action':'s3:*','Resource':'@'`},
+		{denyAnyone + `'NotAction':'s3:HeadBucket','Resource':'@'`, denyAnyone + `'Action':'s3:*','Resource':'@'`},
 		{
 			`'effect':'Deny','principal':{'aws':['ann*','**']},'Note':1,'action':'s3:PutObject','resource':'@/${x}'`,
 			`'Effect':'Deny','Principal':{'AWS':['*'],'CanonicalUser':['minio:ann%2A']},'Action':'s3:PutObject','Resource':'@/${$}{x}'`,
@@ -49,11 +49,21 @@ func TestMistakesInABucketPolicyStayErrors(t *testing.T) {
 		denyAnyone + `'Action':['s3:PutObjet','s3:ListBucket'],'Resource':['@','@/*']`,
 		allowAnyone + `'NotAction':'s3:PutObjet','Resource':'@*'`,
 		allowAnyone + `'Action':'s3:GetObjet','Resource':'@/*'`,
+		allowAnyone + `'NotAction':'s3:HeadBucket','Resource':['@','@/*']`,
 		reads + `,'effect':'Deny'`,
 	} {
 		_, err := policy.Parse(ConvertBucketPolicy(bucketPolicy(statement)))
 		require.Error(t, err, statement)
 	}
+}
+
+func TestLikelyMistakes(t *testing.T) {
+	require.Nil(t, LikelyMistakes(bucketPolicy(reads, `'effect':'Allow','principal':{'aws':'*'},'action':'s3:HeadBucket','resource':'@'`)))
+	got := LikelyMistakes(bucketPolicy(
+		reads+`,'Conditions':{},'NotPrincipal':'*'`,
+		`'Effect':'Deny','Principal':{'AWS':['ann']},'Action':'s3:GetObject','Resource':'@/*'`,
+		allowAnyone+`'Action':'s3:ListBuckt','Resource':'@'`))
+	require.Equal(t, []string{"the element Conditions", "the element NotPrincipal", "the principal ann", "the action s3:ListBuckt"}, got)
 }
 
 func TestATranslatedDenyCoversWhatItCoveredOnMinIO(t *testing.T) {
@@ -84,6 +94,7 @@ func FuzzRewritePolicy(f *testing.F) {
 			require.Equal(t, CanonicalPolicy(text), CanonicalPolicy(NormalizePolicy(text)))
 		}
 		require.NotEmpty(t, BucketPolicyDigest("b", TranslateBucketPolicy(text)))
+		LikelyMistakes(text)
 		RestoreVariables(TranslatePolicy(string(NormalizeUserPolicy(text))))
 	})
 }

@@ -56,19 +56,30 @@ func (p *plan) claim() ([]string, error) {
 	if err := p.readBucketDirs(); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(bucketDirs(p.data), func(name string) bool { return p.knownDirs[name] }), nil
+	return slices.DeleteFunc(p.bucketDirs(), func(name string) bool { return p.knownDirs[name] }), nil
 }
 
-// bucketDirs returns the subdirectories of data that have the name of a bucket, and do not belong
-// to minikv.
-func bucketDirs(data string) (names []string) {
-	entries, _ := os.ReadDir(data) // The directory may not exist yet.
+// bucketDirs returns the subdirectories of the data directory that have the name of a bucket, and
+// do not belong to the server.
+func (p *plan) bucketDirs() (names []string) {
+	entries, _ := os.ReadDir(p.data) // The directory may not exist yet.
 	for _, e := range entries {
-		if _, err := object.ParseBucket(e.Name()); err == nil && e.IsDir() && !datadir.Own(e.Name()) {
+		if _, err := object.ParseBucket(e.Name()); err == nil && e.IsDir() && !p.isOwnDir(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}
 	return names
+}
+
+// isOwnDir reports whether a subdirectory of the data directory has the store's files, or is or
+// contains the directory of the certificates.
+func (p *plan) isOwnDir(name string) bool {
+	if datadir.Own(name) {
+		return true
+	}
+	dir, dirErr := filepath.Abs(filepath.Join(p.data, name))
+	certs, certsErr := filepath.Abs(p.certsDir)
+	return dirErr == nil && certsErr == nil && strings.HasPrefix(certs+string(filepath.Separator), dir+string(filepath.Separator))
 }
 
 func isEmptyDir(path string) bool {
@@ -91,7 +102,7 @@ func (p *plan) readBucketDirs() error {
 		return err
 	}
 	listed := strings.Fields(string(text))
-	for _, name := range bucketDirs(p.data) {
+	for _, name := range p.bucketDirs() {
 		predatesRecord := unrecorded && !p.storeSettings.IsNew && !isEmptyDir(filepath.Join(p.data, name))
 		if predatesRecord || slices.Contains(listed, name) {
 			p.knownDirs[name] = true
@@ -168,7 +179,7 @@ func (p *plan) makeRequestedBuckets(ctx context.Context, log *zap.Logger) (chang
 			changed = true
 		}
 	}
-	for _, name := range bucketDirs(p.data) {
+	for _, name := range p.bucketDirs() {
 		if p.knownDirs[name] || !p.makeBucket(ctx, name) {
 			continue
 		}

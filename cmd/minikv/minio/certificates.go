@@ -20,9 +20,9 @@ func (p *plan) setTLS(named, configDir string) (err error) {
 		return usageError{err}
 	}
 	home, _ := os.UserHomeDir() // There may be no home directory.
-	p.caDir = cmp.Or(named, p.vars["MINIO_CERTS_DIR"], p.certs, filepath.Join(home, ".minio", "certs"))
-	if !exists(filepath.Join(p.caDir, "CAs")) {
-		p.caDir = ""
+	p.certsDir = cmp.Or(named, p.vars["MINIO_CERTS_DIR"], p.certs, filepath.Join(home, ".minio", "certs"))
+	if exists(filepath.Join(p.certsDir, "CAs")) {
+		p.caDir = p.certsDir
 	}
 	if p.certs != "" {
 		p.settings["MINIKV_TLS_CERT"], p.settings["MINIKV_TLS_KEY"] = filepath.Join(p.certs, env.CertFile), filepath.Join(p.certs, env.KeyFile)

@@ -56,6 +56,9 @@ func (p *plan) claimBesideOtherFiles(entries []os.DirEntry) error {
 
 // refuseOtherStore returns an error if there are files of MinIO or of minikv at or below path.
 func refuseOtherStore(path string) error {
+	if target, err := filepath.EvalSymlinks(path); err == nil { // WalkDir follows no link.
+		path = target
+	}
 	searched := 0
 	return filepath.WalkDir(path, func(found string, e fs.DirEntry, err error) error {
 		searched++

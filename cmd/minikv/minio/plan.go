@@ -39,6 +39,7 @@ type plan struct {
 	knownDirs map[string]bool
 
 	storeSettings gateway.MinIOSettings
+	certsDir      string        // where the certificates are expected, even if there are none
 	moreCerts     []certs.Files // the certificates in the subdirectories of certs
 
 	reservedMu sync.Mutex
@@ -155,9 +156,7 @@ func newPlan(args, environ []string) (*plan, error) {
 	if err := p.planKMS(); err != nil {
 		return nil, err
 	}
-	if err := p.planStoreSettings(); err != nil {
-		return nil, err
-	}
+	p.planStoreSettings()
 	p.translate()
 	return p, nil
 }

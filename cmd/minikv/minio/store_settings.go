@@ -17,21 +17,21 @@ const (
 
 // planStoreSettings reads the expiry of abandoned uploads. The variable applies to any store, and
 // the value on MinIO's drives only to a new one.
-func (p *plan) planStoreSettings() (err error) {
+func (p *plan) planStoreSettings() {
+	var err error
 	p.storeSettings.OnStored = p.unmarkNewStore
 	if text := p.vars[uploadExpiryVariable]; text != "" {
 		if p.storeSettings.UploadExpiry, err = storesettings.ParseUploadExpiry(text); err != nil {
-			return usagef("%s: %w", uploadExpiryVariable, err)
+			p.note("ignoring %s: %v", uploadExpiryVariable, err) // MinIO starts with values such as 0.
 		}
-		p.storeSettings.OverridesExpiry = true
-		return nil
+		p.storeSettings.OverridesExpiry = err == nil
+		return
 	}
 	if text, source := p.minioSetting(uploadExpiryVariable); text != "" {
 		if p.storeSettings.UploadExpiry, err = storesettings.ParseUploadExpiry(text); err != nil {
 			p.note("ignoring %s: %v", source, err)
 		}
 	}
-	return nil
 }
 
 // isNewStore reports whether this start, or an interrupted one, creates the store. A takeover gets

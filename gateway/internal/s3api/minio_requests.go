@@ -163,7 +163,8 @@ func (c *call) parsePolicy(t *documents.Type, body []byte) (documents.Document, 
 			return t.ParseAsMinIO(minioadmin.TranslateBucketPolicy(body))
 		}
 	}
-	if c.s.asMinIO || settings.MinIOAccess {
+	// Without the setting, the store refuses what may be a typo.
+	if settings.MinIOAccess || (c.s.asMinIO && minioadmin.LikelyMistakes(body) == nil) {
 		return bucketconfig.ParseMinIOPolicy(c.bucket, body)
 	}
 	return t.Parse(body)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/internal/anonymous"
+	"minikv/gateway/minioadmin"
 )
 
 const accessWords = "none, download, upload or public"
@@ -54,6 +55,9 @@ func (s *session) anonymous() *cobra.Command {
 					return err
 				}
 				s.printResult(fields{"operation": "set-json", "bucket": p.arg}, "Access permission for `%s` is set from `%s`", p.arg, args[0])
+				if parts := minioadmin.LikelyMistakes(b); parts != nil {
+					s.warn("As on MinIO, these parts of the policy have no effect: %s", strings.Join(parts, ", "))
+				}
 				s.warnAboutPolicy(ctx, p)
 				return nil
 			})
