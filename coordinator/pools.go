@@ -18,6 +18,9 @@ type ReplicationChange struct {
 	Pool, Replication uint32
 	Fewer             bool // confirms a lower factor, which deletes copies of all data
 	Crowded           bool // allows replicas of a shard to share a node
+
+	Outage bool // a volume does not respond, so a lower factor counts as temporary
+	Accept bool // the factor is meant to stay, even if it is or was lowered during an outage
 }
 
 // SetReplication changes the replication factor of a pool, and returns any warnings for the
@@ -45,13 +48,16 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 		return nil, errs.E(op, errs.Invalid, "a pool has 1 to %d replicas of each blob, not %d", meta.ReplicationMax, q.Replication)
 	}
 	if q.Replication == was {
-		return nil, nil
+		return nil, t.forgetLowering(ctx, l, q, was)
 	}
 	if q.Replication < was && !q.Fewer {
 		return nil, errs.E(op, errs.Conflict, "going from %d replicas to %d deletes copies of all data: add --yes to confirm", was, q.Replication)
 	}
 	if warnings, err = t.checkReplicationFits(l, q); err != nil {
 		return nil, errs.Wrap(op, err)
+	}
+	if q.Replication < was && q.Outage && !q.Accept {
+		warnings = append(warnings, t.recordLowering(ctx, l, was))
 	}
 	_, err = t.meta.propose(ctx, op, &metapb.Command{Op: &metapb.Command_SetReplication{SetReplication: &metapb.SetReplication{
 		Pool: q.Pool, From: was, Replication: q.Replication,
@@ -61,7 +67,7 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 	}
 	t.cfg.Log.Info("a pool's replication was changed", zap.Uint32("pool", q.Pool), zap.Uint32("from", was), zap.Uint32("to", q.Replication))
 	t.refreshLayout(ctx)
-	return warnings, nil
+	return warnings, t.forgetLowering(ctx, l, q, was)
 }
 
 // checkReplicationFits returns errs.Conflict if too few volumes are up and accept shards for the

@@ -79,7 +79,7 @@ func (c *Coordinator) trimFeeds(ctx context.Context) error {
 
 	for _, s := range feeds {
 		period := keep
-		if s.Sent <= s.Feed.Floor {
+		if s.Sent <= s.Feed.Floor || s.KeptForCut {
 			period = c.cfg.ChangesUnsent
 		}
 		overdue := s.OldestMs != 0 && s.OldestMs < ago(period+keep/trimSlack)

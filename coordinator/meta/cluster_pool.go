@@ -1,9 +1,12 @@
 package meta
 
 import (
+	"strconv"
+
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -66,4 +69,14 @@ func (t *txn) setVolumeWeight(op *metapb.SetVolumeWeight, res *metapb.Result) er
 	res.Value = &metapb.Result_Volume{Volume: row}
 	t.raiseLevel(t.clusterForUpdate())
 	return t.storeVolume(row)
+}
+
+// describeLowering sets stats.LoweredFrom.
+func (v *view) describeLowering(stats *metapb.StatsAnswer) error {
+	row := new(metapb.ConfigRow)
+	_, err := load(v.s, storeConfigKey(object.LoweredReplicationDocument), row)
+	if from, invalid := strconv.ParseUint(string(row.Document), 10, 32); invalid == nil {
+		stats.LoweredFrom = uint32(from)
+	}
+	return err
 }

@@ -185,6 +185,9 @@ func (t *txn) recordChange(b *metapb.BucketRow, kind metapb.ChangeKind, key stri
 	case metapb.ChangeKind_CHANGE_DELETE, metapb.ChangeKind_CHANGE_DELETE_VERSION:
 		c.Attributes = nil
 	}
+	if f.Arrived != nil {
+		t.noteArrival(f, c)
+	}
 	used := len(t.arena)
 	err = t.store(changeKey(b.Id, f.Head), c)
 	f.HeadOffset += uint64(changeKeyLen + len(t.arena) - used)
@@ -207,7 +210,7 @@ func (t *txn) recordAdded(b *metapb.BucketRow, key string, o *metapb.ObjectRow, 
 		kind = metapb.ChangeKind_CHANGE_COPY
 	case t.c.GetCompleteUpload() != nil:
 		kind = metapb.ChangeKind_CHANGE_COMPLETE
-	case t.c.GetPutBack() != nil:
+	case t.c.GetPutBack() != nil, t.c.GetCutKeys() != nil:
 		kind = metapb.ChangeKind_CHANGE_RESTORE
 	case t.c.Client.GetForm():
 		kind = metapb.ChangeKind_CHANGE_POST

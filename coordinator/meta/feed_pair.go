@@ -34,6 +34,8 @@ func (t *txn) setPair(op *metapb.SetPair, res *metapb.Result) error {
 		err = refuse(errs.InvalidBucketState, "bucket %q is neither a primary nor a standby", b.Name)
 	case op.Peer != nil && !pairing.Accepts(b.Pair.State, op.Peer):
 		err = refuse(errs.InvalidBucketState, object.ReplicaOtherPair)
+	case object.Cutting(b) && op.Action != metapb.PairAction_PAIR_MEET:
+		err = refuse(errs.InvalidBucketState, "%s", object.ReadOnly(b))
 	case op.Action == metapb.PairAction_PAIR_END:
 		err = t.endPair(b)
 	default:
@@ -42,12 +44,17 @@ func (t *txn) setPair(op *metapb.SetPair, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
+	res.Value = &metapb.Result_Bucket{Bucket: b}
+	return t.storePair(old, b)
+}
+
+// storePair stores the bucket b, which differs from old at most in its pair.
+func (t *txn) storePair(old, b *metapb.BucketRow) error {
 	if t.m.cluster.Level >= object.LevelTimelines && object.TakesOver(old, b) {
 		if err := t.startRuleWalks(b); err != nil {
 			return err
 		}
 	}
-	res.Value = &metapb.Result_Bucket{Bucket: b}
 	if proto.Equal(b, old) { // an unchanged bucket keeps its revision
 		return nil
 	}
@@ -117,6 +124,11 @@ func (t *txn) startPairWorker(b *metapb.BucketRow, state *metapb.ReplicationStat
 	}
 	if err := t.removeWorker(b.Id, name); err != nil {
 		return err
+	}
+	if t.m.cluster.Level >= object.LevelCut {
+		if err := t.startArrivals(b.Id, 0); err != nil {
+			return err
+		}
 	}
 	t.clearLanes(b)
 	state.Created = t.index
@@ -195,8 +207,15 @@ func (t *txn) applyPeerState(b *metapb.BucketRow, w *metapb.WorkerRow, op *metap
 		p = pairing.RolledBack(p, op.Peer, op.Random[pairing.IDLen:])
 	}
 	if op.Position != nil {
-		w.Replication.Held, changed = pairing.Follow(p, w.Replication.Held, op.Peer, op.Position)
+		checked := w.Replication.Held
+		if w.Replication.Held, changed = pairing.Follow(p, checked, op.Peer, op.Position); changed {
+			limitCompletePoint(w.Replication.Complete, checked)
+		}
 	}
+	if err := t.noteCompletePoint(w, op.Complete); err != nil {
+		return err
+	}
+	changed = changed || op.Complete != nil
 	b.Pair = pairing.Meet(p, op.Peer, w)
 	walk := len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking)
 	// The walk that completes a standby does not delete locked versions that only the standby has,

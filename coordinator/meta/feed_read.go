@@ -146,9 +146,12 @@ func (v *view) describeLag(w *metapb.WorkerRow) error {
 		return err
 	}
 	w.Bucket, w.Head = f.Bucket, f.Head
-	w.OldestMs, err = v.timeAfter(w.BucketId, f, object.PositionNumber(w.Position))
-	if err != nil {
-		return err
+	if sent := object.PositionNumber(w.Position); sent < f.Head {
+		oldest, err := changeAt(v.s, w.BucketId, sent+1)
+		if err != nil {
+			return err
+		}
+		w.OldestMs, w.OldestIndex = max(1, oldest.TimeMs), object.StampIndex(oldest.Stamp)
 	}
 	return v.describePair(w)
 }

@@ -176,6 +176,9 @@ func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) e
 		s.OtherKeyName = p.OtherKeyName
 	}
 	s.CompleteMs = cmp.Or(p.CompleteMs, s.CompleteMs)
+	if err := t.noteCompletePoint(w, p.Complete); err != nil {
+		return err
+	}
 	if object.Walking(w) && s.Walk.Id == p.Walk {
 		s.Walk.Cursor, s.Walk.Examined = p.Cursor, p.Examined
 		if p.WalkEnded {

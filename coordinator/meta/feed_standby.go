@@ -49,10 +49,14 @@ func (t *txn) checkPairRole(b *metapb.BucketRow, ref *metapb.BucketRef) error {
 }
 
 func checkWritable(b *metapb.BucketRow) error {
-	if why := object.ReadOnly(b); why != "" {
+	switch why := object.ReadOnly(b); {
+	case why == "":
+		return nil
+	case object.Cutting(b):
+		return refuse(errs.Unavailable, "%s", why)
+	default:
 		return refuse(errs.AccessDenied, "%s", why)
 	}
-	return nil
 }
 
 // setVersionID gives a new row a version ID other than the stamp of the current operation, and
@@ -234,8 +238,10 @@ func (t *txn) amendReplica(op *metapb.AmendReplica) error {
 	}
 	v, p, err := t.acceptPrimaryRequest(b, op.Key)
 	switch {
-	case err != nil, op.Remove && p.row == nil:
+	case err != nil:
 		return err
+	case op.Remove && p.row == nil:
+		return t.recordNeverArrived(b, op.Key, v)
 	case op.Remove && op.KeepLocked:
 		return t.pop(b, op.Key, p, false)
 	case op.Remove:

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -23,6 +24,7 @@ func FeedUnused(s *metapb.FeedState, beforeMs, watchedBeforeMs int64) bool {
 // feedState returns the state of a feed that trimming needs, except for OldestMs.
 func feedState(r getter, bucket []byte, f *metapb.FeedRow, workers []*metapb.WorkerRow) (s *metapb.FeedState, err error) {
 	s = &metapb.FeedState{BucketId: bucket, Feed: f, Sent: sentByAll(f, workers), Workers: uint32(countActiveWorkers(f, workers))}
+	s.KeptForCut = slices.ContainsFunc(workers, func(w *metapb.WorkerRow) bool { return w.Replication.GetComplete() != nil && w.Error != "" })
 	if f.Deleted != nil {
 		_, s.Revivable, err = r.Get(nil, deletedKey(f.Deleted))
 	}
@@ -86,7 +88,7 @@ func (t *txn) newFloor(op *metapb.TrimFeed, s *metapb.FeedState) (floor, offset 
 			return 0, 0, err
 		}
 		sent := c.Number <= s.Sent
-		dropForAge := c.TimeMs < op.BeforeMs && (sent || c.TimeMs < op.UnsentBeforeMs)
+		dropForAge := c.TimeMs < op.BeforeMs && ((sent && !s.KeptForCut) || c.TimeMs < op.UnsentBeforeMs)
 		dropForSpace := c.Offset-f.FloorOffset < op.Bytes && (sent || op.Unsent)
 		if dropForAge || dropForSpace {
 			dropped = c.Number

@@ -139,11 +139,17 @@ func (s *store) highestLag(ctx context.Context, seconds *float64) error {
 
 // command runs a minikv command against the store, using the store's own binary.
 func (s *store) command(ctx context.Context, args ...string) error {
+	_, err := s.output(ctx, args...)
+	return err
+}
+
+// output is like command, and returns what the command has printed.
+func (s *store) output(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, s.bin, args...)
 	cmd.Env = []string{"HOME=" + s.dir, "MINIKV_ENDPOINT=" + s.rest[0], "MINIKV_ACCESS_KEY=" + accessKey, "MINIKV_SECRET_KEY=" + secretKey}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("minikv %s %s: %w: %s", args[0], args[1], err, out)
 	}
-	return err
+	return out, err
 }

@@ -109,6 +109,15 @@ func (x *adminSuite) standby(t *testing.T) {
 	write(x.other, "after the switch")
 	x.other.RequireContents(t, bucket, objects)
 
+	// Only the other store has the format level for a consistent promotion yet.
+	site.Do(t, x.other, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: bucket})
+	x.other.AwaitInSync(t, bucket)
+	consistent := &ops.PromoteConsistentRequest{Buckets: []ops.CutMoment{{Bucket: bucket}}, Force: true}
+	cut := site.Do(t, x.other, ops.ReplicatePromoteConsistent, consistent)
+	require.Empty(t, cut.LeftOut)
+	require.Equal(t, ops.RolePrimary, site.Only(t, cut.Buckets).Role)
+	x.other.RequireContents(t, bucket, objects)
+
 	unpair()
 	write(x.Site, "after the end of the pair")
 

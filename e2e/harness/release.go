@@ -19,6 +19,7 @@ const (
 	SecondRelease = "2790657" // format level 9
 	ThirdRelease  = "599c349" // format level 14
 	FourthRelease = "e603bd8" // format level 19
+	FifthRelease  = "09fae68" // format level 22
 )
 
 // releases caches the paths of the release binaries that have been built, by commit.

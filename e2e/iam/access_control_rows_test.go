@@ -142,6 +142,8 @@ var adminRows = map[string][]adminRow{
 	"replicate/promote": {{request: `{"bucket":"bkt","force":true}`}},
 	"replicate/rejoin":  {{request: victimBucket}},
 	"replicate/unpair":  {{request: victimBucket}},
+
+	"replicate/promote-consistent": {{request: `{"buckets":[{"bucket":"bkt"}],"force":true}`}},
 }
 
 // extensionRows has the requests for each name in gateway.Extensions, except for the calls in

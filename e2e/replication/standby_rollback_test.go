@@ -28,7 +28,7 @@ type drSite struct {
 
 // startDRSite starts the release with the given commit, or the binary under test if that is empty.
 func startDRSite(t *testing.T, release string) drSite {
-	o := harness.Options{Release: release != "", ReleaseCommit: release, Args: []string{"--reach.allow", "127.0.0.0/8"}}
+	o := harness.Options{Release: release != "", ReleaseCommit: release, Args: []string{"--reach.allow", "127.0.0.0/8", "--customer-keys-plaintext"}}
 	return drSite{harness.Start(t, o), t}
 }
 

@@ -2,6 +2,7 @@ package simulator
 
 import (
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -103,9 +104,13 @@ func (b *bucket) roleAt(st *site) string {
 }
 
 // failOver disconnects the sites from each other, and promotes the standby while the primary still
-// accepts writes.
-func (s *sim) failOver(*rand.Rand) {
+// accepts writes. Half of the promotions go back to an earlier moment.
+func (s *sim) failOver(rng *rand.Rand) {
 	b := s.pairedBucket()
+	promote := func() { s.away.mustRun("replicate", "promote", b.name) }
+	if rng.IntN(2) == 0 {
+		promote = b.prepareCut()
+	}
 	defer s.cutTargets()()
 	arrived, first := maps.Clone(b.keys), len(b.contents)+1
 	b.burst()
@@ -114,11 +119,42 @@ func (s *sim) failOver(*rand.Rand) {
 			b.unsent = append(b.unsent, keyVersion{key, v})
 		}
 	}
-	s.away.mustRun("replicate", "promote", b.name)
 	b.primary = s.away
 	b.adopt(arrived)
+	promote()
 	b.burst()
 	s.excused.sitesDiverged = true
+}
+
+// prepareCut notes the standby's complete index, and then lets it receive further writes. promote
+// returns the standby to that index, and checks its objects (I5).
+func (b *bucket) prepareCut() (promote func()) {
+	b.awaitInSync()
+	then := maps.Clone(b.keys)
+	var index uint64
+	b.eventually(time.Minute, func() error {
+		if index = b.replicationAt(b.away).Pair.CompleteIndex; index == 0 {
+			return errors.New("the standby has no complete index")
+		}
+		return nil
+	})
+	b.burst()
+	b.awaitInSync()
+	return func() {
+		q := &ops.PromoteConsistentRequest{Buckets: []ops.CutMoment{{Bucket: b.name, Index: index}}}
+		if a := mustCall(b.away, ops.ReplicatePromoteConsistent, q); len(a.Buckets) != 1 || a.Buckets[0].Index != index {
+			b.failf("a promotion to index %d gives %+v", index, a)
+		}
+		shown, _ := b.observe(b.away)
+		for _, key := range keysOf(shown, b.keys) {
+			kept := len(shown[key]) >= len(b.keys[key]) && slices.Equal(shown[key][len(shown[key])-len(b.keys[key]):], b.keys[key])
+			if !kept || shown[key].current() != then[key].current() {
+				b.failf("%s had %v at index %d and %v before the cut, but has %v", key, then[key], index, b.keys[key], shown[key])
+			}
+		}
+		b.count("outcome: a consistent promotion")
+		b.adopt(shown)
+	}
 }
 
 // repairPair does what docs/guides/disaster-recovery.md advises if b has the role "leaving" or

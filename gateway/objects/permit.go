@@ -136,6 +136,9 @@ func (a *Ask) authorize(b bucketAccess) error {
 	if termsErr != nil {
 		return &Denied{Bucket: row, final: true, cause: termsErr}
 	}
+	if err := a.refuseDuringCut(row); err != nil {
+		return err
+	}
 	if err := refuseWrite(a.Action, row); err != nil {
 		return &Denied{Bucket: row, final: true, cause: err}
 	}

@@ -42,6 +42,22 @@ func (r *ReplicaRequest) upload() *metapb.UploadRef {
 	return &metapb.UploadRef{Bucket: r.ref(), Key: string(r.Key()), UploadId: r.Upload}
 }
 
+// refuseDuringCut returns errs.Unavailable for a request that reads or writes the objects of a
+// bucket whose cut is running. The bucket's configuration stays available.
+func (a *Ask) refuseDuringCut(b *metapb.BucketRow) error {
+	if !object.Cutting(b) || a.Who == iam.ReplicationService || a.Who == iam.Service {
+		return nil
+	}
+	switch a.Action {
+	case iam.GetObject, iam.PutObject, iam.DeleteObject, iam.ListBucket, iam.ListBucketVersions:
+	default:
+		if a.Key == "" {
+			return nil
+		}
+	}
+	return errs.E("objects.Ask", errs.Unavailable, "%s", object.ReadOnly(b))
+}
+
 // refuseWrite returns an error if the action modifies objects and the bucket is read-only for
 // clients, as a standby is.
 func refuseWrite(action iam.Action, b *metapb.BucketRow) error {

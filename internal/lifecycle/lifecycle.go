@@ -8,6 +8,7 @@ package lifecycle
 
 import (
 	"encoding/xml"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -187,6 +188,17 @@ func (r *Rules) VersionPrefixes() []string {
 // UploadPrefixes is like VersionPrefixes for incomplete multipart uploads.
 func (r *Rules) UploadPrefixes() []string {
 	return r.prefixes(func(rule *Rule) bool { return rule.Abort != nil })
+}
+
+// NoncurrentExpirations describes the rules that may expire noncurrent versions of a key. It
+// considers only their prefixes.
+func (r *Rules) NoncurrentExpirations(key string) (rules []string) {
+	for rule := range r.enabled() {
+		if rule.Noncurrent != nil && strings.HasPrefix(key, rule.prefix()) {
+			rules = append(rules, fmt.Sprintf("%q (NoncurrentDays %d)", rule.ID, rule.Noncurrent.Days))
+		}
+	}
+	return rules
 }
 
 func (r *Rules) prefixes(acts func(*Rule) bool) (outer []string) {

@@ -173,6 +173,11 @@ func Of(c *metapb.Command) Row {
 	case *metapb.Command_AmendReplica:
 		addsNoTags := op.AmendReplica.GetRemove() || len(c.Replica.GetVersion().GetTags()) == 0
 		return Row{FullDisk: admittedIf(addsNoTags), Weight: 1, FromPrimary: true}
+	case *metapb.Command_PromoteWithCut:
+		return Row{FullDisk: Admitted, Weight: len(op.PromoteWithCut.GetBuckets())}
+	case *metapb.Command_CutKeys: // A quota must not keep a promoted bucket unavailable.
+		versions := len(op.CutKeys.GetVersions())
+		return Row{FullDisk: admittedIf(versions == 0), Weight: 1 + versions, QuotaExempt: true}
 	case *metapb.Command_SaveVersions:
 		return Row{
 			FullDisk: Refused,

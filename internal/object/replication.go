@@ -61,6 +61,11 @@ func StoredAt(o *metapb.ObjectRow) []byte {
 	return o.GetVersion()
 }
 
+// LoweredReplicationDocument names the document of the store that has, in decimal, the replication
+// factor from before it was lowered during an outage. It exists until an operator has raised the
+// factor again, or has accepted the lower one.
+const LoweredReplicationDocument = "lowered-replication"
+
 // StampIndex returns the index of the Raft entry in a stamp, or 0 if stamp has the wrong length.
 func StampIndex(stamp []byte) uint64 {
 	if len(stamp) != VersionLen {

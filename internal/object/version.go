@@ -106,6 +106,16 @@ func WithTerm(version []byte, term uint32) []byte {
 	return append(binary.BigEndian.AppendUint16(make([]byte, 0, VersionLen), uint16(term)), version[2:]...)
 }
 
+// termShift is the position of the term in a term index.
+const termShift = 48
+
+// TermIndex combines the term of a pair with an index in its primary's log. Term indexes compare by
+// term first. StampIndex returns that of a version.
+func TermIndex(term uint32, index uint64) uint64 { return uint64(term)<<termShift | IndexOf(index) }
+
+// IndexOf returns a term index without its term.
+func IndexOf(termIndex uint64) uint64 { return termIndex & (1<<termShift - 1) }
+
 // ReplicaLanes is the number of independent sequences (lanes) of numbered requests that a standby
 // bucket tracks.
 const ReplicaLanes = 64
@@ -119,14 +129,24 @@ const (
 )
 
 // TakesOver reports whether a change to a bucket's row turns a standby or diverged bucket into one
-// that accepts writes.
+// that accepts writes, at once or after its cut.
 func TakesOver(before, after *metapb.BucketRow) bool {
 	was := before.GetPair().GetState().GetRole()
-	return (was == metapb.PairRole_ROLE_STANDBY || was == metapb.PairRole_ROLE_DIVERGED) && ReadOnly(after) == ""
+	wasPassive := was == metapb.PairRole_ROLE_STANDBY || was == metapb.PairRole_ROLE_DIVERGED
+	return wasPassive && (ReadOnly(after) == "" || Cutting(after))
+}
+
+// Cutting reports whether a promoted bucket is still returning to the objects of an earlier moment.
+// Until then it serves no client.
+func Cutting(b *metapb.BucketRow) bool {
+	return b.GetPair().GetCut().GetRunning() && b.Pair.State.Role == metapb.PairRole_ROLE_PRIMARY
 }
 
 // ReadOnly returns the reason why a bucket refuses writes from clients, or "" if it accepts them.
 func ReadOnly(b *metapb.BucketRow) string {
+	if Cutting(b) {
+		return "the bucket " + b.Name + " is unavailable until minikv replicate promote --consistent has ended: see minikv replicate status"
+	}
 	switch b.GetPair().GetState().GetRole() {
 	case metapb.PairRole_ROLE_STANDBY:
 		return "the bucket " + b.Name + " is a standby and read-only: write to its primary, or run minikv replicate switch there"

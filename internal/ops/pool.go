@@ -31,6 +31,8 @@ type PoolReplicationRequest struct {
 	Replication uint32 `json:"replication"`     // new replication factor, 1 to 7
 	Yes         bool   `json:"yes,omitempty"`   // required to lower the replication factor
 	Force       bool   `json:"force,omitempty"` // allow more replicas than nodes
+
+	Accept bool `json:"accept,omitempty"` // keep a factor that is or was lowered during an outage, so that the status stops reporting it
 }
 
 // Check refuses a request without a replication factor.

@@ -158,10 +158,14 @@ var (
 		"Some shards have no reachable volume, so their objects cannot be read.", "Start the volumes that are down.")
 	ProblemShardsUnderReplicated = newProblem("shards-under-replicated", Degraded,
 		"Some shards have fewer volumes than the replication factor.", "`minikv rebalance status` shows the progress, or what blocks it.")
+	ProblemReplicationLowered = newProblem("replication-lowered", Degraded,
+		"The replication factor was lowered while a volume was down.",
+		"Once the volumes are back, the remedy, `minikv pool set-replication`, raises it again. To keep the lower factor, add `--accept`.")
 	ProblemShardsReadOnly = newProblem("shards-read-only", Degraded,
 		"Some shards have no write quorum. New data goes to the others.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
 	ProblemNoWritableShard = newProblem("no-writable-shard", Unavailable,
-		"No shard has a write quorum.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
+		"No shard has a write quorum.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full. "+
+			"A [mirrored cluster](../guides/mirrored-cluster.md#lose-a-side) can resume writes with a lower replication factor.")
 	ProblemPoolUnreadable = newProblem("pool-unreadable", Unavailable,
 		"Some groups of an erasure-coded pool have too few reachable volumes to be read.", "Start the volumes that are down.")
 	ProblemPoolDegraded = newProblem("pool-degraded", Degraded,

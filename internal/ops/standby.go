@@ -59,6 +59,18 @@ type Pair struct {
 	SavedIn    string `json:"saved_in,omitempty"`    // bucket in which the last rejoin saved writes
 	RolledBack bool   `json:"rolled_back,omitempty"` // whether the bucket is diverged or incomplete because this site was rolled back
 	CompleteMs int64  `json:"complete_ms,omitempty"` // for a standby, also after its promotion, the time up to which it has all acknowledged writes, in Unix milliseconds of the primary's clock
+
+	CompleteIndex uint64 `json:"complete_index,omitempty"` // for a standby, the index in the primary's log up to which a consistent promotion can go
+	Cutting       bool   `json:"cutting,omitempty"`        // whether clients get 503, because a consistent promotion has not ended
+}
+
+// CompleteIndex returns Pair.CompleteIndex for the row of a standby's worker.
+func CompleteIndex(w *metapb.WorkerRow) uint64 {
+	point := w.GetReplication().GetComplete()
+	if w.GetPair() == nil || pairing.CutObstacle(w.Pair, point) != "" {
+		return 0
+	}
+	return point.Position.Index
 }
 
 // PairOf describes the role of a bucket in its pair. p is nil if the bucket is not part of a pair.
@@ -67,12 +79,14 @@ func PairOf(bucket string, p *metapb.StandbyPair) *Pair {
 	return &Pair{
 		Bucket: bucket, Role: pairing.RoleName(s.GetRole()), Term: s.GetTerm(), SinceMs: p.GetSinceMs(),
 		Waiting: pairing.Unbound(s), Incomplete: pairing.Incomplete(p), Handover: s.GetHandover(),
-		SavedIn: p.GetSavedIn(), RolledBack: p.GetRolledBack(),
+		SavedIn: p.GetSavedIn(), RolledBack: p.GetRolledBack(), Cutting: p.GetCut().GetRunning() && s.GetRole() == pairing.Primary,
 	}
 }
 
 // Stuck reports whether the bucket needs an operator to be part of a working pair again.
-func (p *Pair) Stuck() bool { return p.Role == RoleDiverged || p.Role == RoleLeaving || p.Handover }
+func (p *Pair) Stuck() bool {
+	return p.Role == RoleDiverged || p.Role == RoleLeaving || p.Handover || p.Cutting
+}
 
 // Note returns an explanation for the operator if the bucket's role is incomplete or needs action,
 // and "" otherwise.
@@ -82,6 +96,8 @@ func (p *Pair) Note() string {
 		return "read-only because this site was rolled back, and the other one has newer writes: promote that one, and run minikv replicate rejoin here"
 	case p.Role == RoleDiverged:
 		return "read-only: run minikv replicate rejoin, or promote if the other site is not the primary"
+	case p.Cutting:
+		return "unavailable until the cut of its promotion ends: follow it with minikv replicate promote --consistent"
 	case p.Stuck():
 		return "read-only during a switch: if that was interrupted, run minikv replicate switch again"
 	case p.Waiting:

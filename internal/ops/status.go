@@ -42,6 +42,8 @@ type StatusAnswer struct {
 	Replicas  uint32 `json:"replication"`       // replication factor
 	BlobBytes uint32 `json:"blob_size"`         // maximum size of a blob
 
+	LoweredFrom uint32 `json:"lowered_from,omitempty"` // the replication factor before it was lowered during an outage, until it is raised or accepted
+
 	Pools []StatusPool `json:"pools,omitempty"` // erasure-coded pools
 
 	Backup       *RepoStatusAnswer `json:"backup,omitempty"`        // state of the backups; absent if no repository is configured

@@ -81,7 +81,7 @@ func DescribeWorkers(rows []*metapb.WorkerRow) []BucketWorker {
 		}
 		if w.Pair != nil {
 			if all[i].Pair = PairOf(w.Bucket, w.Pair); all[i].Pair.Role == RoleStandby {
-				all[i].Pair.CompleteMs = w.Replication.GetCompleteMs()
+				all[i].Pair.CompleteMs, all[i].Pair.CompleteIndex = w.Replication.GetCompleteMs(), CompleteIndex(w)
 			}
 		}
 	}

@@ -136,6 +136,7 @@ func Walked(p *metapb.StandbyPair, w *metapb.WorkerRow) bool {
 func Begin(p *metapb.StandbyPair, role metapb.PairRole, term uint32, token []byte) {
 	p.State = &metapb.PairState{Id: p.State.Id, Role: role, Term: term, Token: token}
 	p.Walking, p.RolledBack = nil, false
+	p.Cut = nil
 }
 
 // Obstacle returns the reason why the standby will still be incomplete when the primary's worker w

@@ -254,6 +254,8 @@ type Command struct {
 	//	*Command_SetPair
 	//	*Command_AmendReplica
 	//	*Command_SaveVersions
+	//	*Command_PromoteWithCut
+	//	*Command_CutKeys
 	//	*Command_DiscardImport
 	//	*Command_SetStoreDocument
 	//	*Command_SetInventory
@@ -1033,6 +1035,24 @@ func (x *Command) GetSaveVersions() *SaveVersions {
 	return nil
 }
 
+func (x *Command) GetPromoteWithCut() *PromoteWithCut {
+	if x != nil {
+		if x, ok := x.Op.(*Command_PromoteWithCut); ok {
+			return x.PromoteWithCut
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCutKeys() *CutKeys {
+	if x != nil {
+		if x, ok := x.Op.(*Command_CutKeys); ok {
+			return x.CutKeys
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetDiscardImport() *DiscardImport {
 	if x != nil {
 		if x, ok := x.Op.(*Command_DiscardImport); ok {
@@ -1370,6 +1390,14 @@ type Command_SaveVersions struct {
 	SaveVersions *SaveVersions `protobuf:"bytes,253,opt,name=save_versions,json=saveVersions,proto3,oneof"`
 }
 
+type Command_PromoteWithCut struct {
+	PromoteWithCut *PromoteWithCut `protobuf:"bytes,254,opt,name=promote_with_cut,json=promoteWithCut,proto3,oneof"`
+}
+
+type Command_CutKeys struct {
+	CutKeys *CutKeys `protobuf:"bytes,255,opt,name=cut_keys,json=cutKeys,proto3,oneof"`
+}
+
 type Command_DiscardImport struct {
 	DiscardImport *DiscardImport `protobuf:"bytes,361,opt,name=discard_import,json=discardImport,proto3,oneof"`
 }
@@ -1533,6 +1561,10 @@ func (*Command_SetPair) isCommand_Op() {}
 func (*Command_AmendReplica) isCommand_Op() {}
 
 func (*Command_SaveVersions) isCommand_Op() {}
+
+func (*Command_PromoteWithCut) isCommand_Op() {}
+
+func (*Command_CutKeys) isCommand_Op() {}
 
 func (*Command_DiscardImport) isCommand_Op() {}
 
@@ -3940,6 +3972,7 @@ type StatsAnswer struct {
 	// The names and owners of the buckets without a standby. It is set only in answers, if
 	// StatsQuery.unpaired requests it.
 	Unpaired      []*BucketRow `protobuf:"bytes,340,rep,name=unpaired,proto3" json:"unpaired,omitempty"`
+	LoweredFrom   uint32       `protobuf:"varint,390,opt,name=lowered_from,json=loweredFrom,proto3" json:"lowered_from,omitempty"` // see object.LoweredReplicationDocument; set only in answers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4177,6 +4210,13 @@ func (x *StatsAnswer) GetUnpaired() []*BucketRow {
 	return nil
 }
 
+func (x *StatsAnswer) GetLoweredFrom() uint32 {
+	if x != nil {
+		return x.LoweredFrom
+	}
+	return 0
+}
+
 var File_meta_proto protoreflect.FileDescriptor
 
 const file_meta_proto_rawDesc = "" +
@@ -4191,7 +4231,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
 	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\x12\x1c\n" +
-	"\tundecided\x18\x03 \x01(\rR\tundecided\"\xe6-\n" +
+	"\tundecided\x18\x03 \x01(\rR\tundecided\"\xf6.\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -4292,7 +4332,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x12update_replication\x18\xe7\x01 \x01(\v2!.minikv.meta.v1.UpdateReplicationB\x04\x88\xb5\x18\rH\x00R\x11updateReplication\x12;\n" +
 	"\bset_pair\x18\xfb\x01 \x01(\v2\x17.minikv.meta.v1.SetPairB\x04\x88\xb5\x18\rH\x00R\asetPair\x12J\n" +
 	"\ramend_replica\x18\xfc\x01 \x01(\v2\x1c.minikv.meta.v1.AmendReplicaB\x04\x88\xb5\x18\rH\x00R\famendReplica\x12J\n" +
-	"\rsave_versions\x18\xfd\x01 \x01(\v2\x1c.minikv.meta.v1.SaveVersionsB\x04\x88\xb5\x18\rH\x00R\fsaveVersions\x12M\n" +
+	"\rsave_versions\x18\xfd\x01 \x01(\v2\x1c.minikv.meta.v1.SaveVersionsB\x04\x88\xb5\x18\rH\x00R\fsaveVersions\x12Q\n" +
+	"\x10promote_with_cut\x18\xfe\x01 \x01(\v2\x1e.minikv.meta.v1.PromoteWithCutB\x04\x88\xb5\x18\x18H\x00R\x0epromoteWithCut\x12;\n" +
+	"\bcut_keys\x18\xff\x01 \x01(\v2\x17.minikv.meta.v1.CutKeysB\x04\x88\xb5\x18\x18H\x00R\acutKeys\x12M\n" +
 	"\x0ediscard_import\x18\xe9\x02 \x01(\v2\x1d.minikv.meta.v1.DiscardImportB\x04\x88\xb5\x18\x13H\x00R\rdiscardImport\x12W\n" +
 	"\x12set_store_document\x18\xea\x02 \x01(\v2 .minikv.meta.v1.SetStoreDocumentB\x04\x88\xb5\x18\x13H\x00R\x10setStoreDocument\x12J\n" +
 	"\rset_inventory\x18\xef\x02 \x01(\v2\x1c.minikv.meta.v1.SetInventoryB\x04\x88\xb5\x18\x16H\x00R\fsetInventory\x12G\n" +
@@ -4469,7 +4511,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x06damage\x18\x01 \x01(\bR\x06damage\x12\x12\n" +
 	"\x04away\x18\x02 \x03(\rR\x04away\x12\x1a\n" +
 	"\bunpaired\x18\x03 \x01(\bR\bunpaired\x12\x15\n" +
-	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"\xc2\b\n" +
+	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"\xe6\b\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -4503,7 +4545,8 @@ const file_meta_proto_rawDesc = "" +
 	"pushed_out\x18\xca\x02 \x01(\x04R\tpushedOut\x12\x1d\n" +
 	"\tuncounted\x18\xcb\x02 \x01(\x04R\tuncounted\x12/\n" +
 	"\x06damage\x18\xcc\x02 \x01(\v2\x16.minikv.meta.v1.DamageR\x06damage\x126\n" +
-	"\bunpaired\x18\xd4\x02 \x03(\v2\x19.minikv.meta.v1.BucketRowR\bunpairedB\x15Z\x13minikv/proto/metapbP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
+	"\bunpaired\x18\xd4\x02 \x03(\v2\x19.minikv.meta.v1.BucketRowR\bunpaired\x12\"\n" +
+	"\flowered_from\x18\x86\x03 \x01(\rR\vloweredFromB\x15Z\x13minikv/proto/metapbP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
 
 var (
 	file_meta_proto_rawDescOnce sync.Once
@@ -4608,114 +4651,116 @@ var file_meta_proto_goTypes = []any{
 	(*SetPair)(nil),             // 86: minikv.meta.v1.SetPair
 	(*AmendReplica)(nil),        // 87: minikv.meta.v1.AmendReplica
 	(*SaveVersions)(nil),        // 88: minikv.meta.v1.SaveVersions
-	(*DiscardImport)(nil),       // 89: minikv.meta.v1.DiscardImport
-	(*SetStoreDocument)(nil),    // 90: minikv.meta.v1.SetStoreDocument
-	(*SetInventory)(nil),        // 91: minikv.meta.v1.SetInventory
-	(*PackedBatch)(nil),         // 92: minikv.meta.v1.PackedBatch
-	(*SetLeadingSlashes)(nil),   // 93: minikv.meta.v1.SetLeadingSlashes
-	(*BucketRow)(nil),           // 94: minikv.meta.v1.BucketRow
-	(*PutResult)(nil),           // 95: minikv.meta.v1.PutResult
-	(*DeleteResults)(nil),       // 96: minikv.meta.v1.DeleteResults
-	(*UploadRow)(nil),           // 97: minikv.meta.v1.UploadRow
-	(*BatchResult)(nil),         // 98: minikv.meta.v1.BatchResult
-	(*ReleaseResult)(nil),       // 99: minikv.meta.v1.ReleaseResult
-	(*ChangedRow)(nil),          // 100: minikv.meta.v1.ChangedRow
-	(*RingRow)(nil),             // 101: minikv.meta.v1.RingRow
-	(*UsageRow)(nil),            // 102: minikv.meta.v1.UsageRow
-	(*ClusterRow)(nil),          // 103: minikv.meta.v1.ClusterRow
-	(*VolumeRow)(nil),           // 104: minikv.meta.v1.VolumeRow
-	(*ShardRow)(nil),            // 105: minikv.meta.v1.ShardRow
-	(*RebalanceRow)(nil),        // 106: minikv.meta.v1.RebalanceRow
-	(*PoolRow)(nil),             // 107: minikv.meta.v1.PoolRow
-	(*WorkerRow)(nil),           // 108: minikv.meta.v1.WorkerRow
-	(*MoveResult)(nil),          // 109: minikv.meta.v1.MoveResult
-	(*TrimResult)(nil),          // 110: minikv.meta.v1.TrimResult
-	(*SnapshotRow)(nil),         // 111: minikv.meta.v1.SnapshotRow
-	(*RestoreRow)(nil),          // 112: minikv.meta.v1.RestoreRow
-	(*GetBucketQuery)(nil),      // 113: minikv.meta.v1.GetBucketQuery
-	(*ListBucketsQuery)(nil),    // 114: minikv.meta.v1.ListBucketsQuery
-	(*GetObjectQuery)(nil),      // 115: minikv.meta.v1.GetObjectQuery
-	(*ListObjectsQuery)(nil),    // 116: minikv.meta.v1.ListObjectsQuery
-	(*GetUploadQuery)(nil),      // 117: minikv.meta.v1.GetUploadQuery
-	(*ListPartsQuery)(nil),      // 118: minikv.meta.v1.ListPartsQuery
-	(*ListUploadsQuery)(nil),    // 119: minikv.meta.v1.ListUploadsQuery
-	(*BodyPartsQuery)(nil),      // 120: minikv.meta.v1.BodyPartsQuery
-	(*RunStatesQuery)(nil),      // 121: minikv.meta.v1.RunStatesQuery
-	(*LayoutQuery)(nil),         // 122: minikv.meta.v1.LayoutQuery
-	(*QueueQuery)(nil),          // 123: minikv.meta.v1.QueueQuery
-	(*MissingQuery)(nil),        // 124: minikv.meta.v1.MissingQuery
-	(*MissingCountsQuery)(nil),  // 125: minikv.meta.v1.MissingCountsQuery
-	(*RunsQuery)(nil),           // 126: minikv.meta.v1.RunsQuery
-	(*AuditQuery)(nil),          // 127: minikv.meta.v1.AuditQuery
-	(*InlineQuery)(nil),         // 128: minikv.meta.v1.InlineQuery
-	(*GetConfigQuery)(nil),      // 129: minikv.meta.v1.GetConfigQuery
-	(*CallerQuery)(nil),         // 130: minikv.meta.v1.CallerQuery
-	(*IdentitiesQuery)(nil),     // 131: minikv.meta.v1.IdentitiesQuery
-	(*RingQuery)(nil),           // 132: minikv.meta.v1.RingQuery
-	(*UsageQuery)(nil),          // 133: minikv.meta.v1.UsageQuery
-	(*ListVersionsQuery)(nil),   // 134: minikv.meta.v1.ListVersionsQuery
-	(*DataKeysQuery)(nil),       // 135: minikv.meta.v1.DataKeysQuery
-	(*WorkersQuery)(nil),        // 136: minikv.meta.v1.WorkersQuery
-	(*ChangesQuery)(nil),        // 137: minikv.meta.v1.ChangesQuery
-	(*FeedsQuery)(nil),          // 138: minikv.meta.v1.FeedsQuery
-	(*StagedQuery)(nil),         // 139: minikv.meta.v1.StagedQuery
-	(*InlinesQuery)(nil),        // 140: minikv.meta.v1.InlinesQuery
-	(*HistoryQuery)(nil),        // 141: minikv.meta.v1.HistoryQuery
-	(*MomentQuery)(nil),         // 142: minikv.meta.v1.MomentQuery
-	(*RestorePlanQuery)(nil),    // 143: minikv.meta.v1.RestorePlanQuery
-	(*RestoresQuery)(nil),       // 144: minikv.meta.v1.RestoresQuery
-	(*DiffQuery)(nil),           // 145: minikv.meta.v1.DiffQuery
-	(*ReplicationQuery)(nil),    // 146: minikv.meta.v1.ReplicationQuery
-	(*DeletedQuery)(nil),        // 147: minikv.meta.v1.DeletedQuery
-	(*LossesQuery)(nil),         // 148: minikv.meta.v1.LossesQuery
-	(*ConvertibleQuery)(nil),    // 149: minikv.meta.v1.ConvertibleQuery
-	(*SuccessorQuery)(nil),      // 150: minikv.meta.v1.SuccessorQuery
-	(*ImportsQuery)(nil),        // 151: minikv.meta.v1.ImportsQuery
-	(*StoreDocumentQuery)(nil),  // 152: minikv.meta.v1.StoreDocumentQuery
-	(*InventoryQuery)(nil),      // 153: minikv.meta.v1.InventoryQuery
-	(*ListBucketsAnswer)(nil),   // 154: minikv.meta.v1.ListBucketsAnswer
-	(*GetObjectAnswer)(nil),     // 155: minikv.meta.v1.GetObjectAnswer
-	(*ListObjectsAnswer)(nil),   // 156: minikv.meta.v1.ListObjectsAnswer
-	(*GetUploadAnswer)(nil),     // 157: minikv.meta.v1.GetUploadAnswer
-	(*ListPartsAnswer)(nil),     // 158: minikv.meta.v1.ListPartsAnswer
-	(*ListUploadsAnswer)(nil),   // 159: minikv.meta.v1.ListUploadsAnswer
-	(*BodyPartsAnswer)(nil),     // 160: minikv.meta.v1.BodyPartsAnswer
-	(*RunStatesAnswer)(nil),     // 161: minikv.meta.v1.RunStatesAnswer
-	(*Layout)(nil),              // 162: minikv.meta.v1.Layout
-	(*QueueAnswer)(nil),         // 163: minikv.meta.v1.QueueAnswer
-	(*MissingAnswer)(nil),       // 164: minikv.meta.v1.MissingAnswer
-	(*MissingCountsAnswer)(nil), // 165: minikv.meta.v1.MissingCountsAnswer
-	(*RunsAnswer)(nil),          // 166: minikv.meta.v1.RunsAnswer
-	(*AuditAnswer)(nil),         // 167: minikv.meta.v1.AuditAnswer
-	(*InlineRow)(nil),           // 168: minikv.meta.v1.InlineRow
-	(*GetConfigAnswer)(nil),     // 169: minikv.meta.v1.GetConfigAnswer
-	(*CallerAnswer)(nil),        // 170: minikv.meta.v1.CallerAnswer
-	(*IdentitiesAnswer)(nil),    // 171: minikv.meta.v1.IdentitiesAnswer
-	(*RingAnswer)(nil),          // 172: minikv.meta.v1.RingAnswer
-	(*UsageAnswer)(nil),         // 173: minikv.meta.v1.UsageAnswer
-	(*ListVersionsAnswer)(nil),  // 174: minikv.meta.v1.ListVersionsAnswer
-	(*DataKeysAnswer)(nil),      // 175: minikv.meta.v1.DataKeysAnswer
-	(*WorkersAnswer)(nil),       // 176: minikv.meta.v1.WorkersAnswer
-	(*ChangesAnswer)(nil),       // 177: minikv.meta.v1.ChangesAnswer
-	(*FeedsAnswer)(nil),         // 178: minikv.meta.v1.FeedsAnswer
-	(*StagedAnswer)(nil),        // 179: minikv.meta.v1.StagedAnswer
-	(*InlinesAnswer)(nil),       // 180: minikv.meta.v1.InlinesAnswer
-	(*HistoryAnswer)(nil),       // 181: minikv.meta.v1.HistoryAnswer
-	(*MomentAnswer)(nil),        // 182: minikv.meta.v1.MomentAnswer
-	(*RestorePlanAnswer)(nil),   // 183: minikv.meta.v1.RestorePlanAnswer
-	(*RestoresAnswer)(nil),      // 184: minikv.meta.v1.RestoresAnswer
-	(*DiffAnswer)(nil),          // 185: minikv.meta.v1.DiffAnswer
-	(*LossesAnswer)(nil),        // 186: minikv.meta.v1.LossesAnswer
-	(*ConvertibleAnswer)(nil),   // 187: minikv.meta.v1.ConvertibleAnswer
-	(*Run)(nil),                 // 188: minikv.meta.v1.Run
-	(*ReplicationAnswer)(nil),   // 189: minikv.meta.v1.ReplicationAnswer
-	(*ImportsAnswer)(nil),       // 190: minikv.meta.v1.ImportsAnswer
-	(*ConfigRow)(nil),           // 191: minikv.meta.v1.ConfigRow
-	(*InventoryAnswer)(nil),     // 192: minikv.meta.v1.InventoryAnswer
-	(*ObjectRow)(nil),           // 193: minikv.meta.v1.ObjectRow
-	(*WalkRow)(nil),             // 194: minikv.meta.v1.WalkRow
-	(*PoolStats)(nil),           // 195: minikv.meta.v1.PoolStats
-	(*Damage)(nil),              // 196: minikv.meta.v1.Damage
+	(*PromoteWithCut)(nil),      // 89: minikv.meta.v1.PromoteWithCut
+	(*CutKeys)(nil),             // 90: minikv.meta.v1.CutKeys
+	(*DiscardImport)(nil),       // 91: minikv.meta.v1.DiscardImport
+	(*SetStoreDocument)(nil),    // 92: minikv.meta.v1.SetStoreDocument
+	(*SetInventory)(nil),        // 93: minikv.meta.v1.SetInventory
+	(*PackedBatch)(nil),         // 94: minikv.meta.v1.PackedBatch
+	(*SetLeadingSlashes)(nil),   // 95: minikv.meta.v1.SetLeadingSlashes
+	(*BucketRow)(nil),           // 96: minikv.meta.v1.BucketRow
+	(*PutResult)(nil),           // 97: minikv.meta.v1.PutResult
+	(*DeleteResults)(nil),       // 98: minikv.meta.v1.DeleteResults
+	(*UploadRow)(nil),           // 99: minikv.meta.v1.UploadRow
+	(*BatchResult)(nil),         // 100: minikv.meta.v1.BatchResult
+	(*ReleaseResult)(nil),       // 101: minikv.meta.v1.ReleaseResult
+	(*ChangedRow)(nil),          // 102: minikv.meta.v1.ChangedRow
+	(*RingRow)(nil),             // 103: minikv.meta.v1.RingRow
+	(*UsageRow)(nil),            // 104: minikv.meta.v1.UsageRow
+	(*ClusterRow)(nil),          // 105: minikv.meta.v1.ClusterRow
+	(*VolumeRow)(nil),           // 106: minikv.meta.v1.VolumeRow
+	(*ShardRow)(nil),            // 107: minikv.meta.v1.ShardRow
+	(*RebalanceRow)(nil),        // 108: minikv.meta.v1.RebalanceRow
+	(*PoolRow)(nil),             // 109: minikv.meta.v1.PoolRow
+	(*WorkerRow)(nil),           // 110: minikv.meta.v1.WorkerRow
+	(*MoveResult)(nil),          // 111: minikv.meta.v1.MoveResult
+	(*TrimResult)(nil),          // 112: minikv.meta.v1.TrimResult
+	(*SnapshotRow)(nil),         // 113: minikv.meta.v1.SnapshotRow
+	(*RestoreRow)(nil),          // 114: minikv.meta.v1.RestoreRow
+	(*GetBucketQuery)(nil),      // 115: minikv.meta.v1.GetBucketQuery
+	(*ListBucketsQuery)(nil),    // 116: minikv.meta.v1.ListBucketsQuery
+	(*GetObjectQuery)(nil),      // 117: minikv.meta.v1.GetObjectQuery
+	(*ListObjectsQuery)(nil),    // 118: minikv.meta.v1.ListObjectsQuery
+	(*GetUploadQuery)(nil),      // 119: minikv.meta.v1.GetUploadQuery
+	(*ListPartsQuery)(nil),      // 120: minikv.meta.v1.ListPartsQuery
+	(*ListUploadsQuery)(nil),    // 121: minikv.meta.v1.ListUploadsQuery
+	(*BodyPartsQuery)(nil),      // 122: minikv.meta.v1.BodyPartsQuery
+	(*RunStatesQuery)(nil),      // 123: minikv.meta.v1.RunStatesQuery
+	(*LayoutQuery)(nil),         // 124: minikv.meta.v1.LayoutQuery
+	(*QueueQuery)(nil),          // 125: minikv.meta.v1.QueueQuery
+	(*MissingQuery)(nil),        // 126: minikv.meta.v1.MissingQuery
+	(*MissingCountsQuery)(nil),  // 127: minikv.meta.v1.MissingCountsQuery
+	(*RunsQuery)(nil),           // 128: minikv.meta.v1.RunsQuery
+	(*AuditQuery)(nil),          // 129: minikv.meta.v1.AuditQuery
+	(*InlineQuery)(nil),         // 130: minikv.meta.v1.InlineQuery
+	(*GetConfigQuery)(nil),      // 131: minikv.meta.v1.GetConfigQuery
+	(*CallerQuery)(nil),         // 132: minikv.meta.v1.CallerQuery
+	(*IdentitiesQuery)(nil),     // 133: minikv.meta.v1.IdentitiesQuery
+	(*RingQuery)(nil),           // 134: minikv.meta.v1.RingQuery
+	(*UsageQuery)(nil),          // 135: minikv.meta.v1.UsageQuery
+	(*ListVersionsQuery)(nil),   // 136: minikv.meta.v1.ListVersionsQuery
+	(*DataKeysQuery)(nil),       // 137: minikv.meta.v1.DataKeysQuery
+	(*WorkersQuery)(nil),        // 138: minikv.meta.v1.WorkersQuery
+	(*ChangesQuery)(nil),        // 139: minikv.meta.v1.ChangesQuery
+	(*FeedsQuery)(nil),          // 140: minikv.meta.v1.FeedsQuery
+	(*StagedQuery)(nil),         // 141: minikv.meta.v1.StagedQuery
+	(*InlinesQuery)(nil),        // 142: minikv.meta.v1.InlinesQuery
+	(*HistoryQuery)(nil),        // 143: minikv.meta.v1.HistoryQuery
+	(*MomentQuery)(nil),         // 144: minikv.meta.v1.MomentQuery
+	(*RestorePlanQuery)(nil),    // 145: minikv.meta.v1.RestorePlanQuery
+	(*RestoresQuery)(nil),       // 146: minikv.meta.v1.RestoresQuery
+	(*DiffQuery)(nil),           // 147: minikv.meta.v1.DiffQuery
+	(*ReplicationQuery)(nil),    // 148: minikv.meta.v1.ReplicationQuery
+	(*DeletedQuery)(nil),        // 149: minikv.meta.v1.DeletedQuery
+	(*LossesQuery)(nil),         // 150: minikv.meta.v1.LossesQuery
+	(*ConvertibleQuery)(nil),    // 151: minikv.meta.v1.ConvertibleQuery
+	(*SuccessorQuery)(nil),      // 152: minikv.meta.v1.SuccessorQuery
+	(*ImportsQuery)(nil),        // 153: minikv.meta.v1.ImportsQuery
+	(*StoreDocumentQuery)(nil),  // 154: minikv.meta.v1.StoreDocumentQuery
+	(*InventoryQuery)(nil),      // 155: minikv.meta.v1.InventoryQuery
+	(*ListBucketsAnswer)(nil),   // 156: minikv.meta.v1.ListBucketsAnswer
+	(*GetObjectAnswer)(nil),     // 157: minikv.meta.v1.GetObjectAnswer
+	(*ListObjectsAnswer)(nil),   // 158: minikv.meta.v1.ListObjectsAnswer
+	(*GetUploadAnswer)(nil),     // 159: minikv.meta.v1.GetUploadAnswer
+	(*ListPartsAnswer)(nil),     // 160: minikv.meta.v1.ListPartsAnswer
+	(*ListUploadsAnswer)(nil),   // 161: minikv.meta.v1.ListUploadsAnswer
+	(*BodyPartsAnswer)(nil),     // 162: minikv.meta.v1.BodyPartsAnswer
+	(*RunStatesAnswer)(nil),     // 163: minikv.meta.v1.RunStatesAnswer
+	(*Layout)(nil),              // 164: minikv.meta.v1.Layout
+	(*QueueAnswer)(nil),         // 165: minikv.meta.v1.QueueAnswer
+	(*MissingAnswer)(nil),       // 166: minikv.meta.v1.MissingAnswer
+	(*MissingCountsAnswer)(nil), // 167: minikv.meta.v1.MissingCountsAnswer
+	(*RunsAnswer)(nil),          // 168: minikv.meta.v1.RunsAnswer
+	(*AuditAnswer)(nil),         // 169: minikv.meta.v1.AuditAnswer
+	(*InlineRow)(nil),           // 170: minikv.meta.v1.InlineRow
+	(*GetConfigAnswer)(nil),     // 171: minikv.meta.v1.GetConfigAnswer
+	(*CallerAnswer)(nil),        // 172: minikv.meta.v1.CallerAnswer
+	(*IdentitiesAnswer)(nil),    // 173: minikv.meta.v1.IdentitiesAnswer
+	(*RingAnswer)(nil),          // 174: minikv.meta.v1.RingAnswer
+	(*UsageAnswer)(nil),         // 175: minikv.meta.v1.UsageAnswer
+	(*ListVersionsAnswer)(nil),  // 176: minikv.meta.v1.ListVersionsAnswer
+	(*DataKeysAnswer)(nil),      // 177: minikv.meta.v1.DataKeysAnswer
+	(*WorkersAnswer)(nil),       // 178: minikv.meta.v1.WorkersAnswer
+	(*ChangesAnswer)(nil),       // 179: minikv.meta.v1.ChangesAnswer
+	(*FeedsAnswer)(nil),         // 180: minikv.meta.v1.FeedsAnswer
+	(*StagedAnswer)(nil),        // 181: minikv.meta.v1.StagedAnswer
+	(*InlinesAnswer)(nil),       // 182: minikv.meta.v1.InlinesAnswer
+	(*HistoryAnswer)(nil),       // 183: minikv.meta.v1.HistoryAnswer
+	(*MomentAnswer)(nil),        // 184: minikv.meta.v1.MomentAnswer
+	(*RestorePlanAnswer)(nil),   // 185: minikv.meta.v1.RestorePlanAnswer
+	(*RestoresAnswer)(nil),      // 186: minikv.meta.v1.RestoresAnswer
+	(*DiffAnswer)(nil),          // 187: minikv.meta.v1.DiffAnswer
+	(*LossesAnswer)(nil),        // 188: minikv.meta.v1.LossesAnswer
+	(*ConvertibleAnswer)(nil),   // 189: minikv.meta.v1.ConvertibleAnswer
+	(*Run)(nil),                 // 190: minikv.meta.v1.Run
+	(*ReplicationAnswer)(nil),   // 191: minikv.meta.v1.ReplicationAnswer
+	(*ImportsAnswer)(nil),       // 192: minikv.meta.v1.ImportsAnswer
+	(*ConfigRow)(nil),           // 193: minikv.meta.v1.ConfigRow
+	(*InventoryAnswer)(nil),     // 194: minikv.meta.v1.InventoryAnswer
+	(*ObjectRow)(nil),           // 195: minikv.meta.v1.ObjectRow
+	(*WalkRow)(nil),             // 196: minikv.meta.v1.WalkRow
+	(*PoolStats)(nil),           // 197: minikv.meta.v1.PoolStats
+	(*Damage)(nil),              // 198: minikv.meta.v1.Damage
 }
 var file_meta_proto_depIdxs = []int32{
 	2,   // 0: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
@@ -4795,135 +4840,137 @@ var file_meta_proto_depIdxs = []int32{
 	86,  // 74: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
 	87,  // 75: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
 	88,  // 76: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
-	89,  // 77: minikv.meta.v1.Command.discard_import:type_name -> minikv.meta.v1.DiscardImport
-	90,  // 78: minikv.meta.v1.Command.set_store_document:type_name -> minikv.meta.v1.SetStoreDocument
-	91,  // 79: minikv.meta.v1.Command.set_inventory:type_name -> minikv.meta.v1.SetInventory
-	92,  // 80: minikv.meta.v1.Command.packed_batch:type_name -> minikv.meta.v1.PackedBatch
-	93,  // 81: minikv.meta.v1.Command.set_leading_slashes:type_name -> minikv.meta.v1.SetLeadingSlashes
-	94,  // 82: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	95,  // 83: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	96,  // 84: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	97,  // 85: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	98,  // 86: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	99,  // 87: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	100, // 88: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	101, // 89: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	102, // 90: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	103, // 91: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	104, // 92: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	105, // 93: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	106, // 94: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	107, // 95: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	108, // 96: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	109, // 97: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	110, // 98: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	111, // 99: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	112, // 100: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	113, // 101: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	114, // 102: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	115, // 103: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	116, // 104: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	117, // 105: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	118, // 106: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	119, // 107: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	120, // 108: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	121, // 109: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	122, // 110: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	123, // 111: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	13,  // 112: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	124, // 113: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	125, // 114: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	126, // 115: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	127, // 116: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	128, // 117: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	129, // 118: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	130, // 119: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	131, // 120: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	132, // 121: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	133, // 122: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	134, // 123: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	135, // 124: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	136, // 125: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	137, // 126: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	138, // 127: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	139, // 128: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	140, // 129: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	32,  // 130: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	141, // 131: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	142, // 132: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	143, // 133: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	144, // 134: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	145, // 135: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	146, // 136: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	147, // 137: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	148, // 138: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
-	149, // 139: minikv.meta.v1.Query.convertible:type_name -> minikv.meta.v1.ConvertibleQuery
-	150, // 140: minikv.meta.v1.Query.successor:type_name -> minikv.meta.v1.SuccessorQuery
-	151, // 141: minikv.meta.v1.Query.imports:type_name -> minikv.meta.v1.ImportsQuery
-	152, // 142: minikv.meta.v1.Query.store_document:type_name -> minikv.meta.v1.StoreDocumentQuery
-	153, // 143: minikv.meta.v1.Query.inventory:type_name -> minikv.meta.v1.InventoryQuery
-	9,   // 144: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	7,   // 145: minikv.meta.v1.Query.follower:type_name -> minikv.meta.v1.ReplicaState
-	8,   // 146: minikv.meta.v1.ReplicaState.digests:type_name -> minikv.meta.v1.ReplicaDigest
-	15,  // 147: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	94,  // 148: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	154, // 149: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	155, // 150: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	156, // 151: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	157, // 152: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	158, // 153: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	159, // 154: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	160, // 155: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	161, // 156: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	162, // 157: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	163, // 158: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	14,  // 159: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	164, // 160: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	165, // 161: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	166, // 162: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	167, // 163: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	168, // 164: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	169, // 165: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	170, // 166: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	171, // 167: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	172, // 168: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	173, // 169: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	174, // 170: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	175, // 171: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	176, // 172: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	177, // 173: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	178, // 174: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	179, // 175: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	180, // 176: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	11,  // 177: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	181, // 178: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	182, // 179: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	183, // 180: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	184, // 181: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	185, // 182: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	186, // 183: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
-	187, // 184: minikv.meta.v1.Answer.convertible:type_name -> minikv.meta.v1.ConvertibleAnswer
-	188, // 185: minikv.meta.v1.Answer.successor:type_name -> minikv.meta.v1.Run
-	189, // 186: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	190, // 187: minikv.meta.v1.Answer.imports:type_name -> minikv.meta.v1.ImportsAnswer
-	191, // 188: minikv.meta.v1.Answer.store_document:type_name -> minikv.meta.v1.ConfigRow
-	192, // 189: minikv.meta.v1.Answer.inventory:type_name -> minikv.meta.v1.InventoryAnswer
-	94,  // 190: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	12,  // 191: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	5,   // 192: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	193, // 193: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	168, // 194: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	194, // 195: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	108, // 196: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	108, // 197: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	195, // 198: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	196, // 199: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	94,  // 200: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
-	201, // [201:201] is the sub-list for method output_type
-	201, // [201:201] is the sub-list for method input_type
-	201, // [201:201] is the sub-list for extension type_name
-	201, // [201:201] is the sub-list for extension extendee
-	0,   // [0:201] is the sub-list for field type_name
+	89,  // 77: minikv.meta.v1.Command.promote_with_cut:type_name -> minikv.meta.v1.PromoteWithCut
+	90,  // 78: minikv.meta.v1.Command.cut_keys:type_name -> minikv.meta.v1.CutKeys
+	91,  // 79: minikv.meta.v1.Command.discard_import:type_name -> minikv.meta.v1.DiscardImport
+	92,  // 80: minikv.meta.v1.Command.set_store_document:type_name -> minikv.meta.v1.SetStoreDocument
+	93,  // 81: minikv.meta.v1.Command.set_inventory:type_name -> minikv.meta.v1.SetInventory
+	94,  // 82: minikv.meta.v1.Command.packed_batch:type_name -> minikv.meta.v1.PackedBatch
+	95,  // 83: minikv.meta.v1.Command.set_leading_slashes:type_name -> minikv.meta.v1.SetLeadingSlashes
+	96,  // 84: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	97,  // 85: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	98,  // 86: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	99,  // 87: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	100, // 88: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	101, // 89: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	102, // 90: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	103, // 91: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	104, // 92: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	105, // 93: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	106, // 94: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	107, // 95: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	108, // 96: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	109, // 97: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	110, // 98: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	111, // 99: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	112, // 100: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	113, // 101: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	114, // 102: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	115, // 103: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	116, // 104: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	117, // 105: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	118, // 106: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	119, // 107: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	120, // 108: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	121, // 109: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	122, // 110: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	123, // 111: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	124, // 112: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	125, // 113: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	13,  // 114: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	126, // 115: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	127, // 116: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	128, // 117: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	129, // 118: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	130, // 119: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	131, // 120: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	132, // 121: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	133, // 122: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	134, // 123: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	135, // 124: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	136, // 125: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	137, // 126: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	138, // 127: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	139, // 128: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	140, // 129: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	141, // 130: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	142, // 131: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	32,  // 132: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	143, // 133: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	144, // 134: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	145, // 135: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	146, // 136: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	147, // 137: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	148, // 138: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	149, // 139: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	150, // 140: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
+	151, // 141: minikv.meta.v1.Query.convertible:type_name -> minikv.meta.v1.ConvertibleQuery
+	152, // 142: minikv.meta.v1.Query.successor:type_name -> minikv.meta.v1.SuccessorQuery
+	153, // 143: minikv.meta.v1.Query.imports:type_name -> minikv.meta.v1.ImportsQuery
+	154, // 144: minikv.meta.v1.Query.store_document:type_name -> minikv.meta.v1.StoreDocumentQuery
+	155, // 145: minikv.meta.v1.Query.inventory:type_name -> minikv.meta.v1.InventoryQuery
+	9,   // 146: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	7,   // 147: minikv.meta.v1.Query.follower:type_name -> minikv.meta.v1.ReplicaState
+	8,   // 148: minikv.meta.v1.ReplicaState.digests:type_name -> minikv.meta.v1.ReplicaDigest
+	15,  // 149: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	96,  // 150: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	156, // 151: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	157, // 152: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	158, // 153: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	159, // 154: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	160, // 155: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	161, // 156: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	162, // 157: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	163, // 158: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	164, // 159: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	165, // 160: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	14,  // 161: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	166, // 162: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	167, // 163: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	168, // 164: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	169, // 165: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	170, // 166: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	171, // 167: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	172, // 168: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	173, // 169: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	174, // 170: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	175, // 171: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	176, // 172: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	177, // 173: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	178, // 174: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	179, // 175: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	180, // 176: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	181, // 177: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	182, // 178: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	11,  // 179: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	183, // 180: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	184, // 181: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	185, // 182: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	186, // 183: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	187, // 184: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	188, // 185: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
+	189, // 186: minikv.meta.v1.Answer.convertible:type_name -> minikv.meta.v1.ConvertibleAnswer
+	190, // 187: minikv.meta.v1.Answer.successor:type_name -> minikv.meta.v1.Run
+	191, // 188: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	192, // 189: minikv.meta.v1.Answer.imports:type_name -> minikv.meta.v1.ImportsAnswer
+	193, // 190: minikv.meta.v1.Answer.store_document:type_name -> minikv.meta.v1.ConfigRow
+	194, // 191: minikv.meta.v1.Answer.inventory:type_name -> minikv.meta.v1.InventoryAnswer
+	96,  // 192: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	12,  // 193: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	5,   // 194: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	195, // 195: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	170, // 196: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	196, // 197: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	110, // 198: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	110, // 199: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	197, // 200: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	198, // 201: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	96,  // 202: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
+	203, // [203:203] is the sub-list for method output_type
+	203, // [203:203] is the sub-list for method input_type
+	203, // [203:203] is the sub-list for extension type_name
+	203, // [203:203] is the sub-list for extension extendee
+	0,   // [0:203] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -5012,6 +5059,8 @@ func file_meta_proto_init() {
 		(*Command_SetPair)(nil),
 		(*Command_AmendReplica)(nil),
 		(*Command_SaveVersions)(nil),
+		(*Command_PromoteWithCut)(nil),
+		(*Command_CutKeys)(nil),
 		(*Command_DiscardImport)(nil),
 		(*Command_SetStoreDocument)(nil),
 		(*Command_SetInventory)(nil),

@@ -1816,6 +1816,7 @@ type StandbyPair struct {
 	// True if the bucket is diverged or waits for a walk because this site was rolled back. Needs
 	// format level 16.
 	RolledBack    bool `protobuf:"varint,8,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
+	Cut           *Cut `protobuf:"bytes,9,opt,name=cut,proto3" json:"cut,omitempty"` // set if the bucket's term began with PromoteWithCut; needs format level 24
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1906,6 +1907,74 @@ func (x *StandbyPair) GetRolledBack() bool {
 	return false
 }
 
+func (x *StandbyPair) GetCut() *Cut {
+	if x != nil {
+		return x.Cut
+	}
+	return nil
+}
+
+// Cut returns the current objects of a promoted standby to those that its primary had at one index.
+type Cut struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TermIndex     uint64                 `protobuf:"varint,1,opt,name=term_index,json=termIndex,proto3" json:"term_index,omitempty"` // see object.TermIndex
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`          // the time of that index, by the primary's clock
+	Running       bool                   `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`                      // clients and lifecycle rules wait
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cut) Reset() {
+	*x = Cut{}
+	mi := &file_meta_common_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cut) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cut) ProtoMessage() {}
+
+func (x *Cut) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_common_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cut.ProtoReflect.Descriptor instead.
+func (*Cut) Descriptor() ([]byte, []int) {
+	return file_meta_common_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Cut) GetTermIndex() uint64 {
+	if x != nil {
+		return x.TermIndex
+	}
+	return 0
+}
+
+func (x *Cut) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Cut) GetRunning() bool {
+	if x != nil {
+		return x.Running
+	}
+	return false
+}
+
 // Frames describes the stream of compressed frames that the blobs of a run hold. Both fields count
 // bytes before encryption.
 type Frames struct {
@@ -1918,7 +1987,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_common_proto_msgTypes[22]
+	mi := &file_meta_common_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +1999,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_common_proto_msgTypes[22]
+	mi := &file_meta_common_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2012,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_common_proto_rawDescGZIP(), []int{22}
+	return file_meta_common_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -1981,7 +2050,7 @@ type ConversionRow struct {
 
 func (x *ConversionRow) Reset() {
 	*x = ConversionRow{}
-	mi := &file_meta_common_proto_msgTypes[23]
+	mi := &file_meta_common_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2062,7 @@ func (x *ConversionRow) String() string {
 func (*ConversionRow) ProtoMessage() {}
 
 func (x *ConversionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_common_proto_msgTypes[23]
+	mi := &file_meta_common_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2075,7 @@ func (x *ConversionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversionRow.ProtoReflect.Descriptor instead.
 func (*ConversionRow) Descriptor() ([]byte, []int) {
-	return file_meta_common_proto_rawDescGZIP(), []int{23}
+	return file_meta_common_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ConversionRow) GetRevision() uint64 {
@@ -2095,7 +2164,7 @@ type ConversionWalk struct {
 
 func (x *ConversionWalk) Reset() {
 	*x = ConversionWalk{}
-	mi := &file_meta_common_proto_msgTypes[24]
+	mi := &file_meta_common_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2176,7 @@ func (x *ConversionWalk) String() string {
 func (*ConversionWalk) ProtoMessage() {}
 
 func (x *ConversionWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_common_proto_msgTypes[24]
+	mi := &file_meta_common_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2189,7 @@ func (x *ConversionWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversionWalk.ProtoReflect.Descriptor instead.
 func (*ConversionWalk) Descriptor() ([]byte, []int) {
-	return file_meta_common_proto_rawDescGZIP(), []int{24}
+	return file_meta_common_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ConversionWalk) GetCursor() []byte {
@@ -2341,7 +2410,7 @@ const file_meta_common_proto_rawDesc = "" +
 	"\bhandover\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\bhandover\x12\x1c\n" +
 	"\x06behind\x18\x06 \x01(\fB\x04\x88\xb5\x18\rR\x06behind\x12\x1c\n" +
 	"\x06walked\x18\a \x01(\fB\x04\x88\xb5\x18\rR\x06walked\x12\x1e\n" +
-	"\apartial\x18\b \x01(\bB\x04\x88\xb5\x18\rR\apartial\"\xf6\x01\n" +
+	"\apartial\x18\b \x01(\bB\x04\x88\xb5\x18\rR\apartial\"\x9d\x02\n" +
 	"\vStandbyPair\x12/\n" +
 	"\x05state\x18\x01 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x12\x16\n" +
 	"\x06remote\x18\x02 \x01(\tR\x06remote\x12\x10\n" +
@@ -2351,7 +2420,13 @@ const file_meta_common_proto_rawDesc = "" +
 	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12\x19\n" +
 	"\bsaved_in\x18\a \x01(\tR\asavedIn\x12\x1f\n" +
 	"\vrolled_back\x18\b \x01(\bR\n" +
-	"rolledBack\"I\n" +
+	"rolledBack\x12%\n" +
+	"\x03cut\x18\t \x01(\v2\x13.minikv.meta.v1.CutR\x03cut\"W\n" +
+	"\x03Cut\x12\x1d\n" +
+	"\n" +
+	"term_index\x18\x01 \x01(\x04R\ttermIndex\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x18\n" +
+	"\arunning\x18\x03 \x01(\bR\arunning\"I\n" +
 	"\x06Frames\x12\x1c\n" +
 	"\x06length\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x0eR\x06length\x12!\n" +
 	"\tblob_size\x18\x02 \x01(\rB\x04\x88\xb5\x18\x0eR\bblobSize\"\x85\x03\n" +
@@ -2404,7 +2479,7 @@ func file_meta_common_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_common_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_common_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_meta_common_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_meta_common_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(PairRole)(0),                     // 1: minikv.meta.v1.PairRole
@@ -2430,15 +2505,16 @@ var file_meta_common_proto_goTypes = []any{
 	(*RuleSelector)(nil),              // 21: minikv.meta.v1.RuleSelector
 	(*PairState)(nil),                 // 22: minikv.meta.v1.PairState
 	(*StandbyPair)(nil),               // 23: minikv.meta.v1.StandbyPair
-	(*Frames)(nil),                    // 24: minikv.meta.v1.Frames
-	(*ConversionRow)(nil),             // 25: minikv.meta.v1.ConversionRow
-	(*ConversionWalk)(nil),            // 26: minikv.meta.v1.ConversionWalk
-	(*descriptorpb.FieldOptions)(nil), // 27: google.protobuf.FieldOptions
+	(*Cut)(nil),                       // 24: minikv.meta.v1.Cut
+	(*Frames)(nil),                    // 25: minikv.meta.v1.Frames
+	(*ConversionRow)(nil),             // 26: minikv.meta.v1.ConversionRow
+	(*ConversionWalk)(nil),            // 27: minikv.meta.v1.ConversionWalk
+	(*descriptorpb.FieldOptions)(nil), // 28: google.protobuf.FieldOptions
 }
 var file_meta_common_proto_depIdxs = []int32{
 	2,  // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	4,  // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	24, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	25, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	3,  // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	3,  // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	7,  // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
@@ -2454,14 +2530,15 @@ var file_meta_common_proto_depIdxs = []int32{
 	21, // 15: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
 	1,  // 16: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
 	22, // 17: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	26, // 18: minikv.meta.v1.ConversionRow.walk:type_name -> minikv.meta.v1.ConversionWalk
-	27, // 19: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	27, // 20: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	19, // [19:21] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	24, // 18: minikv.meta.v1.StandbyPair.cut:type_name -> minikv.meta.v1.Cut
+	27, // 19: minikv.meta.v1.ConversionRow.walk:type_name -> minikv.meta.v1.ConversionWalk
+	28, // 20: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	28, // 21: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	20, // [20:22] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_meta_common_proto_init() }
@@ -2475,7 +2552,7 @@ func file_meta_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_common_proto_rawDesc), len(file_meta_common_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

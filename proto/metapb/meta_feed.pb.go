@@ -45,6 +45,7 @@ const (
 	ChangeKind_CHANGE_RETENTION      ChangeKind = 15
 	ChangeKind_CHANGE_LEGAL_HOLD     ChangeKind = 16
 	ChangeKind_CHANGE_TRANSITION     ChangeKind = 17 // the version got another storage class
+	ChangeKind_CHANGE_NEVER_ARRIVED  ChangeKind = 18 // the primary has removed a version that the standby does not have
 )
 
 // Enum value maps for ChangeKind.
@@ -68,6 +69,7 @@ var (
 		15: "CHANGE_RETENTION",
 		16: "CHANGE_LEGAL_HOLD",
 		17: "CHANGE_TRANSITION",
+		18: "CHANGE_NEVER_ARRIVED",
 	}
 	ChangeKind_value = map[string]int32{
 		"CHANGE_UNKNOWN":        0,
@@ -88,6 +90,7 @@ var (
 		"CHANGE_RETENTION":      15,
 		"CHANGE_LEGAL_HOLD":     16,
 		"CHANGE_TRANSITION":     17,
+		"CHANGE_NEVER_ARRIVED":  18,
 	}
 )
 
@@ -225,7 +228,8 @@ type WorkerRow struct {
 	// The time of the oldest change that the worker has not sent, or 0 if there is none. It is set
 	// only in answers.
 	OldestMs    int64             `protobuf:"varint,206,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"`
-	Replication *ReplicationState `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"` // set for a replication worker
+	OldestIndex uint64            `protobuf:"varint,207,opt,name=oldest_index,json=oldestIndex,proto3" json:"oldest_index,omitempty"` // like oldest_ms, the index of that change's log entry
+	Replication *ReplicationState `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"`                     // set for a replication worker
 	// The bucket's pair state, with the secret ID zeroed. It is set only in answers, for the worker
 	// that sends changes to the other site of a pair.
 	Pair          *StandbyPair `protobuf:"bytes,250,opt,name=pair,proto3" json:"pair,omitempty"`
@@ -364,6 +368,13 @@ func (x *WorkerRow) GetHead() uint64 {
 func (x *WorkerRow) GetOldestMs() int64 {
 	if x != nil {
 		return x.OldestMs
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetOldestIndex() uint64 {
+	if x != nil {
+		return x.OldestIndex
 	}
 	return 0
 }
@@ -681,10 +692,13 @@ type FeedRow struct {
 	HeadOffset  uint64 `protobuf:"varint,5,opt,name=head_offset,json=headOffset,proto3" json:"head_offset,omitempty"`    // total size in bytes of all changes up to head
 	FloorOffset uint64 `protobuf:"varint,6,opt,name=floor_offset,json=floorOffset,proto3" json:"floor_offset,omitempty"` // total size in bytes of all changes up to floor
 	// The index of the last log entry that changed anything that the feed's readers must notice.
-	Changed       uint64     `protobuf:"varint,7,opt,name=changed,proto3" json:"changed,omitempty"`
-	WatchedMs     int64      `protobuf:"varint,8,opt,name=watched_ms,json=watchedMs,proto3" json:"watched_ms,omitempty"` // when a watcher last opened or renewed the feed, or 0 if none has
-	Deleted       *BucketRow `protobuf:"bytes,9,opt,name=deleted,proto3" json:"deleted,omitempty"`                       // the bucket's last row; set only while the bucket is deleted
-	DeletedMs     int64      `protobuf:"varint,10,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"`
+	Changed   uint64     `protobuf:"varint,7,opt,name=changed,proto3" json:"changed,omitempty"`
+	WatchedMs int64      `protobuf:"varint,8,opt,name=watched_ms,json=watchedMs,proto3" json:"watched_ms,omitempty"` // when a watcher last opened or renewed the feed, or 0 if none has
+	Deleted   *BucketRow `protobuf:"bytes,9,opt,name=deleted,proto3" json:"deleted,omitempty"`                       // the bucket's last row; set only while the bucket is deleted
+	DeletedMs int64      `protobuf:"varint,10,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"`
+	// What the bucket has received as a standby. It is set from format level 24 on, for a pair.
+	Arrived       *Arrived `protobuf:"bytes,11,opt,name=arrived,proto3" json:"arrived,omitempty"`
+	ArrivedSince  uint64   `protobuf:"varint,12,opt,name=arrived_since,json=arrivedSince,proto3" json:"arrived_since,omitempty"` // the changes after this number have the field arrived
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -789,6 +803,74 @@ func (x *FeedRow) GetDeletedMs() int64 {
 	return 0
 }
 
+func (x *FeedRow) GetArrived() *Arrived {
+	if x != nil {
+		return x.Arrived
+	}
+	return nil
+}
+
+func (x *FeedRow) GetArrivedSince() uint64 {
+	if x != nil {
+		return x.ArrivedSince
+	}
+	return 0
+}
+
+// Arrived bounds the changes that a standby has received, so that a cut need not read the changes
+// before the first late one. Both fields are term indexes; see object.TermIndex.
+type Arrived struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // the highest among the versions' IDs
+	Change        uint64                 `protobuf:"varint,2,opt,name=change,proto3" json:"change,omitempty"`   // the highest ChangeRow.primary_index
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Arrived) Reset() {
+	*x = Arrived{}
+	mi := &file_meta_feed_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Arrived) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Arrived) ProtoMessage() {}
+
+func (x *Arrived) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_feed_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Arrived.ProtoReflect.Descriptor instead.
+func (*Arrived) Descriptor() ([]byte, []int) {
+	return file_meta_feed_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Arrived) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Arrived) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
 // ChangeRow is an entry of a bucket's change feed. It describes one change of one version of a key.
 type ChangeRow struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -820,14 +902,18 @@ type ChangeRow struct {
 	Uuid      []byte  `protobuf:"bytes,24,opt,name=uuid,proto3" json:"uuid,omitempty"`            // see ObjectRow.uuid
 	// The number of older versions that an import has made visible together with this one. They have
 	// no changes of their own.
-	OlderVersions uint32 `protobuf:"varint,25,opt,name=older_versions,json=olderVersions,proto3" json:"older_versions,omitempty"`
+	OlderVersions uint32   `protobuf:"varint,25,opt,name=older_versions,json=olderVersions,proto3" json:"older_versions,omitempty"`
+	Arrived       *Arrived `protobuf:"bytes,26,opt,name=arrived,proto3" json:"arrived,omitempty"` // FeedRow.arrived before this change
+	// At a standby, the term index at which the primary has removed the version, or has ended its
+	// import. For a removal, it is an upper bound if the primary did not state it.
+	PrimaryIndex  uint64 `protobuf:"varint,27,opt,name=primary_index,json=primaryIndex,proto3" json:"primary_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeRow) Reset() {
 	*x = ChangeRow{}
-	mi := &file_meta_feed_proto_msgTypes[6]
+	mi := &file_meta_feed_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +925,7 @@ func (x *ChangeRow) String() string {
 func (*ChangeRow) ProtoMessage() {}
 
 func (x *ChangeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[6]
+	mi := &file_meta_feed_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +938,7 @@ func (x *ChangeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
 func (*ChangeRow) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{6}
+	return file_meta_feed_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ChangeRow) GetNumber() uint64 {
@@ -1030,6 +1116,20 @@ func (x *ChangeRow) GetOlderVersions() uint32 {
 	return 0
 }
 
+func (x *ChangeRow) GetArrived() *Arrived {
+	if x != nil {
+		return x.Arrived
+	}
+	return nil
+}
+
+func (x *ChangeRow) GetPrimaryIndex() uint64 {
+	if x != nil {
+		return x.PrimaryIndex
+	}
+	return 0
+}
+
 // Client describes the HTTP request that a command comes from, for event notifications.
 type Client struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1043,7 +1143,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_meta_feed_proto_msgTypes[7]
+	mi := &file_meta_feed_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1155,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[7]
+	mi := &file_meta_feed_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1168,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{7}
+	return file_meta_feed_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Client) GetAddress() string {
@@ -1110,7 +1210,7 @@ type OpenFeed struct {
 
 func (x *OpenFeed) Reset() {
 	*x = OpenFeed{}
-	mi := &file_meta_feed_proto_msgTypes[8]
+	mi := &file_meta_feed_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1122,7 +1222,7 @@ func (x *OpenFeed) String() string {
 func (*OpenFeed) ProtoMessage() {}
 
 func (x *OpenFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[8]
+	mi := &file_meta_feed_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1135,7 +1235,7 @@ func (x *OpenFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
 func (*OpenFeed) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{8}
+	return file_meta_feed_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OpenFeed) GetBucket() *BucketRef {
@@ -1163,7 +1263,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_meta_feed_proto_msgTypes[9]
+	mi := &file_meta_feed_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1275,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[9]
+	mi := &file_meta_feed_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1288,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{9}
+	return file_meta_feed_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TrimFeed) GetBucketId() []byte {
@@ -1249,7 +1349,7 @@ type UpdateWorker struct {
 
 func (x *UpdateWorker) Reset() {
 	*x = UpdateWorker{}
-	mi := &file_meta_feed_proto_msgTypes[10]
+	mi := &file_meta_feed_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1361,7 @@ func (x *UpdateWorker) String() string {
 func (*UpdateWorker) ProtoMessage() {}
 
 func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[10]
+	mi := &file_meta_feed_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1374,7 @@ func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
 func (*UpdateWorker) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{10}
+	return file_meta_feed_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UpdateWorker) GetBucketId() []byte {
@@ -1337,7 +1437,7 @@ type ChangesQuery struct {
 
 func (x *ChangesQuery) Reset() {
 	*x = ChangesQuery{}
-	mi := &file_meta_feed_proto_msgTypes[11]
+	mi := &file_meta_feed_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1349,7 +1449,7 @@ func (x *ChangesQuery) String() string {
 func (*ChangesQuery) ProtoMessage() {}
 
 func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[11]
+	mi := &file_meta_feed_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1362,7 +1462,7 @@ func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
 func (*ChangesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{11}
+	return file_meta_feed_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangesQuery) GetBucketId() []byte {
@@ -1415,7 +1515,7 @@ type ChangesAnswer struct {
 
 func (x *ChangesAnswer) Reset() {
 	*x = ChangesAnswer{}
-	mi := &file_meta_feed_proto_msgTypes[12]
+	mi := &file_meta_feed_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1527,7 @@ func (x *ChangesAnswer) String() string {
 func (*ChangesAnswer) ProtoMessage() {}
 
 func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[12]
+	mi := &file_meta_feed_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1540,7 @@ func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
 func (*ChangesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{12}
+	return file_meta_feed_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangesAnswer) GetFeed() *FeedRow {
@@ -1496,7 +1596,7 @@ type FeedsQuery struct {
 
 func (x *FeedsQuery) Reset() {
 	*x = FeedsQuery{}
-	mi := &file_meta_feed_proto_msgTypes[13]
+	mi := &file_meta_feed_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1508,7 +1608,7 @@ func (x *FeedsQuery) String() string {
 func (*FeedsQuery) ProtoMessage() {}
 
 func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[13]
+	mi := &file_meta_feed_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1521,7 +1621,7 @@ func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
 func (*FeedsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{13}
+	return file_meta_feed_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FeedsQuery) GetChangedAfter() uint64 {
@@ -1547,7 +1647,7 @@ type FeedsAnswer struct {
 
 func (x *FeedsAnswer) Reset() {
 	*x = FeedsAnswer{}
-	mi := &file_meta_feed_proto_msgTypes[14]
+	mi := &file_meta_feed_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1659,7 @@ func (x *FeedsAnswer) String() string {
 func (*FeedsAnswer) ProtoMessage() {}
 
 func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[14]
+	mi := &file_meta_feed_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1672,7 @@ func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
 func (*FeedsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{14}
+	return file_meta_feed_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FeedsAnswer) GetFeeds() []*FeedState {
@@ -1583,20 +1683,23 @@ func (x *FeedsAnswer) GetFeeds() []*FeedState {
 }
 
 type FeedState struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
-	Feed          *FeedRow               `protobuf:"bytes,2,opt,name=feed,proto3" json:"feed,omitempty"`
-	OldestMs      int64                  `protobuf:"varint,3,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"` // time of the feed's oldest change, or 0 if it has none
-	Sent          uint64                 `protobuf:"varint,4,opt,name=sent,proto3" json:"sent,omitempty"`                         // highest change number that all workers have passed
-	Workers       uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`
-	Revivable     bool                   `protobuf:"varint,6,opt,name=revivable,proto3" json:"revivable,omitempty"` // the bucket is deleted, but soft delete can still restore it
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	BucketId  []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Feed      *FeedRow               `protobuf:"bytes,2,opt,name=feed,proto3" json:"feed,omitempty"`
+	OldestMs  int64                  `protobuf:"varint,3,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"` // time of the feed's oldest change, or 0 if it has none
+	Sent      uint64                 `protobuf:"varint,4,opt,name=sent,proto3" json:"sent,omitempty"`                         // highest change number that all workers have passed
+	Workers   uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`
+	Revivable bool                   `protobuf:"varint,6,opt,name=revivable,proto3" json:"revivable,omitempty"` // the bucket is deleted, but soft delete can still restore it
+	// The bucket is or was a standby, and cannot reach the other site. A cut needs its changes, so
+	// they are kept as long as unsent ones.
+	KeptForCut    bool `protobuf:"varint,7,opt,name=kept_for_cut,json=keptForCut,proto3" json:"kept_for_cut,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FeedState) Reset() {
 	*x = FeedState{}
-	mi := &file_meta_feed_proto_msgTypes[15]
+	mi := &file_meta_feed_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1711,7 @@ func (x *FeedState) String() string {
 func (*FeedState) ProtoMessage() {}
 
 func (x *FeedState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[15]
+	mi := &file_meta_feed_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1724,7 @@ func (x *FeedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
 func (*FeedState) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{15}
+	return file_meta_feed_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FeedState) GetBucketId() []byte {
@@ -1666,6 +1769,13 @@ func (x *FeedState) GetRevivable() bool {
 	return false
 }
 
+func (x *FeedState) GetKeptForCut() bool {
+	if x != nil {
+		return x.KeptForCut
+	}
+	return false
+}
+
 // ReplicationState is the state, other than its position, of a worker that replicates a bucket to
 // one remote bucket.
 type ReplicationState struct {
@@ -1700,14 +1810,16 @@ type ReplicationState struct {
 	// on, like the next field.
 	LeftOutHere *LeftOut `protobuf:"bytes,16,opt,name=left_out_here,json=leftOutHere,proto3" json:"left_out_here,omitempty"`
 	// True if a rejoin has discarded a deep walk that was not clean. The next walk is deep too.
-	DeepWalkDue   bool `protobuf:"varint,17,opt,name=deep_walk_due,json=deepWalkDue,proto3" json:"deep_walk_due,omitempty"`
+	DeepWalkDue   bool           `protobuf:"varint,17,opt,name=deep_walk_due,json=deepWalkDue,proto3" json:"deep_walk_due,omitempty"`
+	Complete      *CompletePoint `protobuf:"bytes,18,opt,name=complete,proto3" json:"complete,omitempty"` // set at a standby, from format level 24 on
+	Cut           *CutProgress   `protobuf:"bytes,19,opt,name=cut,proto3" json:"cut,omitempty"`           // the progress of the bucket's last cut
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplicationState) Reset() {
 	*x = ReplicationState{}
-	mi := &file_meta_feed_proto_msgTypes[16]
+	mi := &file_meta_feed_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1831,7 @@ func (x *ReplicationState) String() string {
 func (*ReplicationState) ProtoMessage() {}
 
 func (x *ReplicationState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[16]
+	mi := &file_meta_feed_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1844,7 @@ func (x *ReplicationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
 func (*ReplicationState) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{16}
+	return file_meta_feed_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplicationState) GetRules() []*RuleStart {
@@ -1854,6 +1966,407 @@ func (x *ReplicationState) GetDeepWalkDue() bool {
 	return false
 }
 
+func (x *ReplicationState) GetComplete() *CompletePoint {
+	if x != nil {
+		return x.Complete
+	}
+	return nil
+}
+
+func (x *ReplicationState) GetCut() *CutProgress {
+	if x != nil {
+		return x.Cut
+	}
+	return nil
+}
+
+// CompletePoint is a position in the primary's log up to which a standby has every change.
+type CompletePoint struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Term     uint32                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"` // the pair's term
+	Position *LogPosition           `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	TimeMs   int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the position's time, by the primary's clock
+	// The index at which the primary began its last walk. The standby may not know of versions that
+	// were removed earlier, so it cannot go back further.
+	FirstIndex    uint64 `protobuf:"varint,4,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
+	Store         []byte `protobuf:"bytes,5,opt,name=store,proto3" json:"store,omitempty"`       // see Report.store
+	Obstacle      string `protobuf:"bytes,6,opt,name=obstacle,proto3" json:"obstacle,omitempty"` // why the point does not advance; empty if it does
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompletePoint) Reset() {
+	*x = CompletePoint{}
+	mi := &file_meta_feed_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompletePoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompletePoint) ProtoMessage() {}
+
+func (x *CompletePoint) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_feed_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompletePoint.ProtoReflect.Descriptor instead.
+func (*CompletePoint) Descriptor() ([]byte, []int) {
+	return file_meta_feed_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *CompletePoint) GetTerm() uint32 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *CompletePoint) GetPosition() *LogPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *CompletePoint) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *CompletePoint) GetFirstIndex() uint64 {
+	if x != nil {
+		return x.FirstIndex
+	}
+	return 0
+}
+
+func (x *CompletePoint) GetStore() []byte {
+	if x != nil {
+		return x.Store
+	}
+	return nil
+}
+
+func (x *CompletePoint) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+// CutProgress is what a cut has done so far.
+type CutProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cursor        string                 `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`                     // all keys up to and including this one are done
+	Reverted      uint64                 `protobuf:"varint,2,opt,name=reverted,proto3" json:"reverted,omitempty"`                // keys whose object was replaced with an earlier one
+	Deleted       uint64                 `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`                  // keys that had no object at the cut's index
+	Undeleted     uint64                 `protobuf:"varint,4,opt,name=undeleted,proto3" json:"undeleted,omitempty"`              // keys that were deleted after that index
+	Gone          uint64                 `protobuf:"varint,5,opt,name=gone,proto3" json:"gone,omitempty"`                        // keys whose version of that index was removed
+	GoneKeys      []string               `protobuf:"bytes,6,rep,name=gone_keys,json=goneKeys,proto3" json:"gone_keys,omitempty"` // the first of them
+	Unsure        bool                   `protobuf:"varint,7,opt,name=unsure,proto3" json:"unsure,omitempty"`                    // the feed no longer names all removed or imported versions
+	Abandoned     bool                   `protobuf:"varint,8,opt,name=abandoned,proto3" json:"abandoned,omitempty"`              // an operator has ended the cut early
+	Error         string                 `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`                       // why the next step fails
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CutProgress) Reset() {
+	*x = CutProgress{}
+	mi := &file_meta_feed_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CutProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CutProgress) ProtoMessage() {}
+
+func (x *CutProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_feed_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CutProgress.ProtoReflect.Descriptor instead.
+func (*CutProgress) Descriptor() ([]byte, []int) {
+	return file_meta_feed_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *CutProgress) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *CutProgress) GetReverted() uint64 {
+	if x != nil {
+		return x.Reverted
+	}
+	return 0
+}
+
+func (x *CutProgress) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *CutProgress) GetUndeleted() uint64 {
+	if x != nil {
+		return x.Undeleted
+	}
+	return 0
+}
+
+func (x *CutProgress) GetGone() uint64 {
+	if x != nil {
+		return x.Gone
+	}
+	return 0
+}
+
+func (x *CutProgress) GetGoneKeys() []string {
+	if x != nil {
+		return x.GoneKeys
+	}
+	return nil
+}
+
+func (x *CutProgress) GetUnsure() bool {
+	if x != nil {
+		return x.Unsure
+	}
+	return false
+}
+
+func (x *CutProgress) GetAbandoned() bool {
+	if x != nil {
+		return x.Abandoned
+	}
+	return false
+}
+
+func (x *CutProgress) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+// PromoteWithCut promotes standbys, all or none, and starts a cut in each.
+type PromoteWithCut struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Buckets       []*CutStart            `protobuf:"bytes,1,rep,name=buckets,proto3" json:"buckets,omitempty"`
+	Token         []byte                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"` // random; the token of the new terms
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PromoteWithCut) Reset() {
+	*x = PromoteWithCut{}
+	mi := &file_meta_feed_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PromoteWithCut) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PromoteWithCut) ProtoMessage() {}
+
+func (x *PromoteWithCut) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_feed_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PromoteWithCut.ProtoReflect.Descriptor instead.
+func (*PromoteWithCut) Descriptor() ([]byte, []int) {
+	return file_meta_feed_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *PromoteWithCut) GetBuckets() []*CutStart {
+	if x != nil {
+		return x.Buckets
+	}
+	return nil
+}
+
+func (x *PromoteWithCut) GetToken() []byte {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+type CutStart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // in the primary's log; within the bucket's CompletePoint
+	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CutStart) Reset() {
+	*x = CutStart{}
+	mi := &file_meta_feed_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CutStart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CutStart) ProtoMessage() {}
+
+func (x *CutStart) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_feed_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CutStart.ProtoReflect.Descriptor instead.
+func (*CutStart) Descriptor() ([]byte, []int) {
+	return file_meta_feed_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CutStart) GetBucket() *BucketRef {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *CutStart) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *CutStart) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+// CutKeys is one step of a cut. It is refused with Conflict unless the cut is at the cursor after.
+type CutKeys struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	After  string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// The versions to copy to the top of their keys. An empty version stands for a delete marker.
+	Versions      []*VersionRef `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty"`
+	Progress      *CutProgress  `protobuf:"bytes,4,opt,name=progress,proto3" json:"progress,omitempty"` // replaces the stored progress
+	Done          bool          `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CutKeys) Reset() {
+	*x = CutKeys{}
+	mi := &file_meta_feed_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CutKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CutKeys) ProtoMessage() {}
+
+func (x *CutKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_feed_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CutKeys.ProtoReflect.Descriptor instead.
+func (*CutKeys) Descriptor() ([]byte, []int) {
+	return file_meta_feed_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *CutKeys) GetBucket() *BucketRef {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *CutKeys) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *CutKeys) GetVersions() []*VersionRef {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *CutKeys) GetProgress() *CutProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *CutKeys) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
 // LeftOut describes the versions that a deep walk could not store or replace at a standby.
 type LeftOut struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1865,7 +2378,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_meta_feed_proto_msgTypes[17]
+	mi := &file_meta_feed_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +2390,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[17]
+	mi := &file_meta_feed_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +2403,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{17}
+	return file_meta_feed_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LeftOut) GetCount() uint64 {
@@ -1918,7 +2431,7 @@ type RuleStart struct {
 
 func (x *RuleStart) Reset() {
 	*x = RuleStart{}
-	mi := &file_meta_feed_proto_msgTypes[18]
+	mi := &file_meta_feed_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +2443,7 @@ func (x *RuleStart) String() string {
 func (*RuleStart) ProtoMessage() {}
 
 func (x *RuleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[18]
+	mi := &file_meta_feed_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2456,7 @@ func (x *RuleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
 func (*RuleStart) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{18}
+	return file_meta_feed_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RuleStart) GetSelector() uint64 {
@@ -1979,7 +2492,7 @@ type ReplicationWalk struct {
 
 func (x *ReplicationWalk) Reset() {
 	*x = ReplicationWalk{}
-	mi := &file_meta_feed_proto_msgTypes[19]
+	mi := &file_meta_feed_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1991,7 +2504,7 @@ func (x *ReplicationWalk) String() string {
 func (*ReplicationWalk) ProtoMessage() {}
 
 func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[19]
+	mi := &file_meta_feed_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2004,7 +2517,7 @@ func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
 func (*ReplicationWalk) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{19}
+	return file_meta_feed_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReplicationWalk) GetId() uint64 {
@@ -2081,7 +2594,7 @@ type ParkedRow struct {
 
 func (x *ParkedRow) Reset() {
 	*x = ParkedRow{}
-	mi := &file_meta_feed_proto_msgTypes[20]
+	mi := &file_meta_feed_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2606,7 @@ func (x *ParkedRow) String() string {
 func (*ParkedRow) ProtoMessage() {}
 
 func (x *ParkedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[20]
+	mi := &file_meta_feed_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2619,7 @@ func (x *ParkedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
 func (*ParkedRow) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{20}
+	return file_meta_feed_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ParkedRow) GetKey() string {
@@ -2181,13 +2694,14 @@ type ReplicationProgress struct {
 	CompleteMs    int64                  `protobuf:"varint,11,opt,name=complete_ms,json=completeMs,proto3" json:"complete_ms,omitempty"`
 	OtherKey      uint64                 `protobuf:"varint,12,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`
 	OtherKeyName  string                 `protobuf:"bytes,13,opt,name=other_key_name,json=otherKeyName,proto3" json:"other_key_name,omitempty"`
+	Complete      *CompletePoint         `protobuf:"bytes,14,opt,name=complete,proto3" json:"complete,omitempty"` // without a position, only its obstacle is stored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplicationProgress) Reset() {
 	*x = ReplicationProgress{}
-	mi := &file_meta_feed_proto_msgTypes[21]
+	mi := &file_meta_feed_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2199,7 +2713,7 @@ func (x *ReplicationProgress) String() string {
 func (*ReplicationProgress) ProtoMessage() {}
 
 func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[21]
+	mi := &file_meta_feed_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2212,7 +2726,7 @@ func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
 func (*ReplicationProgress) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{21}
+	return file_meta_feed_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReplicationProgress) GetSentObjects() uint64 {
@@ -2306,6 +2820,13 @@ func (x *ReplicationProgress) GetOtherKeyName() string {
 	return ""
 }
 
+func (x *ReplicationProgress) GetComplete() *CompletePoint {
+	if x != nil {
+		return x.Complete
+	}
+	return nil
+}
+
 // ParkChange stores, updates or removes a ParkedRow.
 type ParkChange struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2323,7 +2844,7 @@ type ParkChange struct {
 
 func (x *ParkChange) Reset() {
 	*x = ParkChange{}
-	mi := &file_meta_feed_proto_msgTypes[22]
+	mi := &file_meta_feed_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2856,7 @@ func (x *ParkChange) String() string {
 func (*ParkChange) ProtoMessage() {}
 
 func (x *ParkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[22]
+	mi := &file_meta_feed_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2869,7 @@ func (x *ParkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
 func (*ParkChange) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{22}
+	return file_meta_feed_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ParkChange) GetBucketId() []byte {
@@ -2419,7 +2940,7 @@ type UpdateReplication struct {
 
 func (x *UpdateReplication) Reset() {
 	*x = UpdateReplication{}
-	mi := &file_meta_feed_proto_msgTypes[23]
+	mi := &file_meta_feed_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2952,7 @@ func (x *UpdateReplication) String() string {
 func (*UpdateReplication) ProtoMessage() {}
 
 func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[23]
+	mi := &file_meta_feed_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2965,7 @@ func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
 func (*UpdateReplication) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{23}
+	return file_meta_feed_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UpdateReplication) GetBucketId() []byte {
@@ -2521,7 +3042,7 @@ type ReplicationQuery struct {
 
 func (x *ReplicationQuery) Reset() {
 	*x = ReplicationQuery{}
-	mi := &file_meta_feed_proto_msgTypes[24]
+	mi := &file_meta_feed_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +3054,7 @@ func (x *ReplicationQuery) String() string {
 func (*ReplicationQuery) ProtoMessage() {}
 
 func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[24]
+	mi := &file_meta_feed_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +3067,7 @@ func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
 func (*ReplicationQuery) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{24}
+	return file_meta_feed_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReplicationQuery) GetBucketId() []byte {
@@ -2605,7 +3126,7 @@ type ReplicationAnswer struct {
 
 func (x *ReplicationAnswer) Reset() {
 	*x = ReplicationAnswer{}
-	mi := &file_meta_feed_proto_msgTypes[25]
+	mi := &file_meta_feed_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +3138,7 @@ func (x *ReplicationAnswer) String() string {
 func (*ReplicationAnswer) ProtoMessage() {}
 
 func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[25]
+	mi := &file_meta_feed_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +3151,7 @@ func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
 func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{25}
+	return file_meta_feed_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
@@ -2681,7 +3202,7 @@ type LaneRow struct {
 
 func (x *LaneRow) Reset() {
 	*x = LaneRow{}
-	mi := &file_meta_feed_proto_msgTypes[26]
+	mi := &file_meta_feed_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +3214,7 @@ func (x *LaneRow) String() string {
 func (*LaneRow) ProtoMessage() {}
 
 func (x *LaneRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[26]
+	mi := &file_meta_feed_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +3227,7 @@ func (x *LaneRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneRow.ProtoReflect.Descriptor instead.
 func (*LaneRow) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{26}
+	return file_meta_feed_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LaneRow) GetTerm() uint32 {
@@ -2745,14 +3266,15 @@ type Replica struct {
 	// The standby's timeline that the request is meant for. It is set together with position.
 	StandbyTimeline uint64 `protobuf:"varint,9,opt,name=standby_timeline,json=standbyTimeline,proto3" json:"standby_timeline,omitempty"`
 	// Allows the object to replace an unlocked version that has the same ID.
-	Replace       bool `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`
+	Replace       bool   `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`
+	ChangeIndex   uint64 `protobuf:"varint,11,opt,name=change_index,json=changeIndex,proto3" json:"change_index,omitempty"` // see Request.change_index
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_meta_feed_proto_msgTypes[27]
+	mi := &file_meta_feed_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +3286,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[27]
+	mi := &file_meta_feed_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +3299,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{27}
+	return file_meta_feed_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Replica) GetPair() []byte {
@@ -2850,6 +3372,13 @@ func (x *Replica) GetReplace() bool {
 	return false
 }
 
+func (x *Replica) GetChangeIndex() uint64 {
+	if x != nil {
+		return x.ChangeIndex
+	}
+	return 0
+}
+
 // ReplicaVersion holds the fields that a standby copies from the primary's ObjectRow.
 type ReplicaVersion struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -2878,7 +3407,7 @@ type ReplicaVersion struct {
 
 func (x *ReplicaVersion) Reset() {
 	*x = ReplicaVersion{}
-	mi := &file_meta_feed_proto_msgTypes[28]
+	mi := &file_meta_feed_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2890,7 +3419,7 @@ func (x *ReplicaVersion) String() string {
 func (*ReplicaVersion) ProtoMessage() {}
 
 func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[28]
+	mi := &file_meta_feed_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2903,7 +3432,7 @@ func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVersion.ProtoReflect.Descriptor instead.
 func (*ReplicaVersion) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{28}
+	return file_meta_feed_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReplicaVersion) GetVersion() []byte {
@@ -3042,7 +3571,7 @@ type AmendReplica struct {
 
 func (x *AmendReplica) Reset() {
 	*x = AmendReplica{}
-	mi := &file_meta_feed_proto_msgTypes[29]
+	mi := &file_meta_feed_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3583,7 @@ func (x *AmendReplica) String() string {
 func (*AmendReplica) ProtoMessage() {}
 
 func (x *AmendReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[29]
+	mi := &file_meta_feed_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3596,7 @@ func (x *AmendReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AmendReplica.ProtoReflect.Descriptor instead.
 func (*AmendReplica) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{29}
+	return file_meta_feed_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AmendReplica) GetBucket() *BucketRef {
@@ -3120,7 +3649,7 @@ type PeerPosition struct {
 
 func (x *PeerPosition) Reset() {
 	*x = PeerPosition{}
-	mi := &file_meta_feed_proto_msgTypes[30]
+	mi := &file_meta_feed_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3132,7 +3661,7 @@ func (x *PeerPosition) String() string {
 func (*PeerPosition) ProtoMessage() {}
 
 func (x *PeerPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[30]
+	mi := &file_meta_feed_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3145,7 +3674,7 @@ func (x *PeerPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPosition.ProtoReflect.Descriptor instead.
 func (*PeerPosition) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{30}
+	return file_meta_feed_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PeerPosition) GetNow() *LogPosition {
@@ -3181,15 +3710,16 @@ type SetPair struct {
 	Random  []byte `protobuf:"bytes,5,opt,name=random,proto3" json:"random,omitempty"`
 	SavedIn string `protobuf:"bytes,6,opt,name=saved_in,json=savedIn,proto3" json:"saved_in,omitempty"` // see StandbyPair.saved_in
 	// What the exchange that reported peer has shown about rollbacks.
-	Position      *PeerPosition `protobuf:"bytes,7,opt,name=position,proto3" json:"position,omitempty"`
-	LeftOutHere   *LeftOut      `protobuf:"bytes,8,opt,name=left_out_here,json=leftOutHere,proto3" json:"left_out_here,omitempty"` // if set, PAIR_MEET stores it in the ReplicationState
+	Position      *PeerPosition  `protobuf:"bytes,7,opt,name=position,proto3" json:"position,omitempty"`
+	LeftOutHere   *LeftOut       `protobuf:"bytes,8,opt,name=left_out_here,json=leftOutHere,proto3" json:"left_out_here,omitempty"` // if set, PAIR_MEET stores it in the ReplicationState
+	Complete      *CompletePoint `protobuf:"bytes,9,opt,name=complete,proto3" json:"complete,omitempty"`                            // if set, PAIR_MEET stores it in the ReplicationState
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetPair) Reset() {
 	*x = SetPair{}
-	mi := &file_meta_feed_proto_msgTypes[31]
+	mi := &file_meta_feed_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3201,7 +3731,7 @@ func (x *SetPair) String() string {
 func (*SetPair) ProtoMessage() {}
 
 func (x *SetPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[31]
+	mi := &file_meta_feed_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3214,7 +3744,7 @@ func (x *SetPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
 func (*SetPair) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{31}
+	return file_meta_feed_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetPair) GetBucket() *BucketRef {
@@ -3273,6 +3803,13 @@ func (x *SetPair) GetLeftOutHere() *LeftOut {
 	return nil
 }
 
+func (x *SetPair) GetComplete() *CompletePoint {
+	if x != nil {
+		return x.Complete
+	}
+	return nil
+}
+
 // SaveVersions copies versions of a diverged bucket to another bucket, so that a rejoin does not
 // lose them. The copies keep their IDs and times but not their locks, and share the data.
 type SaveVersions struct {
@@ -3286,7 +3823,7 @@ type SaveVersions struct {
 
 func (x *SaveVersions) Reset() {
 	*x = SaveVersions{}
-	mi := &file_meta_feed_proto_msgTypes[32]
+	mi := &file_meta_feed_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3298,7 +3835,7 @@ func (x *SaveVersions) String() string {
 func (*SaveVersions) ProtoMessage() {}
 
 func (x *SaveVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[32]
+	mi := &file_meta_feed_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +3848,7 @@ func (x *SaveVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
 func (*SaveVersions) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{32}
+	return file_meta_feed_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SaveVersions) GetFrom() *BucketRef {
@@ -3345,7 +3882,7 @@ type VersionRef struct {
 
 func (x *VersionRef) Reset() {
 	*x = VersionRef{}
-	mi := &file_meta_feed_proto_msgTypes[33]
+	mi := &file_meta_feed_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3357,7 +3894,7 @@ func (x *VersionRef) String() string {
 func (*VersionRef) ProtoMessage() {}
 
 func (x *VersionRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_feed_proto_msgTypes[33]
+	mi := &file_meta_feed_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3370,7 +3907,7 @@ func (x *VersionRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
 func (*VersionRef) Descriptor() ([]byte, []int) {
-	return file_meta_feed_proto_rawDescGZIP(), []int{33}
+	return file_meta_feed_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VersionRef) GetKey() string {
@@ -3391,7 +3928,7 @@ var File_meta_feed_proto protoreflect.FileDescriptor
 
 const file_meta_feed_proto_rawDesc = "" +
 	"\n" +
-	"\x0fmeta_feed.proto\x12\x0eminikv.meta.v1\x1a\x11meta_bucket.proto\x1a\x11meta_common.proto\x1a\x13meta_recovery.proto\"\xf9\x03\n" +
+	"\x0fmeta_feed.proto\x12\x0eminikv.meta.v1\x1a\x11meta_bucket.proto\x1a\x11meta_common.proto\x1a\x13meta_recovery.proto\"\x9d\x04\n" +
 	"\tWorkerRow\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3409,7 +3946,8 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\brestored\x18\xcb\x01 \x01(\bR\brestored\x12\x17\n" +
 	"\x06bucket\x18\xcc\x01 \x01(\tR\x06bucket\x12\x13\n" +
 	"\x04head\x18\xcd\x01 \x01(\x04R\x04head\x12\x1c\n" +
-	"\toldest_ms\x18\xce\x01 \x01(\x03R\boldestMs\x12C\n" +
+	"\toldest_ms\x18\xce\x01 \x01(\x03R\boldestMs\x12\"\n" +
+	"\foldest_index\x18\xcf\x01 \x01(\x04R\voldestIndex\x12C\n" +
 	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationStateR\vreplication\x120\n" +
 	"\x04pair\x18\xfa\x01 \x01(\v2\x1b.minikv.meta.v1.StandbyPairR\x04pair\"~\n" +
 	"\vClaimWorker\x12!\n" +
@@ -3435,7 +3973,7 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\fstaged_bytes\x18\x03 \x01(\x04R\vstagedBytes\x12=\n" +
 	"\n" +
 	"conversion\x18\x04 \x01(\v2\x1d.minikv.meta.v1.ConversionRowR\n" +
-	"conversion\"\xb6\x02\n" +
+	"conversion\"\x8e\x03\n" +
 	"\aFeedRow\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x18\n" +
 	"\astarted\x18\x02 \x01(\x04R\astarted\x12\x12\n" +
@@ -3450,7 +3988,12 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\adeleted\x18\t \x01(\v2\x19.minikv.meta.v1.BucketRowR\adeleted\x12\x1d\n" +
 	"\n" +
 	"deleted_ms\x18\n" +
-	" \x01(\x03R\tdeletedMs\"\xe2\x05\n" +
+	" \x01(\x03R\tdeletedMs\x121\n" +
+	"\aarrived\x18\v \x01(\v2\x17.minikv.meta.v1.ArrivedR\aarrived\x12#\n" +
+	"\rarrived_since\x18\f \x01(\x04R\farrivedSince\";\n" +
+	"\aArrived\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06change\x18\x02 \x01(\x04R\x06change\"\xba\x06\n" +
 	"\tChangeRow\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x17\n" +
@@ -3480,7 +4023,9 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\areplica\x18\x16 \x01(\bR\areplica\x12\x16\n" +
 	"\x06offset\x18\x17 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04uuid\x18\x18 \x01(\fR\x04uuid\x12%\n" +
-	"\x0eolder_versions\x18\x19 \x01(\rR\rolderVersions\"\x8c\x01\n" +
+	"\x0eolder_versions\x18\x19 \x01(\rR\rolderVersions\x121\n" +
+	"\aarrived\x18\x1a \x01(\v2\x17.minikv.meta.v1.ArrivedR\aarrived\x12#\n" +
+	"\rprimary_index\x18\x1b \x01(\x04R\fprimaryIndex\"\x8c\x01\n" +
 	"\x06Client\x12\x1e\n" +
 	"\aaddress\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\aaddress\x12#\n" +
 	"\n" +
@@ -3523,14 +4068,16 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\rchanged_after\x18\x01 \x01(\x04R\fchangedAfter\x12!\n" +
 	"\ffor_trimming\x18\x02 \x01(\bR\vforTrimming\">\n" +
 	"\vFeedsAnswer\x12/\n" +
-	"\x05feeds\x18\x01 \x03(\v2\x19.minikv.meta.v1.FeedStateR\x05feeds\"\xbe\x01\n" +
+	"\x05feeds\x18\x01 \x03(\v2\x19.minikv.meta.v1.FeedStateR\x05feeds\"\xe0\x01\n" +
 	"\tFeedState\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12+\n" +
 	"\x04feed\x18\x02 \x01(\v2\x17.minikv.meta.v1.FeedRowR\x04feed\x12\x1b\n" +
 	"\toldest_ms\x18\x03 \x01(\x03R\boldestMs\x12\x12\n" +
 	"\x04sent\x18\x04 \x01(\x04R\x04sent\x12\x18\n" +
 	"\aworkers\x18\x05 \x01(\rR\aworkers\x12\x1c\n" +
-	"\trevivable\x18\x06 \x01(\bR\trevivable\"\xf6\x04\n" +
+	"\trevivable\x18\x06 \x01(\bR\trevivable\x12 \n" +
+	"\fkept_for_cut\x18\a \x01(\bR\n" +
+	"keptForCut\"\xe0\x05\n" +
 	"\x10ReplicationState\x12/\n" +
 	"\x05rules\x18\x01 \x03(\v2\x19.minikv.meta.v1.RuleStartR\x05rules\x123\n" +
 	"\x04walk\x18\x02 \x01(\v2\x1f.minikv.meta.v1.ReplicationWalkR\x04walk\x12\x16\n" +
@@ -3552,7 +4099,40 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\tother_key\x18\x0e \x01(\x04R\botherKey\x12$\n" +
 	"\x0eother_key_name\x18\x0f \x01(\tR\fotherKeyName\x12;\n" +
 	"\rleft_out_here\x18\x10 \x01(\v2\x17.minikv.meta.v1.LeftOutR\vleftOutHere\x12\"\n" +
-	"\rdeep_walk_due\x18\x11 \x01(\bR\vdeepWalkDue\"=\n" +
+	"\rdeep_walk_due\x18\x11 \x01(\bR\vdeepWalkDue\x129\n" +
+	"\bcomplete\x18\x12 \x01(\v2\x1d.minikv.meta.v1.CompletePointR\bcomplete\x12-\n" +
+	"\x03cut\x18\x13 \x01(\v2\x1b.minikv.meta.v1.CutProgressR\x03cut\"\xec\x01\n" +
+	"\rCompletePoint\x12\x18\n" +
+	"\x04term\x18\x01 \x01(\rB\x04\x88\xb5\x18\x18R\x04term\x12=\n" +
+	"\bposition\x18\x02 \x01(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x18R\bposition\x12\x1d\n" +
+	"\atime_ms\x18\x03 \x01(\x03B\x04\x88\xb5\x18\x18R\x06timeMs\x12%\n" +
+	"\vfirst_index\x18\x04 \x01(\x04B\x04\x88\xb5\x18\x18R\n" +
+	"firstIndex\x12\x1a\n" +
+	"\x05store\x18\x05 \x01(\fB\x04\x88\xb5\x18\x18R\x05store\x12 \n" +
+	"\bobstacle\x18\x06 \x01(\tB\x04\x88\xb5\x18\x18R\bobstacle\"\xac\x02\n" +
+	"\vCutProgress\x12\x1c\n" +
+	"\x06cursor\x18\x01 \x01(\tB\x04\x88\xb5\x18\x18R\x06cursor\x12 \n" +
+	"\breverted\x18\x02 \x01(\x04B\x04\x88\xb5\x18\x18R\breverted\x12\x1e\n" +
+	"\adeleted\x18\x03 \x01(\x04B\x04\x88\xb5\x18\x18R\adeleted\x12\"\n" +
+	"\tundeleted\x18\x04 \x01(\x04B\x04\x88\xb5\x18\x18R\tundeleted\x12\x18\n" +
+	"\x04gone\x18\x05 \x01(\x04B\x04\x88\xb5\x18\x18R\x04gone\x12!\n" +
+	"\tgone_keys\x18\x06 \x03(\tB\x04\x88\xb5\x18\x18R\bgoneKeys\x12\x1c\n" +
+	"\x06unsure\x18\a \x01(\bB\x04\x88\xb5\x18\x18R\x06unsure\x12\"\n" +
+	"\tabandoned\x18\b \x01(\bB\x04\x88\xb5\x18\x18R\tabandoned\x12\x1a\n" +
+	"\x05error\x18\t \x01(\tB\x04\x88\xb5\x18\x18R\x05error\"f\n" +
+	"\x0ePromoteWithCut\x128\n" +
+	"\abuckets\x18\x01 \x03(\v2\x18.minikv.meta.v1.CutStartB\x04\x88\xb5\x18\x18R\abuckets\x12\x1a\n" +
+	"\x05token\x18\x02 \x01(\fB\x04\x88\xb5\x18\x18R\x05token\"~\n" +
+	"\bCutStart\x127\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\x18R\x06bucket\x12\x1a\n" +
+	"\x05index\x18\x02 \x01(\x04B\x04\x88\xb5\x18\x18R\x05index\x12\x1d\n" +
+	"\atime_ms\x18\x03 \x01(\x03B\x04\x88\xb5\x18\x18R\x06timeMs\"\xf5\x01\n" +
+	"\aCutKeys\x127\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\x18R\x06bucket\x12\x1a\n" +
+	"\x05after\x18\x02 \x01(\tB\x04\x88\xb5\x18\x18R\x05after\x12<\n" +
+	"\bversions\x18\x03 \x03(\v2\x1a.minikv.meta.v1.VersionRefB\x04\x88\xb5\x18\x18R\bversions\x12=\n" +
+	"\bprogress\x18\x04 \x01(\v2\x1b.minikv.meta.v1.CutProgressB\x04\x88\xb5\x18\x18R\bprogress\x12\x18\n" +
+	"\x04done\x18\x05 \x01(\bB\x04\x88\xb5\x18\x18R\x04done\"=\n" +
 	"\aLeftOut\x12\x1a\n" +
 	"\x05count\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x14R\x05count\x12\x16\n" +
 	"\x03key\x18\x02 \x01(\tB\x04\x88\xb5\x18\x14R\x03key\"=\n" +
@@ -3577,7 +4157,7 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tB\x04\x88\xb5\x18\rR\x05error\x12\x1f\n" +
 	"\bsince_ms\x18\x06 \x01(\x03B\x04\x88\xb5\x18\rR\asinceMs\x12\x1e\n" +
 	"\askipped\x18\a \x01(\bB\x04\x88\xb5\x18\rR\askipped\x12\x1c\n" +
-	"\x06worker\x18\b \x01(\tB\x04\x88\xb5\x18\rR\x06worker\"\x83\x04\n" +
+	"\x06worker\x18\b \x01(\tB\x04\x88\xb5\x18\rR\x06worker\"\xc4\x04\n" +
 	"\x13ReplicationProgress\x12'\n" +
 	"\fsent_objects\x18\x01 \x01(\x04B\x04\x88\xb5\x18\rR\vsentObjects\x12#\n" +
 	"\n" +
@@ -3596,7 +4176,8 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\vcomplete_ms\x18\v \x01(\x03B\x04\x88\xb5\x18\x10R\n" +
 	"completeMs\x12!\n" +
 	"\tother_key\x18\f \x01(\x04B\x04\x88\xb5\x18\x10R\botherKey\x12*\n" +
-	"\x0eother_key_name\x18\r \x01(\tB\x04\x88\xb5\x18\x10R\fotherKeyName\"\x95\x02\n" +
+	"\x0eother_key_name\x18\r \x01(\tB\x04\x88\xb5\x18\x10R\fotherKeyName\x12?\n" +
+	"\bcomplete\x18\x0e \x01(\v2\x1d.minikv.meta.v1.CompletePointB\x04\x88\xb5\x18\x18R\bcomplete\"\x95\x02\n" +
 	"\n" +
 	"ParkChange\x12!\n" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\bbucketId\x12\x1c\n" +
@@ -3631,7 +4212,7 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\aLaneRow\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\rR\x04term\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xfb\x02\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xa4\x03\n" +
 	"\aReplica\x12\x18\n" +
 	"\x04pair\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\x04pair\x12\x18\n" +
 	"\x04term\x18\x02 \x01(\rB\x04\x88\xb5\x18\rR\x04term\x12\x1a\n" +
@@ -3643,7 +4224,8 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\bposition\x18\b \x01(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\bposition\x12/\n" +
 	"\x10standby_timeline\x18\t \x01(\x04B\x04\x88\xb5\x18\x10R\x0fstandbyTimeline\x12\x1e\n" +
 	"\areplace\x18\n" +
-	" \x01(\bB\x04\x88\xb5\x18\x10R\areplace\"\xa1\x05\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\areplace\x12'\n" +
+	"\fchange_index\x18\v \x01(\x04B\x04\x88\xb5\x18\x18R\vchangeIndex\"\xa1\x05\n" +
 	"\x0eReplicaVersion\x12\x1e\n" +
 	"\aversion\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\aversion\x12'\n" +
 	"\fnull_version\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\vnullVersion\x12)\n" +
@@ -3680,7 +4262,7 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\x03now\x18\x01 \x01(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\x03now\x12;\n" +
 	"\achecked\x18\x02 \x03(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\achecked\x12%\n" +
 	"\vrolled_back\x18\x03 \x01(\bB\x04\x88\xb5\x18\x10R\n" +
-	"rolledBack\"\x91\x03\n" +
+	"rolledBack\"\xd2\x03\n" +
 	"\aSetPair\x127\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\x128\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.minikv.meta.v1.PairActionB\x04\x88\xb5\x18\rR\x06action\x12\x1c\n" +
@@ -3689,7 +4271,8 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\x06random\x18\x05 \x01(\fB\x04\x88\xb5\x18\rR\x06random\x12\x1f\n" +
 	"\bsaved_in\x18\x06 \x01(\tB\x04\x88\xb5\x18\rR\asavedIn\x12>\n" +
 	"\bposition\x18\a \x01(\v2\x1c.minikv.meta.v1.PeerPositionB\x04\x88\xb5\x18\x10R\bposition\x12A\n" +
-	"\rleft_out_here\x18\b \x01(\v2\x17.minikv.meta.v1.LeftOutB\x04\x88\xb5\x18\x14R\vleftOutHere\"\xba\x01\n" +
+	"\rleft_out_here\x18\b \x01(\v2\x17.minikv.meta.v1.LeftOutB\x04\x88\xb5\x18\x14R\vleftOutHere\x12?\n" +
+	"\bcomplete\x18\t \x01(\v2\x1d.minikv.meta.v1.CompletePointB\x04\x88\xb5\x18\x18R\bcomplete\"\xba\x01\n" +
 	"\fSaveVersions\x123\n" +
 	"\x04from\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x04from\x127\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\x12<\n" +
@@ -3697,7 +4280,7 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\n" +
 	"VersionRef\x12\x16\n" +
 	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x03key\x12\x1e\n" +
-	"\aversion\x18\x02 \x01(\fB\x04\x88\xb5\x18\rR\aversion*\x84\x03\n" +
+	"\aversion\x18\x02 \x01(\fB\x04\x88\xb5\x18\rR\aversion*\x9e\x03\n" +
 	"\n" +
 	"ChangeKind\x12\x12\n" +
 	"\x0eCHANGE_UNKNOWN\x10\x00\x12\x0e\n" +
@@ -3720,7 +4303,8 @@ const file_meta_feed_proto_rawDesc = "" +
 	"CHANGE_ACL\x10\x0e\x12\x14\n" +
 	"\x10CHANGE_RETENTION\x10\x0f\x12\x15\n" +
 	"\x11CHANGE_LEGAL_HOLD\x10\x10\x12\x15\n" +
-	"\x11CHANGE_TRANSITION\x10\x11*\xb5\x01\n" +
+	"\x11CHANGE_TRANSITION\x10\x11\x12\x18\n" +
+	"\x14CHANGE_NEVER_ARRIVED\x10\x12*\xb5\x01\n" +
 	"\n" +
 	"PairAction\x12\x10\n" +
 	"\fPAIR_UNKNOWN\x10\x00\x12\x10\n" +
@@ -3748,7 +4332,7 @@ func file_meta_feed_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_feed_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_meta_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_meta_feed_proto_goTypes = []any{
 	(ChangeKind)(0),             // 0: minikv.meta.v1.ChangeKind
 	(PairAction)(0),             // 1: minikv.meta.v1.PairAction
@@ -3758,97 +4342,115 @@ var file_meta_feed_proto_goTypes = []any{
 	(*WorkersQuery)(nil),        // 5: minikv.meta.v1.WorkersQuery
 	(*WorkersAnswer)(nil),       // 6: minikv.meta.v1.WorkersAnswer
 	(*FeedRow)(nil),             // 7: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),           // 8: minikv.meta.v1.ChangeRow
-	(*Client)(nil),              // 9: minikv.meta.v1.Client
-	(*OpenFeed)(nil),            // 10: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),            // 11: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),        // 12: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),        // 13: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),       // 14: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),          // 15: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),         // 16: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),           // 17: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),    // 18: minikv.meta.v1.ReplicationState
-	(*LeftOut)(nil),             // 19: minikv.meta.v1.LeftOut
-	(*RuleStart)(nil),           // 20: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),     // 21: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),           // 22: minikv.meta.v1.ParkedRow
-	(*ReplicationProgress)(nil), // 23: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),          // 24: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),   // 25: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),    // 26: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),   // 27: minikv.meta.v1.ReplicationAnswer
-	(*LaneRow)(nil),             // 28: minikv.meta.v1.LaneRow
-	(*Replica)(nil),             // 29: minikv.meta.v1.Replica
-	(*ReplicaVersion)(nil),      // 30: minikv.meta.v1.ReplicaVersion
-	(*AmendReplica)(nil),        // 31: minikv.meta.v1.AmendReplica
-	(*PeerPosition)(nil),        // 32: minikv.meta.v1.PeerPosition
-	(*SetPair)(nil),             // 33: minikv.meta.v1.SetPair
-	(*SaveVersions)(nil),        // 34: minikv.meta.v1.SaveVersions
-	(*VersionRef)(nil),          // 35: minikv.meta.v1.VersionRef
-	(*StandbyPair)(nil),         // 36: minikv.meta.v1.StandbyPair
-	(*ConversionRow)(nil),       // 37: minikv.meta.v1.ConversionRow
-	(*BucketRow)(nil),           // 38: minikv.meta.v1.BucketRow
-	(*Attributes)(nil),          // 39: minikv.meta.v1.Attributes
-	(*BucketRef)(nil),           // 40: minikv.meta.v1.BucketRef
-	(*Document)(nil),            // 41: minikv.meta.v1.Document
-	(*LogPosition)(nil),         // 42: minikv.meta.v1.LogPosition
-	(*Checksum)(nil),            // 43: minikv.meta.v1.Checksum
-	(*Pair)(nil),                // 44: minikv.meta.v1.Pair
-	(*Lock)(nil),                // 45: minikv.meta.v1.Lock
-	(*PairState)(nil),           // 46: minikv.meta.v1.PairState
+	(*Arrived)(nil),             // 8: minikv.meta.v1.Arrived
+	(*ChangeRow)(nil),           // 9: minikv.meta.v1.ChangeRow
+	(*Client)(nil),              // 10: minikv.meta.v1.Client
+	(*OpenFeed)(nil),            // 11: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),            // 12: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),        // 13: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),        // 14: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),       // 15: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),          // 16: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),         // 17: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),           // 18: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),    // 19: minikv.meta.v1.ReplicationState
+	(*CompletePoint)(nil),       // 20: minikv.meta.v1.CompletePoint
+	(*CutProgress)(nil),         // 21: minikv.meta.v1.CutProgress
+	(*PromoteWithCut)(nil),      // 22: minikv.meta.v1.PromoteWithCut
+	(*CutStart)(nil),            // 23: minikv.meta.v1.CutStart
+	(*CutKeys)(nil),             // 24: minikv.meta.v1.CutKeys
+	(*LeftOut)(nil),             // 25: minikv.meta.v1.LeftOut
+	(*RuleStart)(nil),           // 26: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),     // 27: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),           // 28: minikv.meta.v1.ParkedRow
+	(*ReplicationProgress)(nil), // 29: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),          // 30: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),   // 31: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),    // 32: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),   // 33: minikv.meta.v1.ReplicationAnswer
+	(*LaneRow)(nil),             // 34: minikv.meta.v1.LaneRow
+	(*Replica)(nil),             // 35: minikv.meta.v1.Replica
+	(*ReplicaVersion)(nil),      // 36: minikv.meta.v1.ReplicaVersion
+	(*AmendReplica)(nil),        // 37: minikv.meta.v1.AmendReplica
+	(*PeerPosition)(nil),        // 38: minikv.meta.v1.PeerPosition
+	(*SetPair)(nil),             // 39: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),        // 40: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),          // 41: minikv.meta.v1.VersionRef
+	(*StandbyPair)(nil),         // 42: minikv.meta.v1.StandbyPair
+	(*ConversionRow)(nil),       // 43: minikv.meta.v1.ConversionRow
+	(*BucketRow)(nil),           // 44: minikv.meta.v1.BucketRow
+	(*Attributes)(nil),          // 45: minikv.meta.v1.Attributes
+	(*BucketRef)(nil),           // 46: minikv.meta.v1.BucketRef
+	(*Document)(nil),            // 47: minikv.meta.v1.Document
+	(*LogPosition)(nil),         // 48: minikv.meta.v1.LogPosition
+	(*Checksum)(nil),            // 49: minikv.meta.v1.Checksum
+	(*Pair)(nil),                // 50: minikv.meta.v1.Pair
+	(*Lock)(nil),                // 51: minikv.meta.v1.Lock
+	(*PairState)(nil),           // 52: minikv.meta.v1.PairState
 }
 var file_meta_feed_proto_depIdxs = []int32{
-	18, // 0: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
-	36, // 1: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
-	23, // 2: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	19, // 0: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	42, // 1: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	29, // 2: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
 	2,  // 3: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	37, // 4: minikv.meta.v1.WorkersAnswer.conversion:type_name -> minikv.meta.v1.ConversionRow
-	38, // 5: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	0,  // 6: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	39, // 7: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	9,  // 8: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	40, // 9: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,  // 10: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	38, // 11: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	8,  // 12: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	2,  // 13: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	41, // 14: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	17, // 15: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	7,  // 16: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	20, // 17: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	21, // 18: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	42, // 19: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
-	19, // 20: minikv.meta.v1.ReplicationState.left_out_here:type_name -> minikv.meta.v1.LeftOut
-	42, // 21: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
-	22, // 22: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	42, // 23: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
-	22, // 24: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	42, // 25: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
-	2,  // 26: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	22, // 27: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	42, // 28: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
-	30, // 29: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	42, // 30: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
-	43, // 31: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	44, // 32: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	45, // 33: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	40, // 34: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	42, // 35: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
-	42, // 36: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
-	40, // 37: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	1,  // 38: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	46, // 39: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	32, // 40: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
-	19, // 41: minikv.meta.v1.SetPair.left_out_here:type_name -> minikv.meta.v1.LeftOut
-	40, // 42: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	40, // 43: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	35, // 44: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	43, // 4: minikv.meta.v1.WorkersAnswer.conversion:type_name -> minikv.meta.v1.ConversionRow
+	44, // 5: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	8,  // 6: minikv.meta.v1.FeedRow.arrived:type_name -> minikv.meta.v1.Arrived
+	0,  // 7: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	45, // 8: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	10, // 9: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	8,  // 10: minikv.meta.v1.ChangeRow.arrived:type_name -> minikv.meta.v1.Arrived
+	46, // 11: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,  // 12: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	44, // 13: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	9,  // 14: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	2,  // 15: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	47, // 16: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	18, // 17: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	7,  // 18: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	26, // 19: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	27, // 20: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	48, // 21: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
+	25, // 22: minikv.meta.v1.ReplicationState.left_out_here:type_name -> minikv.meta.v1.LeftOut
+	20, // 23: minikv.meta.v1.ReplicationState.complete:type_name -> minikv.meta.v1.CompletePoint
+	21, // 24: minikv.meta.v1.ReplicationState.cut:type_name -> minikv.meta.v1.CutProgress
+	48, // 25: minikv.meta.v1.CompletePoint.position:type_name -> minikv.meta.v1.LogPosition
+	23, // 26: minikv.meta.v1.PromoteWithCut.buckets:type_name -> minikv.meta.v1.CutStart
+	46, // 27: minikv.meta.v1.CutStart.bucket:type_name -> minikv.meta.v1.BucketRef
+	46, // 28: minikv.meta.v1.CutKeys.bucket:type_name -> minikv.meta.v1.BucketRef
+	41, // 29: minikv.meta.v1.CutKeys.versions:type_name -> minikv.meta.v1.VersionRef
+	21, // 30: minikv.meta.v1.CutKeys.progress:type_name -> minikv.meta.v1.CutProgress
+	48, // 31: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
+	20, // 32: minikv.meta.v1.ReplicationProgress.complete:type_name -> minikv.meta.v1.CompletePoint
+	28, // 33: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	48, // 34: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
+	28, // 35: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	48, // 36: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
+	2,  // 37: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	28, // 38: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	48, // 39: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
+	36, // 40: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	48, // 41: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
+	49, // 42: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	50, // 43: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	51, // 44: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	46, // 45: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	48, // 46: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
+	48, // 47: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
+	46, // 48: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	1,  // 49: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	52, // 50: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	38, // 51: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
+	25, // 52: minikv.meta.v1.SetPair.left_out_here:type_name -> minikv.meta.v1.LeftOut
+	20, // 53: minikv.meta.v1.SetPair.complete:type_name -> minikv.meta.v1.CompletePoint
+	46, // 54: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	46, // 55: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	41, // 56: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_meta_feed_proto_init() }
@@ -3859,14 +4461,14 @@ func file_meta_feed_proto_init() {
 	file_meta_bucket_proto_init()
 	file_meta_common_proto_init()
 	file_meta_recovery_proto_init()
-	file_meta_feed_proto_msgTypes[11].OneofWrappers = []any{}
+	file_meta_feed_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_feed_proto_rawDesc), len(file_meta_feed_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   34,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -228,6 +228,12 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_SaveVersions:
 		s.needs(13)
 		s.inSaveVersions(o.SaveVersions)
+	case *Command_PromoteWithCut:
+		s.needs(24)
+		s.inPromoteWithCut(o.PromoteWithCut)
+	case *Command_CutKeys:
+		s.needs(24)
+		s.inCutKeys(o.CutKeys)
 	case *Command_DiscardImport:
 		s.needs(19)
 		s.inDiscardImport(o.DiscardImport)
@@ -317,6 +323,9 @@ func (s *Survey) inReplica(x *Replica) {
 	}
 	if x.Replace {
 		s.needs(16)
+	}
+	if x.ChangeIndex != 0 {
+		s.needs(24)
 	}
 }
 
@@ -1604,6 +1613,10 @@ func (s *Survey) inSetPair(x *SetPair) {
 		s.needs(20)
 		s.inLeftOut(x.LeftOutHere)
 	}
+	if x.Complete != nil {
+		s.needs(24)
+		s.inCompletePoint(x.Complete)
+	}
 }
 
 func (s *Survey) inAmendReplica(x *AmendReplica) {
@@ -1647,6 +1660,49 @@ func (s *Survey) inSaveVersions(x *SaveVersions) {
 		for _, e := range x.Versions {
 			s.inVersionRef(e)
 		}
+	}
+}
+
+func (s *Survey) inPromoteWithCut(x *PromoteWithCut) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Buckets) > 0 {
+		s.needs(24)
+		for _, e := range x.Buckets {
+			s.inCutStart(e)
+		}
+	}
+	if len(x.Token) > 0 {
+		s.needs(24)
+	}
+}
+
+func (s *Survey) inCutKeys(x *CutKeys) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Bucket != nil {
+		s.needs(24)
+		s.inBucketRef(x.Bucket)
+	}
+	if len(x.After) > 0 {
+		s.needs(24)
+	}
+	if len(x.Versions) > 0 {
+		s.needs(24)
+		for _, e := range x.Versions {
+			s.inVersionRef(e)
+		}
+	}
+	if x.Progress != nil {
+		s.needs(24)
+		s.inCutProgress(x.Progress)
+	}
+	if x.Done {
+		s.needs(24)
 	}
 }
 
@@ -2517,6 +2573,10 @@ func (s *Survey) inReplicationProgress(x *ReplicationProgress) {
 	if len(x.OtherKeyName) > 0 {
 		s.needs(16)
 	}
+	if x.Complete != nil {
+		s.needs(24)
+		s.inCompletePoint(x.Complete)
+	}
 }
 
 func (s *Survey) inMoveItem(x *MoveItem) {
@@ -2698,6 +2758,32 @@ func (s *Survey) inLeftOut(x *LeftOut) {
 	}
 }
 
+func (s *Survey) inCompletePoint(x *CompletePoint) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Term != 0 {
+		s.needs(24)
+	}
+	if x.Position != nil {
+		s.needs(24)
+		s.inLogPosition(x.Position)
+	}
+	if x.TimeMs != 0 {
+		s.needs(24)
+	}
+	if x.FirstIndex != 0 {
+		s.needs(24)
+	}
+	if len(x.Store) > 0 {
+		s.needs(24)
+	}
+	if len(x.Obstacle) > 0 {
+		s.needs(24)
+	}
+}
+
 func (s *Survey) inVersionRef(x *VersionRef) {
 	if x == nil {
 		return
@@ -2708,6 +2794,57 @@ func (s *Survey) inVersionRef(x *VersionRef) {
 	}
 	if len(x.Version) > 0 {
 		s.needs(13)
+	}
+}
+
+func (s *Survey) inCutStart(x *CutStart) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Bucket != nil {
+		s.needs(24)
+		s.inBucketRef(x.Bucket)
+	}
+	if x.Index != 0 {
+		s.needs(24)
+	}
+	if x.TimeMs != 0 {
+		s.needs(24)
+	}
+}
+
+func (s *Survey) inCutProgress(x *CutProgress) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Cursor) > 0 {
+		s.needs(24)
+	}
+	if x.Reverted != 0 {
+		s.needs(24)
+	}
+	if x.Deleted != 0 {
+		s.needs(24)
+	}
+	if x.Undeleted != 0 {
+		s.needs(24)
+	}
+	if x.Gone != 0 {
+		s.needs(24)
+	}
+	if len(x.GoneKeys) > 0 {
+		s.needs(24)
+	}
+	if x.Unsure {
+		s.needs(24)
+	}
+	if x.Abandoned {
+		s.needs(24)
+	}
+	if len(x.Error) > 0 {
+		s.needs(24)
 	}
 }
 

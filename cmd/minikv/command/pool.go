@@ -46,10 +46,12 @@ func newPool(e *env) *cobra.Command {
 			"its old number of replicas until its shard is done. Follow the progress with minikv pool " +
 			"list or minikv rebalance status.\n\n" +
 			"Lowering the factor requires --yes. The remaining replicas are read and verified before " +
-			"the others are released, and the space is freed a few epochs later.",
+			"the others are released, and the space is freed a few epochs later. If a volume is down meanwhile, " +
+			"the status stays degraded until you raise the factor again, or repeat the command with --accept.",
 	}
 	set.Flags().BoolVar(&q.Yes, "yes", false, "confirm lowering the replication factor, which deletes replicas of all data")
 	set.Flags().BoolVar(&q.Force, "force", false, "allow more replicas than a cluster has nodes, so that some replicas share a node")
+	set.Flags().BoolVar(&q.Accept, "accept", false, "keep a factor that is or was lowered during an outage, so that the status stops reporting it")
 	wait := set.Flags().Bool("wait", false, waitHelp)
 	set.Flags().Uint32Var(&q.Pool, "pool", 0, "pool number")
 	poolRun(e, set, func(ctx context.Context, cl *client.Client, args []string) (*ops.PoolListAnswer, error) {

@@ -32,6 +32,9 @@ type bucketCommand struct {
 	buckets func(context.Context, *client.Client) ([]string, error)
 	// run does the work for one bucket. With --all, it is called concurrently.
 	run func(context.Context, *bucketRun) error
+	// runTogether replaces run while together, if not nil, is true. It gets all buckets at once.
+	together    *bool
+	runTogether func(ctx context.Context, cl *client.Client, j *jobPrinter, buckets []string, all bool) error
 }
 
 // parallelBuckets is the number of buckets that --all processes concurrently. It is below a
@@ -61,11 +64,29 @@ func (b bucketCommand) add(e *env, c *cobra.Command) {
 		}
 		j := newJobPrinter(e)
 		defer j.end()
-		if *all {
-			return b.runAll(cmd.Context(), cl, j)
+		buckets, err := b.selected(cmd.Context(), cl, args, *all)
+		switch {
+		case err != nil:
+			return err
+		case b.together != nil && *b.together:
+			return b.runTogether(cmd.Context(), cl, j, buckets, *all)
+		case *all:
+			return b.runAll(cmd.Context(), cl, j, buckets)
 		}
-		return b.run(cmd.Context(), &bucketRun{client: cl, bucket: args[0], job: j, printing: new(sync.Mutex)})
+		return b.run(cmd.Context(), &bucketRun{client: cl, bucket: buckets[0], job: j, printing: new(sync.Mutex)})
 	}
+}
+
+// selected returns the buckets that the command line selects, which are at least one.
+func (b bucketCommand) selected(ctx context.Context, cl *client.Client, args []string, all bool) ([]string, error) {
+	if !all {
+		return args[:1], nil
+	}
+	buckets, err := b.buckets(ctx, cl)
+	if err == nil && len(buckets) == 0 {
+		err = replicationError("nothing was done: --all means " + b.allHelp + ", and there are none")
+	}
+	return buckets, err
 }
 
 // allSummary is the last line of the output of a command with --all.
@@ -80,14 +101,7 @@ type bucketFailure struct {
 	Error  string `json:"error"`
 }
 
-func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *jobPrinter) error {
-	buckets, err := b.buckets(ctx, cl)
-	if err != nil {
-		return err
-	}
-	if len(buckets) == 0 {
-		return replicationError("nothing was done: --all means " + b.allHelp + ", and there are none")
-	}
+func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *jobPrinter, buckets []string) error {
 	summary := allSummary{Buckets: len(buckets), Failed: []bucketFailure{}}
 	var mu sync.Mutex
 	var group errgroup.Group
@@ -115,7 +129,7 @@ func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *jobPrin
 	for _, f := range summary.Failed {
 		fmt.Fprintf(&text, "failed: %s: %s\n", f.Bucket, f.Error)
 	}
-	err = j.print(summary, "%sbuckets: %d, succeeded: %d, failed: %d", text.String(), summary.Buckets, summary.Succeeded, len(summary.Failed))
+	err := j.print(summary, "%sbuckets: %d, succeeded: %d, failed: %d", text.String(), summary.Buckets, summary.Succeeded, len(summary.Failed))
 	if err = cmp.Or(ctx.Err(), err); err == nil && len(summary.Failed) > 0 {
 		err = replicationError(fmt.Sprintf("the command failed for %d of %d buckets", len(summary.Failed), summary.Buckets))
 	}

@@ -205,46 +205,6 @@ func switchLines(a *ops.PairAnswer) []string {
 	return append(lines, fmt.Sprintf("%s is the primary, and %s here is its standby; point your clients there", a.URL, a.Bucket))
 }
 
-func newReplicatePromote(e *env) *cobra.Command {
-	c := &cobra.Command{
-		Use: "promote BUCKET", Short: "Unplanned failover: make this standby the primary",
-		Long: "Run this at the standby while the primary is down. The bucket accepts writes at once, and lacks those " +
-			"that had not arrived; the output says up to what time it is complete. When the old primary returns, " +
-			"keep clients away from it and run minikv replicate rejoin there.",
-	}
-	force := c.Flags().Bool("force", false, "also if the primary is running, or this bucket is incomplete or diverged")
-	bucketCommand{
-		allHelp: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
-		run: func(ctx context.Context, b *bucketRun) error {
-			a, err := ops.Call(ctx, b.client, ops.ReplicatePromote, &ops.PromoteRequest{Bucket: b.bucket, Force: *force}, nil)
-			if err != nil {
-				return err
-			}
-			return b.printResult(a, promoteLines(a)...)
-		},
-	}.add(e, c)
-	return c
-}
-
-func promoteLines(a *ops.PairAnswer) []string {
-	lines := []string{fmt.Sprintf("%s is the primary (term %d) and accepts writes", a.Bucket, a.Term)}
-	if a.CompleteMs > 0 {
-		lines = append(lines, fmt.Sprintf("it is complete up to %s, and may lack later writes, in any order, or half of a batch", utcText(a.CompleteMs)))
-	} else if a.Changed {
-		lines = append(lines, "it is not known up to what time it is complete")
-	}
-	lines = append(lines, noteLines(a.Notes)...)
-	switch a.PeerRole {
-	case "":
-		return append(lines, a.URL+" has not answered. It may accept writes until it hears of this: keep clients away from it, and run minikv replicate rejoin there")
-	case ops.RoleNone:
-		return append(lines, a.URL+" is not part of this pair, and accepts writes: keep clients away from it, move its objects to another bucket, and run minikv replicate standby there")
-	case ops.RoleDiverged:
-		return append(lines, a.URL+" is read-only; run minikv replicate rejoin there")
-	}
-	return lines
-}
-
 func newReplicateRejoin(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rejoin BUCKET", Short: "Make a former primary the standby, and save its writes that did not arrive",

@@ -6,6 +6,7 @@ package engines
 
 import (
 	"bytes"
+	"context"
 	"os/exec"
 	"strings"
 	"testing"
@@ -41,10 +42,9 @@ func withWarehouses(t *testing.T, signIns []string, test func(*testing.T, wareho
 	}
 }
 
-// run returns the output of a script, which finds the warehouse in its environment.
-func (w warehouse) run(program string, args ...string) string {
-	w.t.Helper()
-	cmd := exec.CommandContext(w.t.Context(), testenv.Need(w.t, program), args...)
+// command returns a script that finds the warehouse in its environment.
+func (w warehouse) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, testenv.Need(w.t, program), args...)
 	cmd.Env = []string{
 		"HOME=" + w.t.TempDir(),
 		"WAREHOUSE=" + w.bucket,
@@ -55,6 +55,13 @@ func (w warehouse) run(program string, args ...string) string {
 		"AWS_SECRET_ACCESS_KEY=" + harness.RootPassword,
 		"AWS_EC2_METADATA_DISABLED=true",
 	}
+	return cmd
+}
+
+// run returns the output of a script, which must succeed.
+func (w warehouse) run(program string, args ...string) string {
+	w.t.Helper()
+	cmd := w.command(w.t.Context(), program, args...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

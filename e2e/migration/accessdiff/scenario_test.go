@@ -54,7 +54,7 @@ func drawScenario(sc *scenario, seed uint64, minio *store) {
 	g := grammar{rand.New(rand.NewPCG(seed, uint64(sc.number))), sc.name("bucket")}
 	accepts := func(caller string, d document) bool {
 		if caller == visitor {
-			return minio.asRoot("PUT", sc.expand("/$B?policy"), string(d.text())) == nil
+			return minio.putAsRoot(sc.expand("/$B?policy"), string(d.text())) == nil
 		}
 		if (caller == key || caller == session) && d.has("", "NotAction") { // MinIO fails to store that.
 			return false
@@ -72,11 +72,11 @@ func drawScenario(sc *scenario, seed uint64, minio *store) {
 }
 
 func (sc *scenario) createBucket(s *store) {
-	require.NoError(s.t, s.asRoot("PUT", sc.expand("/$B"), ""))
+	require.NoError(s.t, s.putAsRoot(sc.expand("/$B"), ""))
 	for _, k := range existingKeys {
-		require.NoError(s.t, s.asRoot("PUT", sc.expand("/$B/"+k), "data"))
+		require.NoError(s.t, s.putAsRoot(sc.expand("/$B/"+k), "data"))
 	}
-	require.NoError(s.t, s.asRoot("PUT", sc.expand("/$B?versioning"), versioning))
+	require.NoError(s.t, s.putAsRoot(sc.expand("/$B?versioning"), versioning))
 }
 
 // runSetupJob creates or updates the callers and their policies, as a job does at every start.
@@ -100,7 +100,7 @@ func (sc *scenario) runSetupJob(s *store, again bool) {
 		body := map[string]any{"targetUser": sc.name(user), "accessKey": sc.name(key), "secretKey": secret, "policy": policy}
 		must(key, s.call("PUT", "add-service-account", s.sealed(body)))
 	}
-	must(visitor, s.asRoot("PUT", sc.expand("/$B?policy"), string(sc.policies[visitor].text())))
+	must(visitor, s.putAsRoot(sc.expand("/$B?policy"), string(sc.policies[visitor].text())))
 }
 
 // decision identifies a request of a caller.

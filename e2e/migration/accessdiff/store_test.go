@@ -101,8 +101,8 @@ func (s *store) send(who credentials, service string, r request) (status int, bo
 	return a.StatusCode, string(text)
 }
 
-func (s *store) asRoot(method, target, body string) error {
-	if status, text := s.send(root, sigv4.ServiceS3, request{method: method, target: target, body: body}); status >= 300 {
+func (s *store) putAsRoot(target, body string) error {
+	if status, text := s.send(root, sigv4.ServiceS3, request{method: "PUT", target: target, body: body}); status >= 300 {
 		return errors.New(text)
 	}
 	return nil

@@ -53,7 +53,8 @@ func TestMinIOMessage(t *testing.T) {
 func TestNames(t *testing.T) {
 	for number := range metapb.ChangeKind_name {
 		c := &metapb.ChangeRow{Kind: metapb.ChangeKind(number)}
-		silent := c.Kind == metapb.ChangeKind_CHANGE_UNKNOWN || c.Kind == metapb.ChangeKind_CHANGE_REVEAL
+		silent := c.Kind == metapb.ChangeKind_CHANGE_UNKNOWN || c.Kind == metapb.ChangeKind_CHANGE_REVEAL ||
+			c.Kind == metapb.ChangeKind_CHANGE_NEVER_ARRIVED
 		require.Equal(t, !silent, Known(MinIOName(c)), c.Kind)
 		c.Replica = true
 		require.Empty(t, Name(c)+MinIOName(c))

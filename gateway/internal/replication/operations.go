@@ -25,6 +25,7 @@ func (s *Service) Operations() []ops.Handler {
 		handle(ops.ReplicateResync, s.Resync), handle(ops.ReplicateSkip, s.Skip), handle(ops.ReplicateResume, s.Resume),
 		handle(ops.ReplicateStandby, s.Standby), handle(ops.ReplicatePrimary, s.Primary), handle(ops.ReplicateSwitch, s.Switch),
 		handle(ops.ReplicatePromote, s.Promote), ops.ReplicateRejoin.Handle(s.Rejoin), handle(ops.ReplicateUnpair, s.Unpair),
+		ops.ReplicatePromoteConsistent.Handle(s.PromoteConsistent),
 	}
 }
 

@@ -38,6 +38,8 @@ type remoteState struct {
 	completeMs int64 // time up to which a standby has all of the primary's writes
 	notes      []string
 
+	completeIndex uint64 // see ops.Pair.CompleteIndex
+
 	// The following fields are used at a standby whose primary does not report its worker. See
 	// lacksVersion.
 	missesVersion bool
@@ -48,6 +50,7 @@ type remoteState struct {
 func (v *remoteState) load(ctx context.Context) (err error) {
 	v.row, v.parked, err = v.workerOf(ctx, v.config, v.remote, keyPageSize)
 	v.completeMs = v.row.GetReplication().GetCompleteMs()
+	v.completeIndex = ops.CompleteIndex(v.row)
 	// Forget what confirm has learned from the other site.
 	v.ofPrimary, v.missesVersion = false, false
 	v.notes = nil
@@ -184,7 +187,7 @@ func (v *remoteState) describe() ops.Replication {
 		d.Notes = append(d.Notes, v.pairNotes()...)
 	}
 	if v.isStandby() {
-		d.Pair.CompleteMs = v.completeMs
+		d.Pair.CompleteMs, d.Pair.CompleteIndex = v.completeMs, v.completeIndex
 	}
 	// The most serious state that applies is reported.
 	switch {

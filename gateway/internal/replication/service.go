@@ -68,6 +68,8 @@ type Service struct {
 	// states timed out. Any other outcome removes the entry.
 	timedOutAt sync.Map
 	pairs      atomic.Int64 // the number of pairs whose workers this gateway runs
+	// anyPairActiveMs is when one of those pairs last had changes, in Unix milliseconds.
+	anyPairActiveMs atomic.Int64
 
 	mu          sync.Mutex
 	clients     map[string]*http.Client  // keyed by the CA certificates that the client trusts

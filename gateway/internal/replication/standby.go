@@ -149,7 +149,7 @@ func (s *standby) exchangeAndRecord(ctx context.Context) (*metapb.WorkerRow, err
 		s.state.peerTimeline.Store(a.Report.GetPosition().GetTimeline())
 	}
 	if s.recordsPositions() {
-		s.state.setCompleteTime(completeUpTo(local.Row, a))
+		s.state.setComplete(completeUpTo(local.Row, a), local.CompletePoint(a))
 	}
 	return primaryWorker(local.Row, a), checkRoles(local.Row, a)
 }

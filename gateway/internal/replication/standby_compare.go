@@ -75,13 +75,21 @@ func (s *standby) page(ctx context.Context, after string, quick bool) (keyPage, 
 // standby's own writes. It keeps versions that the standby could not have sent, because they may be
 // the only copies of writes from its time as the primary.
 func (s *standby) repair(ctx context.Context, lane int, key string, walk *metapb.ReplicationWalk) error {
+	return s.repairVersions(ctx, lane, key, walk.Deep, 0)
+}
+
+// repairVersions implements repair. See transfer for importedAt.
+func (s *standby) repairVersions(ctx context.Context, lane int, key string, deep bool, importedAt uint64) error {
 	if err := s.checkSending(); err != nil {
 		return err
 	}
 	return s.merge(ctx, sites.Range{Key: key}, func(v sites.Version) (bool, error) {
 		row := v.Row()
 		t := &transfer{standby: s, lane: lane, key: key, id: row, isNew: v.There == nil, keepLocked: true}
-		if err := t.repair(ctx, v, walk.Deep); !errors.Is(err, feed.Ignored) {
+		if t.isNew {
+			t.importedAt = importedAt
+		}
+		if err := t.repair(ctx, v, deep); !errors.Is(err, feed.Ignored) {
 			return true, err
 		}
 		return true, nil

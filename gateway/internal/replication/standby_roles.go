@@ -518,6 +518,13 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 		_ = t.meet(ctx) // the other site is expected to be down
 	}
 	switch own := t.State(); {
+	case object.Cutting(t.Row) && q.Force:
+		err := t.abandonCut(ctx)
+		a := t.answer()
+		a.Notes = []string{"the cut was abandoned, so only some keys have gone back"}
+		return a, err
+	case object.Cutting(t.Row):
+		return nil, invalid("the cut of the bucket %s is running; wait for it with --consistent, or abandon it with --force", q.Bucket)
 	case pairing.Sends(own):
 		err := t.applyAction(ctx, metapb.PairAction_PAIR_STAY)
 		return t.answer(), err

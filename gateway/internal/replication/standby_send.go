@@ -34,13 +34,22 @@ type transfer struct {
 	*standby
 	lane int
 	key  string
-	id   object.Versioned
+	id   versionOrMarker
 
 	isNew bool // true if the standby is unlikely to have the version
 	// keepLocked is true if a removal must spare a locked version, because the primary may never have
 	// had that version.
 	keepLocked bool
 	replaces   bool // true if the standby's copy of the version must be overwritten
+
+	// importedAt and removedAt are the log indexes at which the version's import ended, and at which
+	// it was removed. They are 0 unless the change that is sent tells.
+	importedAt, removedAt uint64
+}
+
+type versionOrMarker interface {
+	object.Versioned
+	GetDeleteMarker() bool
 }
 
 // checkSending returns nil if this site sends its changes. Otherwise it returns the result for a
@@ -65,6 +74,8 @@ func (s *standby) send(ctx context.Context, lane int, c *metapb.ChangeRow) error
 	case metapb.ChangeKind_CHANGE_PUT, metapb.ChangeKind_CHANGE_POST, metapb.ChangeKind_CHANGE_COPY, metapb.ChangeKind_CHANGE_COMPLETE,
 		metapb.ChangeKind_CHANGE_RESTORE:
 		t.isNew = true
+	case metapb.ChangeKind_CHANGE_DELETE_VERSION, metapb.ChangeKind_CHANGE_RENAME_SOURCE:
+		t.removedAt = object.StampIndex(c.Stamp)
 	}
 	if c.Replica {
 		return feed.Ignored
@@ -73,7 +84,7 @@ func (s *standby) send(ctx context.Context, lane int, c *metapb.ChangeRow) error
 		return err
 	}
 	if c.OlderVersions > 0 { // an import has added all versions of the key with this one change
-		return s.repair(ctx, lane, c.Key, new(metapb.ReplicationWalk))
+		return s.repairVersions(ctx, lane, c.Key, false, object.StampIndex(c.Stamp))
 	}
 	return t.run(ctx)
 }
@@ -121,7 +132,7 @@ func (t *transfer) run(ctx context.Context) error {
 // standby checks.
 func (t *transfer) request(op standbypb.Operation, v *metapb.ReplicaVersion) *standbypb.Request {
 	own := t.bucket.Pair.State
-	return &standbypb.Request{Operation: op, Key: t.key, Replace: t.replaces, Replica: &metapb.Replica{
+	return &standbypb.Request{Operation: op, Key: t.key, Replace: t.replaces, ChangeIndex: t.importedAt, Replica: &metapb.Replica{
 		Pair: own.Id, Term: own.Term, Token: own.Token, Lane: uint32(t.lane), Turn: t.turn, Version: v,
 	}}
 }
@@ -161,8 +172,8 @@ func classifyPairError(err error) error {
 
 // removeVersion removes the version at the standby.
 func (t *transfer) removeVersion(ctx context.Context) error {
-	q := t.request(standbypb.Operation_REMOVE, &metapb.ReplicaVersion{Version: t.id.GetVersion()})
-	q.KeepLocked = t.keepLocked
+	q := t.request(standbypb.Operation_REMOVE, &metapb.ReplicaVersion{Version: t.id.GetVersion(), DeleteMarker: t.id.GetDeleteMarker()})
+	q.KeepLocked, q.ChangeIndex = t.keepLocked, t.removedAt
 	_, err := t.apply(ctx, q, nil)
 	return err
 }

@@ -69,6 +69,9 @@ func (p *peerWatch) rests(b *metapb.BucketRow) bool {
 	if now != p.seen || p.failures > 0 || hasBacklog(own) || hasBacklog(p.primary) {
 		p.seen, p.activeAt = now, time.Now()
 	}
+	if p.failures == 0 && time.Since(p.activeAt) < meetEvery {
+		p.anyPairActiveMs.Store(time.Now().UnixMilli())
+	}
 	return time.Since(p.activeAt) >= restAfter
 }
 
@@ -96,11 +99,28 @@ func (p *peerWatch) isDue(pair *metapb.StandbyPair, resting bool) bool {
 	return time.Since(p.metAt).Round(time.Second) >= every
 }
 
+// completePointIsDue reports whether a standby should store its new complete point at once. A
+// resting pair does so only while another one is active, whose cut it would otherwise hold back.
+func (p *peerWatch) completePointIsDue() bool {
+	point, stored := p.state.completePoint(), p.delivery.Worker().GetReplication().GetComplete()
+	if point == nil {
+		return false
+	}
+	if stored == nil || point.Term != stored.Term || point.Obstacle != stored.Obstacle {
+		return true
+	}
+	advanced := point.Position.GetIndex() > stored.Position.GetIndex()
+	return advanced && time.Since(time.UnixMilli(p.anyPairActiveMs.Load())) < restAfter
+}
+
 // meet exchanges states, and shows failures in the worker's row. It ignores a single failure,
 // unless this site has diverged.
 func (p *peerWatch) meet(ctx context.Context, s *standby) {
 	primary, err := s.exchangeAndRecord(ctx)
 	p.primary, p.metAt = primary, time.Now()
+	if p.completePointIsDue() {
+		p.delivery.Checkpoint()
+	}
 	stopped := errors.Is(err, errDiverged)
 	if err != nil {
 		err = fmt.Errorf("%s: %s", s.remote.url(), errorText(err))

@@ -36,7 +36,8 @@ func (s *Service) Kind() feed.Kind {
 			if d.Worker().Restored {
 				return feed.Sender{}, errs.E("replication", errs.InvalidRequest, "%s", object.ReplicationPaused)
 			}
-			w := &worker{Service: s, delivery: d, parking: semaphore.NewWeighted(parkingUnits), retry: make(chan struct{}, 1)}
+			w := &worker{Service: s, delivery: d, parking: semaphore.NewWeighted(parkingUnits)}
+			w.retry, w.cutDue = make(chan struct{}, 1), make(chan struct{}, 1)
 			w.someParked.Store(d.Worker().GetReplication().GetParked() > 0)
 			return feed.Sender{
 				Configure: func(b *feed.Bucket) error {
@@ -66,6 +67,8 @@ type worker struct {
 	parking    *semaphore.Weighted
 	someParked atomic.Bool // if false, no key has parked changes
 	retry      chan struct{}
+
+	cutDue chan struct{} // has a value if the bucket's cut may be running
 }
 
 // activeDestination is a worker's current destination, together with the link that it was created
@@ -104,6 +107,12 @@ func (w *worker) configure(ctx context.Context, c *config) error {
 	l.worker = w.delivery.Worker
 	w.current.Store(&activeDestination{l.destination(), l})
 	w.retryNow()
+	if object.Cutting(c.bucket) {
+		select {
+		case w.cutDue <- struct{}{}:
+		default:
+		}
+	}
 	return nil
 }
 
@@ -161,13 +170,14 @@ func isTransient(err error) bool {
 }
 
 // run does the worker's background work: it retries parked changes, runs walks and, for a pair,
-// exchanges states with the other site.
+// exchanges states with the other site and runs cuts.
 func (w *worker) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return w.retryParked(ctx) })
 	group.Go(func() error { return w.runWalks(ctx) })
 	if _, paired := w.current.Load().destination.(*standby); paired {
 		group.Go(func() error { return w.watchPeer(ctx) })
+		group.Go(func() error { return w.runCuts(ctx) })
 	}
 	return group.Wait()
 }
@@ -206,12 +216,20 @@ func (p *progress) hold(position *metapb.LogPosition) {
 	p.p.Held = pairing.Hold(p.p.Held, position)
 }
 
-// setCompleteTime records the time up to which a standby has all of its primary's writes. It
-// ignores 0.
-func (p *progress) setCompleteTime(ms int64) {
+// setComplete records the time and the point up to which a standby has all of its primary's writes.
+// It ignores 0 and nil.
+func (p *progress) setComplete(ms int64, point *metapb.CompletePoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.CompleteMs = cmp.Or(ms, p.p.CompleteMs)
+	p.p.Complete = cmp.Or(point, p.p.Complete)
+}
+
+// completePoint returns the point that the next checkpoint stores, or nil.
+func (p *progress) completePoint() *metapb.CompletePoint {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.p.Complete
 }
 
 // countOtherKey counts a version whose copy is not encrypted with the KMS key of this name.
@@ -264,6 +282,9 @@ func (p *progress) subtractStored(s *metapb.ReplicationProgress) {
 	}
 	p.p.Held = pairing.Beyond(p.p.Held, s.Held)
 	p.p.CompleteMs = 0
+	if proto.Equal(p.p.Complete, s.Complete) {
+		p.p.Complete = nil
+	}
 	if p.p.Walk == s.Walk && s.WalkEnded {
 		p.p.Walk, p.p.WalkEnded = 0, false
 		p.p.Cursor, p.p.Examined = "", 0

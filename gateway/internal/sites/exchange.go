@@ -3,6 +3,8 @@ package sites
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -75,8 +77,31 @@ func (l *Local) Report(ctx context.Context, received Message) (*standbypb.Report
 	if s := w.Pair.GetState(); pairing.Sends(s) && bytes.Equal(s.Token, l.State().GetToken()) {
 		r.Worker, r.TimeMs = proto.CloneOf(w), now.UnixMilli()
 		r.Worker.Node, r.Worker.Pair = "", nil
+		id := sha256.Sum256(l.Meta.Layout().GetCluster().GetId())
+		r.Store = id[:storeIDLen]
 	}
 	return r, nil
+}
+
+const storeIDLen = 8
+
+// CompletePoint returns what a message of the other site tells about the point up to which this
+// bucket is complete; see pairing.CompletePoint. It returns nil unless the bucket is that site's
+// standby, and the store has object.LevelCut.
+func (l *Local) CompletePoint(m Message) *metapb.CompletePoint {
+	r := m.GetReport()
+	isStandby := l.State().GetRole() == pairing.Standby && pairing.SameTerm(l.State(), m.GetState())
+	if !isStandby || r.GetWorker() == nil || l.Meta.Layout().GetCluster().GetLevel() < object.LevelCut {
+		return nil
+	}
+	point := pairing.CompletePoint(l.Row.Pair, r.Worker, r.Position, r.TimeMs)
+	if point == nil {
+		return nil
+	}
+	const obstacleBytesMax = 500
+	point.Obstacle = strings.ToValidUTF8(point.Obstacle[:min(len(point.Obstacle), obstacleBytesMax)], "")
+	point.Store = r.Store[:min(len(r.Store), storeIDLen)]
+	return point
 }
 
 // errBelowTimelines is returned if this site holds log positions of the other site, but the other
@@ -133,8 +158,12 @@ func (l *Local) meetOnce(ctx context.Context, m Message, w *metapb.WorkerRow) er
 		// The handover is ignored, because a site without timelines cannot know which writes it has lost.
 		op.Peer.Handover = false
 	}
+	if point := l.CompletePoint(m); heldChanged || pairing.CatchesUp(point, a.Workers[0].Replication.GetComplete(), report.GetWorker()) {
+		op.Complete = point
+	}
 	op.LeftOutHere = l.changedLeftOut(m, a.Workers[0])
-	if heldChanged || op.LeftOutHere != nil || !proto.Equal(pairing.Meet(p, op.Peer, w), l.Row.Pair) {
+	hasNews := heldChanged || op.Complete != nil || op.LeftOutHere != nil
+	if hasNews || !proto.Equal(pairing.Meet(p, op.Peer, w), l.Row.Pair) {
 		if err := l.Set(ctx, op); err != nil {
 			return err
 		}

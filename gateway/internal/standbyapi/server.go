@@ -156,7 +156,7 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 func (c *call) addPosition() error {
 	r := c.q.Replica
 	r.Position, r.StandbyTimeline = nil, 0
-	r.Replace = false
+	r.Replace, r.ChangeIndex = false, 0
 	if c.q.Position == nil {
 		return nil
 	}
@@ -168,6 +168,9 @@ func (c *call) addPosition() error {
 	}
 	r.Position, r.StandbyTimeline = sites.Known(c.q.Position), c.q.StandbyTimeline
 	r.Replace = c.q.Replace
+	if c.Port.Objects.HasLevel(object.LevelCut) {
+		r.ChangeIndex = c.q.ChangeIndex
+	}
 	return nil
 }
 

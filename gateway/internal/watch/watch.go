@@ -339,7 +339,7 @@ func (s *Stream) preferShutdownError(err error) error {
 // may see the change at all.
 func (s *Stream) redact(c *metapb.ChangeRow) bool {
 	listable := c.Latest || s.rights.Versions
-	if !strings.HasPrefix(c.Key, s.prefix) || !listable {
+	if !strings.HasPrefix(c.Key, s.prefix) || !listable || c.Kind == metapb.ChangeKind_CHANGE_NEVER_ARRIVED {
 		return false
 	}
 	if c.Kind == metapb.ChangeKind_CHANGE_DELETE_VERSION && c.DeleteMarker && !s.rights.Versions {

@@ -76,6 +76,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgeDisks(a, r)
 	judgeVolumes(a, l, r)
 	judgeShards(a, l, r)
+	judgeLowering(a, l, r)
 	judgePools(a, l, r)
 	judgeMoves(a, l, r)
 	judgeFailureDomains(a, l, r)
@@ -392,6 +393,7 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 	var unreadable, unwritable, noQuorum, underReplicated int
 	awaited := 0 // shards without a quorum that have a member which may still return
+	fewestResponding := meta.ReplicationMax
 	for _, s := range l.GetShards() {
 		if len(s.Members) < int(a.Replicas) {
 			underReplicated++
@@ -418,6 +420,7 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		}
 		if responding < len(s.Members)/2+1 {
 			noQuorum++
+			fewestResponding = min(fewestResponding, responding)
 			if slices.ContainsFunc(s.Members, func(m uint32) bool { return !up[m] && !declaredLost(l, m) }) {
 				awaited++
 			}
@@ -444,7 +447,7 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	case awaited > 0 && a.Counts == nil: // the other remedies need a leader
 		advice = ". Bring those volumes back"
 	case awaited > 0:
-		advice = ". Bring those volumes back. If they are permanently lost, replace their disks with minikv disk add --replace, or remove them with " +
+		advice = ". Bring those volumes back. " + loweringAdvice(a, fewestResponding) + "If they are permanently lost, replace their disks with minikv disk add --replace, or remove them with " +
 			"minikv node remove --force: the shards are then rebuilt from their last replicas"
 	default:
 		advice = ". They accept writes again once they are rebuilt" + movesOutlook(a.Rebalance)

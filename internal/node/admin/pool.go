@@ -23,6 +23,7 @@ func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 		ops.PoolSetReplication.Handle(func(ctx context.Context, q *ops.PoolReplicationRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
 			warnings, err := coord.SetReplication(ctx, coordinator.ReplicationChange{
 				Pool: q.Pool, Replication: q.Replication, Fewer: q.Yes, Crowded: q.Force,
+				Accept: q.Accept, Outage: q.Yes && hasOutage(ctx, v),
 			})
 			if err != nil {
 				return nil, err
@@ -55,6 +56,15 @@ func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 			return poolList(ctx, coord, v)
 		}),
 	}
+}
+
+// hasOutage reports whether a volume that may return does not respond. It asks the volumes, because
+// missing heartbeats show only after seconds.
+func hasOutage(ctx context.Context, v View) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
+	defer cancel()
+	l := v.CurrentLayout(ctx)
+	return slices.ContainsFunc(statusVolumes(ctx, v, l), func(s ops.StatusVolume) bool { return !s.Up && !declaredLost(l, s.Number) })
 }
 
 func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops.PoolListAnswer, error) {

@@ -126,3 +126,30 @@ func rebuildAdvice(a *ops.StatusAnswer, l *metapb.Layout, pool uint32, up func(u
 	}
 	return "The pieces are to be rebuilt on other disks" + movesOutlook(a.Rebalance)
 }
+
+// loweringAdvice returns sentences on how to resume writes while every shard has at least the given
+// number of responding volumes, or "" if a lower replication factor cannot do that.
+func loweringAdvice(a *ops.StatusAnswer, responding int) string {
+	switch {
+	case responding == 0:
+		return ""
+	case responding >= int(a.Replicas):
+		return "The lowered replication factor resumes writes once the shards have moved" + movesOutlook(a.Rebalance) + ". "
+	}
+	return fmt.Sprintf("To resume large writes until then, run minikv pool set-replication %d --yes. All data then depends on the volumes that are up, "+
+		"and is lost with them, until you have raised the factor to %d again. ", responding, max(a.Replicas, a.LoweredFrom))
+}
+
+// judgeLowering reports a replication factor that was lowered during an outage.
+func judgeLowering(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
+	if a.LoweredFrom == 0 {
+		return
+	}
+	raise := fmt.Sprintf("minikv pool set-replication %d", a.LoweredFrom)
+	remedy, when := raise, ""
+	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return !v.Up && !declaredLost(l, v.Number) }) {
+		remedy, when = "", " once the volumes are back"
+	}
+	r.addWithRemedy(ops.ProblemReplicationLowered, remedy, "the replication factor was lowered from %d to %d during an outage: run %s%s, "+
+		"or keep it with minikv pool set-replication %d --accept", a.LoweredFrom, a.Replicas, raise, when, a.Replicas)
+}

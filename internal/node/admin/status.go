@@ -101,6 +101,9 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 			a.Lifecycle = statusLifecycle(s.Walk)
 			a.ExpiryPaused = meta.ExpiryPaused(s)
 			stats = s
+			if s.LoweredFrom > a.Replicas {
+				a.LoweredFrom = s.LoweredFrom
+			}
 			a.Pools = statusPools(layout, s)
 			a.FailingWorkers = statusWorkers(s.Failing)
 			a.SoftDelete = statusSoftDelete(layout.GetCluster(), s)

@@ -86,7 +86,8 @@ func (s *session) userPolicy() *cobra.Command {
 		var statements []any
 		for name := range strings.SplitSeq(u.PolicyName, ",") {
 			var info struct{ Policy struct{ Statement any } }
-			if err := on.admin(ctx, call{Method: http.MethodGet, Path: "info-canned-policy", Query: query("name", name, "v", "2")}, &info); err != nil {
+			get := call{Method: http.MethodGet, Path: "info-canned-policy", Query: query("name", name, "v", "2")}
+			if err := on.admin(ctx, get, &info); err != nil {
 				return err
 			}
 			list, isList := info.Policy.Statement.([]any)

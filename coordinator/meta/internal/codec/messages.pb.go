@@ -611,6 +611,14 @@ func (e *encoder) encodeChangeRow(x *metapb.ChangeRow) {
 		e.varint(200)
 		e.varint(uint64(x.OlderVersions))
 	}
+	if x.Arrived != nil {
+		e.varint(210)
+		e.other(x.Arrived)
+	}
+	if x.PrimaryIndex != 0 {
+		e.varint(216)
+		e.varint(uint64(x.PrimaryIndex))
+	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
 
@@ -1373,6 +1381,12 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 2026:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_SaveVersions{SaveVersions: decodeOther(d, r.bytes(), new(metapb.SaveVersions))}
+		case 2034:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_PromoteWithCut{PromoteWithCut: decodeOther(d, r.bytes(), new(metapb.PromoteWithCut))}
+		case 2042:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_CutKeys{CutKeys: decodeOther(d, r.bytes(), new(metapb.CutKeys))}
 		case 2890:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_DiscardImport{DiscardImport: decodeOther(d, r.bytes(), new(metapb.DiscardImport))}

@@ -131,6 +131,37 @@ def query_with_polars_and_duckdb(catalog: RestCatalog) -> None:
     assert connection.sql("SELECT sum(id) FROM orders").fetchall() == [(6,)]
 
 
+EVENT_TABLES = ("events.clicks", "events.views")
+
+
+def create_events(catalog: RestCatalog) -> None:
+    catalog.create_namespace("events")
+    for name in EVENT_TABLES:
+        catalog.create_table(name, SCHEMA).append(rows(0))
+
+
+def append_event(table: Table, size: int) -> None:
+    row = {"id": len(table.snapshots()), "item": os.urandom(size).hex()}
+    table.append(pa.Table.from_pylist([row], SCHEMA))
+
+
+def append_events(catalog: RestCatalog) -> None:
+    """Appends ever larger files."""
+    for size in range(1, 12):
+        for name in EVENT_TABLES:
+            append_event(catalog.load_table(name), size << 20)
+
+
+def append_one_event(catalog: RestCatalog) -> None:
+    append_event(catalog.load_table(EVENT_TABLES[0]), 1)
+
+
+def scan_events(catalog: RestCatalog) -> None:
+    for name in EVENT_TABLES:
+        table = catalog.load_table(name)
+        require_ids(table, *range(len(table.snapshots())))
+
+
 if __name__ == "__main__":
     for step in sys.argv[1:]:
         globals()[step](connect())

@@ -122,6 +122,7 @@ type Report struct {
 	TimeMs       int64                 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`                  // the primary's wall clock just before it read the worker's row
 	// What the sender's deep walk has left out at the receiver. It is unset if that is unknown.
 	LeftOut       *metapb.LeftOut `protobuf:"bytes,7,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	Store         []byte          `protobuf:"bytes,8,opt,name=store,proto3" json:"store,omitempty"` // tells the primary's store from others; set together with worker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -205,6 +206,13 @@ func (x *Report) GetLeftOut() *metapb.LeftOut {
 	return nil
 }
 
+func (x *Report) GetStore() []byte {
+	if x != nil {
+		return x.Store
+	}
+	return nil
+}
+
 type Request struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Operation Operation              `protobuf:"varint,1,opt,name=operation,proto3,enum=minikv.standby.v1.Operation" json:"operation,omitempty"`
@@ -233,7 +241,10 @@ type Request struct {
 	Replace bool `protobuf:"varint,21,opt,name=replace,proto3" json:"replace,omitempty"`
 	// For DESCRIBE, identifies the sending bucket, so that a bucket is not paired with itself. It is
 	// empty if the sender is already in a pair.
-	Source        string `protobuf:"bytes,22,opt,name=source,proto3" json:"source,omitempty"`
+	Source string `protobuf:"bytes,22,opt,name=source,proto3" json:"source,omitempty"`
+	// The index of the log entry in which the primary has removed the version, or has ended its
+	// import. It is 0 for other changes, and if it is unknown.
+	ChangeIndex   uint64 `protobuf:"varint,23,opt,name=change_index,json=changeIndex,proto3" json:"change_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -422,6 +433,13 @@ func (x *Request) GetSource() string {
 	return ""
 }
 
+func (x *Request) GetChangeIndex() uint64 {
+	if x != nil {
+		return x.ChangeIndex
+	}
+	return 0
+}
+
 type Response struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	State      *metapb.PairState      `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                              // for MEET, the responder's state; for DESCRIBE, only its role
@@ -563,7 +581,7 @@ var File_standby_proto protoreflect.FileDescriptor
 const file_standby_proto_rawDesc = "" +
 	"\n" +
 	"\rstandby.proto\x12\x11minikv.standby.v1\x1a\n" +
-	"meta.proto\"\xce\x02\n" +
+	"meta.proto\"\xe4\x02\n" +
 	"\x06Report\x127\n" +
 	"\bposition\x18\x01 \x01(\v2\x1b.minikv.meta.v1.LogPositionR\bposition\x12/\n" +
 	"\x04held\x18\x02 \x03(\v2\x1b.minikv.meta.v1.LogPositionR\x04held\x125\n" +
@@ -571,7 +589,8 @@ const file_standby_proto_rawDesc = "" +
 	"\rchecked_token\x18\x04 \x01(\fR\fcheckedToken\x121\n" +
 	"\x06worker\x18\x05 \x01(\v2\x19.minikv.meta.v1.WorkerRowR\x06worker\x12\x17\n" +
 	"\atime_ms\x18\x06 \x01(\x03R\x06timeMs\x122\n" +
-	"\bleft_out\x18\a \x01(\v2\x17.minikv.meta.v1.LeftOutR\aleftOut\"\xdc\x06\n" +
+	"\bleft_out\x18\a \x01(\v2\x17.minikv.meta.v1.LeftOutR\aleftOut\x12\x14\n" +
+	"\x05store\x18\b \x01(\fR\x05store\"\xff\x06\n" +
 	"\aRequest\x12:\n" +
 	"\toperation\x18\x01 \x01(\x0e2\x1c.minikv.standby.v1.OperationR\toperation\x12/\n" +
 	"\x05state\x18\x02 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x121\n" +
@@ -601,7 +620,8 @@ const file_standby_proto_rawDesc = "" +
 	"identities\x18\x14 \x03(\fR\n" +
 	"identities\x12\x18\n" +
 	"\areplace\x18\x15 \x01(\bR\areplace\x12\x16\n" +
-	"\x06source\x18\x16 \x01(\tR\x06source\"\xa9\x04\n" +
+	"\x06source\x18\x16 \x01(\tR\x06source\x12!\n" +
+	"\fchange_index\x18\x17 \x01(\x04R\vchangeIndex\"\xa9\x04\n" +
 	"\bResponse\x12/\n" +
 	"\x05state\x18\x01 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x12\x1f\n" +
 	"\vobject_lock\x18\x02 \x01(\bR\n" +

@@ -61,6 +61,7 @@ export interface Operations {
   "replicate/list": { request: ReplicationScope; response: ReplicationRules };
   "replicate/primary": { request: PrimaryRequest; response: PairAnswer };
   "replicate/promote": { request: PromoteRequest; response: PairAnswer };
+  "replicate/promote-consistent": { request: PromoteConsistentRequest; response: PromoteConsistentAnswer };
   "replicate/rejoin": { request: RejoinRequest; response: RejoinAnswer };
   "replicate/remove": { request: ReplicateRemoveRequest; response: ReplicationRules };
   "replicate/resume": { request: ReplicationScope; response: ReplicationAnswer };
@@ -112,6 +113,37 @@ export interface Operations {
   "worker/list": { request: WorkerRequest; response: WorkersAnswer };
   "worker/skip": { request: WorkerRequest; response: WorkersAnswer };
 }
+
+export type BucketCut = {
+  bucket: string;
+  role: string;
+  term: number;
+  since_ms: number;
+  waiting?: boolean;
+  incomplete?: boolean;
+  handover?: boolean;
+  saved_in?: string;
+  rolled_back?: boolean;
+  complete_ms?: number;
+  complete_index?: number;
+  cutting?: boolean;
+  url: string;
+  changed: boolean;
+  created?: boolean;
+  peer_role?: string;
+  read_only_ms?: number;
+  notes?: Array<string>;
+  index: number;
+  time_ms: number;
+  reverted: number;
+  deleted: number;
+  undeleted: number;
+  gone: number;
+  gone_keys?: Array<string>;
+  unsure?: boolean;
+  abandoned?: boolean;
+  expiring_rules?: Array<string>;
+};
 
 export type BucketPlan = {
   bucket: string;
@@ -308,6 +340,23 @@ export type ConvertStatusAnswer = {
   unreadable_bytes: number;
 };
 
+export type CutEvent = {
+  bucket: string;
+  key?: CutKey;
+  keys?: number;
+};
+
+export type CutKey = {
+  key: string;
+  kind: string;
+};
+
+export type CutMoment = {
+  bucket: string;
+  index?: number;
+  time_ms?: number;
+};
+
 export type DeletedAnswer = {
   objects: Array<DeletedObject>;
   prefixes: Array<string>;
@@ -484,6 +533,11 @@ export type JobListRequest = {
 export type JobStartRequest = {
   operation: string;
   request?: unknown;
+};
+
+export type LeftOutPair = {
+  bucket: string;
+  reason: string;
 };
 
 export type LogEvent = {
@@ -717,6 +771,8 @@ export type Pair = {
   saved_in?: string;
   rolled_back?: boolean;
   complete_ms?: number;
+  complete_index?: number;
+  cutting?: boolean;
 };
 
 export type PairAnswer = {
@@ -730,6 +786,8 @@ export type PairAnswer = {
   saved_in?: string;
   rolled_back?: boolean;
   complete_ms?: number;
+  complete_index?: number;
+  cutting?: boolean;
   url: string;
   changed: boolean;
   created?: boolean;
@@ -797,6 +855,7 @@ export type PoolReplicationRequest = {
   replication: number;
   yes?: boolean;
   force?: boolean;
+  accept?: boolean;
 };
 
 export type PoolSurvival = {
@@ -827,6 +886,18 @@ export type Problem = {
   health: string;
   message: string;
   remedy?: string;
+};
+
+export type PromoteConsistentAnswer = {
+  buckets: Array<BucketCut>;
+  left_out: Array<LeftOutPair>;
+};
+
+export type PromoteConsistentRequest = {
+  buckets: Array<CutMoment>;
+  dry_run?: boolean;
+  force?: boolean;
+  accept_stopped?: boolean;
 };
 
 export type PromoteRequest = {
@@ -964,6 +1035,8 @@ export type RejoinAnswer = {
   saved_in?: string;
   rolled_back?: boolean;
   complete_ms?: number;
+  complete_index?: number;
+  cutting?: boolean;
   url: string;
   changed: boolean;
   created?: boolean;
@@ -1474,6 +1547,7 @@ export type StatusAnswer = {
   shards: number;
   replication: number;
   blob_size: number;
+  lowered_from?: number;
   pools?: Array<StatusPool>;
   backup?: RepoStatusAnswer;
   folder_copies?: Array<FolderCopy>;

@@ -10,18 +10,23 @@ const roles: Record<string, [title: string, text: string]> = {
   primary: ["This bucket is the primary", "It accepts writes, and sends them to its standby."],
   standby: ["This bucket is the standby", "It is read-only, and receives the writes of its primary."],
   leaving: ["A switch is in progress", "The bucket is read-only. If the switch was interrupted, run it again."],
+  cutting: ["A consistent promotion is in progress", "Clients get 503 until its keys have gone back."],
   diverged: [
     "This bucket has diverged",
     "It is read-only. Rejoin it as the standby, or promote it if the other site is not the primary.",
   ],
 };
 
-function commandsOf({ bucket, role }: Pair) {
+function commandsOf({ bucket, role, cutting }: Pair) {
   const command = (label: string, verb: string, flags = {}) => ({
     label,
     command: minikv(["replicate", verb, bucket], flags),
   });
   const promote = command("Unplanned failover: make this site the primary", "promote");
+  const consistent = (label: string) => command(label, "promote", { consistent: true });
+  if (cutting) {
+    return [consistent("Follow the promotion"), command("Abandon it, with mixed objects", "promote", { force: true })];
+  }
   const rejoin = [
     command("List the writes that the other site lacks", "rejoin", { "dry-run": true }),
     command("Save those writes, and become the standby", "rejoin"),
@@ -29,14 +34,16 @@ function commandsOf({ bucket, role }: Pair) {
   return [
     ...(role === "diverged" ? [...rejoin, promote] : [command("Planned switch, which loses no write", "switch")]),
     ...(role === "leaving" ? [command("Cancel an interrupted switch", "switch", { cancel: true })] : []),
-    ...(role === "standby" ? [promote] : []),
+    ...(role === "standby"
+      ? [promote, consistent("Unplanned failover to the last complete moment, without half-finished writes")]
+      : []),
     command("End the pair at this site", "unpair"),
   ];
 }
 
 export function Role({ pair }: { pair: Pair }) {
-  const [title, text] = roles[pair.role] ?? [pair.role, ""];
-  const stuck = pair.role === "leaving" || pair.role === "diverged" || pair.handover;
+  const [title, text] = roles[pair.cutting ? "cutting" : pair.role] ?? [pair.role, ""];
+  const stuck = pair.role === "leaving" || pair.role === "diverged" || pair.handover || pair.cutting;
   return (
     <Notice tone={stuck ? "warn" : "info"} title={title}>
       <p>

@@ -1,0 +1,36 @@
+//go:build e2e && long
+
+package replication
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+)
+
+// A pair that 0.5.0 has set up gets a complete index once the standby is upgraded and
+// raised, although its primary reports less.
+func TestConsistentPromotionOfAnUpgradedStandby(t *testing.T) {
+	t.Parallel()
+	a, b := startDRSite(t, harness.FifthRelease), startDRSite(t, harness.FifthRelease)
+	a.create("photos")
+	b.replicate(0, "standby photos "+a.S3, drKeys...)
+	a.replicate(0, "primary photos --enable-versioning "+b.S3, drKeys...)
+	a.put("photos", "key", "old")
+	a.wait()
+	require.NoError(t, b.Stop())
+	b.SetRelease(false)
+	b.Run()
+	require.Contains(t, b.replicate(8, "promote photos --consistent --force"), "needs format level 24")
+	require.Zero(t, b.CLI(t, "format", "raise").Code)
+	b.awaitPlan("photos", "photos goes back")
+
+	a.holdBack()
+	a.put("photos", "key", "new")
+	b.awaitPlan("photos", "photos\trevert\tkey\n")
+	a.Kill()
+	b.replicate(0, "promote photos --consistent")
+	require.Equal(t, map[string]string{"key": "old"}, b.contents("photos"))
+}
