@@ -109,15 +109,6 @@ func (x *adminSuite) standby(t *testing.T) {
 	write(x.other, "after the switch")
 	x.other.RequireContents(t, bucket, objects)
 
-	// Only the other store has the format level for a consistent promotion yet.
-	site.Do(t, x.other, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: bucket})
-	x.other.AwaitInSync(t, bucket)
-	consistent := &ops.PromoteConsistentRequest{Buckets: []ops.CutMoment{{Bucket: bucket}}, Force: true}
-	cut := site.Do(t, x.other, ops.ReplicatePromoteConsistent, consistent)
-	require.Empty(t, cut.LeftOut)
-	require.Equal(t, ops.RolePrimary, site.Only(t, cut.Buckets).Role)
-	x.other.RequireContents(t, bucket, objects)
-
 	unpair()
 	write(x.Site, "after the end of the pair")
 
@@ -128,4 +119,26 @@ func (x *adminSuite) standby(t *testing.T) {
 	x.RequireReadOnly(t, "inbound")
 	site.Do(t, x.Site, ops.ReplicateUnpair, &ops.UnpairRequest{Bucket: "inbound"})
 	site.Put(t, x.S3, "inbound", "key", nil)
+}
+
+// consistentPromotion needs the newest format level.
+func (x *adminSuite) consistentPromotion(t *testing.T) {
+	const bucket = "promoted"
+	objects := site.Numbered("key", 3)
+	site.CreateBucket(t, x.other.S3, bucket)
+	site.Do(t, x.Site, ops.ReplicateStandby, x.other.AsRemote(bucket))
+	site.Do(t, x.other, ops.ReplicatePrimary, &ops.PrimaryRequest{RemoteAddRequest: *x.AsRemote(bucket), EnableVersioning: true})
+	x.other.PutAll(t, bucket, objects)
+	index := x.AwaitInSync(t, bucket).Pair.CompleteIndex
+	x.other.PutAll(t, bucket, site.Contents{"key000": []byte("later"), "later": nil})
+	x.AwaitInSync(t, bucket)
+
+	q := &ops.PromoteConsistentRequest{Buckets: []ops.CutMoment{{Bucket: bucket, Index: index}}}
+	require.Contains(t, site.Only(t, site.Do(t, x.Site, ops.ReplicatePromoteConsistent, q).LeftOut).Reason, "has a running primary")
+	q.Force = true
+	require.Equal(t, ops.RolePrimary, site.Only(t, site.Do(t, x.Site, ops.ReplicatePromoteConsistent, q).Buckets).Role)
+	x.RequireContents(t, bucket, objects)
+	for _, s := range []*site.Site{x.Site, x.other} {
+		site.Do(t, s, ops.ReplicateUnpair, &ops.UnpairRequest{Bucket: bucket})
+	}
 }
