@@ -38,19 +38,22 @@ func (t *Topology) storeLoweredFrom(ctx context.Context, text string) error {
 // recordLowering remembers the factor was, unless a higher one is remembered, and returns a warning
 // for the operator. A failure must not keep the store from resuming writes.
 func (t *Topology) recordLowering(ctx context.Context, l *metapb.Layout, was uint32) (warning string) {
-	from, err := t.loweredFrom(ctx, l)
-	from = max(from, was)
-	warning = fmt.Sprintf("once the volumes are back, run minikv pool set-replication %d", from)
 	if l.GetCluster().GetLevel() < object.LevelImport {
-		return fmt.Sprintf("%s; below format level %d, the status does not remind you", warning, object.LevelImport)
+		return fmt.Sprintf("%s; below format level %d, the status does not remind you", raiseAdvice(was), object.LevelImport)
 	}
-	if err == nil {
-		err = t.storeLoweredFrom(ctx, strconv.Itoa(int(from)))
-	}
+	from, err := t.loweredFrom(ctx, l)
 	if err != nil {
-		return warning + "; the status cannot remind you: " + errs.Plain(err)
+		return raiseAdvice(was) + "; the status cannot remind you: " + errs.Plain(err)
 	}
-	return warning + "; the status stays degraded until then"
+	from = max(from, was)
+	if err := t.storeLoweredFrom(ctx, strconv.Itoa(int(from))); err != nil {
+		return raiseAdvice(from) + "; the status cannot remind you: " + errs.Plain(err)
+	}
+	return raiseAdvice(from) + "; the status stays degraded until then"
+}
+
+func raiseAdvice(factor uint32) string {
+	return fmt.Sprintf("once the volumes are back, run minikv pool set-replication %d", factor)
 }
 
 // forgetLowering removes the remembered factor if the change q from the factor was has reached it,

@@ -31,7 +31,8 @@ func (t *Topology) runMover(ctx context.Context) {
 	cfg := rebalance.Config{
 		Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.isUsable, Started: t.startedAt, Spread: t.cfg.Spread, Policy: t.cfg.Balance,
 		Report: t.lastHeartbeat, Probe: t.cfg.Probe, Upgraded: t.checkUpgraded, Replaced: t.replaced,
-		Idle: t.idle, Applied: t.applied,
+		LoweredFrom: t.loweredFrom,
+		Idle:        t.idle, Applied: t.applied,
 	}
 	if t.cfg.Care != nil {
 		cfg.Digests = t.cfg.Care.Digests

@@ -56,6 +56,7 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 	if warnings, err = t.checkReplicationFits(l, q); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
+	// The record comes first, so that a crash cannot leave a lower factor without it.
 	if q.Replication < was && q.Outage && !q.Accept {
 		warnings = append(warnings, t.recordLowering(ctx, l, was))
 	}

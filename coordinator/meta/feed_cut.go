@@ -89,7 +89,10 @@ func (t *txn) cutKeys(op *metapb.CutKeys) error {
 			return refuse(errs.LimitExceeded, "the step writes more than %d MiB of metadata", batchRowBytesMax>>20)
 		}
 	}
-	w.Replication.Cut = op.Progress
+	w.Replication.Cut = proto.CloneOf(op.Progress)
+	if op.Done { // A purge must be able to remove every trace of a key.
+		w.Replication.Cut.Cursor = ""
+	}
 	if err := t.store(workerKey(b.Id, w.Name), w); err != nil || !op.Done {
 		return err
 	}

@@ -305,6 +305,9 @@ func (t *tracer) findLeft() []string {
 		if r := w.Replication; t.removed(w.BucketId, r.GetOmittedKey()) || t.removed(w.BucketId, r.GetWalk().GetCursor()) {
 			add(w.BucketId, "the replication status of %s names a purged key: run minikv replicate resync")
 		}
+		if slices.ContainsFunc(w.Replication.GetCut().GetGoneKeys(), func(key string) bool { return t.removed(w.BucketId, key) }) {
+			add(w.BucketId, "the result of the consistent promotion of %s names a purged key until its pair ends: see minikv replicate unpair")
+		}
 		if t.scope.Prefix != "" && strings.Contains(w.Error, t.scope.Prefix) && (len(w.BucketId) == 0 || t.inScope(w.BucketId, t.scope.Prefix)) {
 			left[fmt.Sprintf("the last error of %s may name a purged key: see minikv status", w.Name)] = true
 		}

@@ -108,6 +108,12 @@ func (m *Mover) startIfUneven(ctx context.Context, f *facts) (note string, err e
 	if first == nil {
 		return "", nil
 	}
+	// The only copies of new data must not move to a volume that has just failed.
+	if m.cfg.LoweredFrom != nil {
+		if from, err := m.cfg.LoweredFrom(ctx, l); err != nil || from > l.Pools[0].Replication {
+			return "automatic rebalancing waits until the replication factor is raised or accepted", err
+		}
+	}
 	if left > 0 {
 		return fmt.Sprintf("automatic rebalancing starts in %v, because %s", max(time.Second, left.Round(time.Second)), first.Reason.Detail), nil
 	}

@@ -69,6 +69,9 @@ type Config struct {
 	// Upgraded returns nil if all coordinators run a release that has this planner. If Upgraded is
 	// nil, they are assumed to.
 	Upgraded func(context.Context) error
+	// LoweredFrom, if not nil, returns the replication factor from before an outage that has made an
+	// operator lower it, or 0.
+	LoweredFrom func(context.Context, *metapb.Layout) (uint32, error)
 	// Replaced, if not nil, returns the volumes for which an operator has added a replacement.
 	Replaced func() []uint32
 	// Idle, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces

@@ -110,6 +110,7 @@ func (m *mirror) failSide(side int, cut bool) {
 		m.operate(other, "pool", "set-replication", lower, "--yes")
 		harness.AwaitPool(t, other, "the lower factor", harness.SteadyAt(uint32(len(m.zones[side]))))
 		key := m.putLarge(other)
+		m.awaitProblem(other, ops.ProblemVolumeUnreachable, "Start its node, or replace it")
 		if side == 0 && cut {
 			back = m.swapSides(back, key)
 		}
@@ -263,7 +264,8 @@ func (m *mirror) awaitProblem(at *harness.Node, kind ops.ProblemKind, text strin
 	return st.Problems[slices.IndexFunc(st.Problems, wanted)]
 }
 
-// An operator who wants to keep the lower factor says so. The reminder survives a restart.
+// An operator who wants to keep the lower factor says so. The reminder survives a restart, and
+// no shard moves to the returned server until then.
 func TestALoweredFactorCanBeAccepted(t *testing.T) {
 	t.Parallel()
 	m := startMirror(t, 1, 0)
@@ -272,9 +274,16 @@ func TestALoweredFactorCanBeAccepted(t *testing.T) {
 	for range 2 {
 		m.operate(at, "pool", "set-replication", "1", "--yes")
 	}
+	harness.AwaitPool(t, at, "the lower factor", harness.SteadyAt(1))
 	back()
 	at.Restart()
 	m.awaitProblem(at, ops.ProblemReplicationLowered, "minikv pool set-replication 1 --accept")
+	harness.Eventually(t, faultResponseMax, "the note", func() error {
+		if r := at.CLI(t, "rebalance", "status"); !strings.Contains(r.Out, "waits until the replication factor is raised or accepted") {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
 	m.operate(at, "pool", "set-replication", "1", "--accept")
 	m.awaitHealthy(at)
 

@@ -18,7 +18,7 @@ func TestConsistentPromotionOfAnUpgradedStandby(t *testing.T) {
 	a.create("photos")
 	b.replicate(0, "standby photos "+a.S3, drKeys...)
 	a.replicate(0, "primary photos --enable-versioning "+b.S3, drKeys...)
-	a.put("photos", "key", "old")
+	a.put("key", "old")
 	a.wait()
 	require.NoError(t, b.Stop())
 	b.SetRelease(false)
@@ -28,9 +28,9 @@ func TestConsistentPromotionOfAnUpgradedStandby(t *testing.T) {
 	b.awaitPlan("photos", "photos goes back")
 
 	a.holdBack()
-	a.put("photos", "key", "new")
+	a.put("key", "new")
 	b.awaitPlan("photos", "photos\trevert\tkey\n")
 	a.Kill()
 	b.replicate(0, "promote photos --consistent")
-	require.Equal(t, map[string]string{"key": "old"}, b.contents("photos"))
+	require.Equal(t, map[string]string{"key": "old"}, b.contents())
 }

@@ -18,16 +18,16 @@ import (
 	"minikv/internal/ops"
 )
 
-func (s drSite) put(bucket, key, body string) {
+func (s drSite) put(key, body string) {
 	s.t.Helper()
-	require.NoError(s.t, harness.PutKey(s.t.Context(), s.AWS(), bucket, key, []byte(body)))
+	require.NoError(s.t, harness.PutKey(s.t.Context(), s.AWS(), *drBucket, key, []byte(body)))
 }
 
-// contents returns the current objects of a bucket.
-func (s drSite) contents(bucket string) map[string]string {
+// contents returns the current objects of the bucket photos.
+func (s drSite) contents() map[string]string {
 	all := map[string]string{}
-	for _, key := range harness.ListKeys(s.t, s.AWS(), bucket) {
-		got, err := s.AWS().GetObject(s.t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+	for _, key := range harness.ListKeys(s.t, s.AWS(), *drBucket) {
+		got, err := s.AWS().GetObject(s.t.Context(), &s3.GetObjectInput{Bucket: drBucket, Key: &key})
 		require.NoError(s.t, err)
 		body, err := io.ReadAll(got.Body)
 		require.NoError(s.t, err)
@@ -56,7 +56,7 @@ func (s drSite) holdBack() {
 	var remotes ops.RemoteListAnswer
 	require.NoError(s.t, s.Operate(ops.RemoteList.Name, ops.ReplicationScope{Bucket: "photos"}, &remotes))
 	require.Zero(s.t, s.CLI(s.t, "remote", "set", "photos", remotes.Remotes[0].Name, "--bandwidth", "64KiB").Code)
-	s.put("photos", "large", string(bytes.Repeat([]byte{1}, 16<<20)))
+	s.put("large", string(bytes.Repeat([]byte{1}, 16<<20)))
 }
 
 // TestConsistentPromotion follows the guide with the binary. A second pair has an object with
@@ -76,7 +76,7 @@ func TestConsistentPromotion(t *testing.T) {
 	require.NoError(t, err)
 	then := map[string]string{"changed": "old", "deleted": "old", "same": "old"}
 	for key, body := range then {
-		a.put("photos", key, body)
+		a.put(key, body)
 	}
 	a.wait()
 	b.awaitPlan("--all", "photos goes back", "secrets goes back")
@@ -85,8 +85,8 @@ func TestConsistentPromotion(t *testing.T) {
 	a.putWithCustomerKey("secrets")
 	b.awaitPlan("--all", "left out: secrets is complete only up to")
 	a.holdBack()
-	a.put("photos", "changed", "new")
-	a.put("photos", "added\tlate", "new")
+	a.put("changed", "new")
+	a.put("added\tlate", "new")
 	_, err = drWrite{key: "deleted"}.send(t.Context(), a.AWS())
 	require.NoError(t, err)
 	plan := []string{"photos\trevert\tchanged\n", "photos\tundelete\tdeleted\n", "photos\tdelete\t\"added\\tlate\"\n", `lifecycle rule "tidy"`}
@@ -94,18 +94,18 @@ func TestConsistentPromotion(t *testing.T) {
 	a.Kill()
 
 	require.Contains(t, b.replicate(2, "promote --all --consistent"), "disable those rules, or add --yes")
-	require.Equal(t, "new", b.contents("photos")["changed"])
+	require.Equal(t, "new", b.contents()["changed"])
 	b.Restart()
 	out := b.replicate(8, "promote --all --consistent --yes")
 	for _, text := range append(plan, "photos is the primary (term 1) and accepts writes", "secrets is left out") {
 		require.Contains(t, out, text)
 	}
-	require.Equal(t, then, b.contents("photos"))
+	require.Equal(t, then, b.contents())
 	require.Len(t, drVersions(t, b.Node, "photos"), 9, "the later writes stay")
-	b.put("photos", "same", "at the new primary")
+	b.put("same", "at the new primary")
 	require.Contains(t, b.replicate(0, "promote photos --consistent"), "with their earlier object: 1", "a second run changes nothing")
 	require.Contains(t, b.replicate(0, "promote secrets --consistent"), "the complete index has stopped at this moment")
-	require.Equal(t, "at the new primary", b.contents("photos")["same"])
+	require.Equal(t, "at the new primary", b.contents()["same"])
 
 	a.Run()
 	a.awaitStatus("diverged")

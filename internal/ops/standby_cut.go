@@ -78,6 +78,7 @@ type BucketCut struct {
 	Unsure        bool     `json:"unsure,omitempty"`         // whether an older version may stand in for a removed one
 	Abandoned     bool     `json:"abandoned,omitempty"`      // whether replicate/promote has ended the cut early
 	ExpiringRules []string `json:"expiring_rules,omitempty"` // in a dry run, the lifecycle rules that would expire later writes
+	Unlocked      uint64   `json:"unlocked,omitempty"`       // in a dry run, the keys whose earlier version keeps a lock that its copy does not get
 }
 
 // LeftOutPair is a bucket that a consistent promotion leaves as it is.

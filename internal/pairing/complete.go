@@ -92,7 +92,8 @@ func CutObstacle(p *metapb.StandbyPair, point *metapb.CompletePoint) string {
 // AddsVersion reports whether a change at a standby has added a version.
 func AddsVersion(c *metapb.ChangeRow) bool {
 	switch c.Kind {
-	case metapb.ChangeKind_CHANGE_PUT, metapb.ChangeKind_CHANGE_POST, metapb.ChangeKind_CHANGE_COMPLETE, metapb.ChangeKind_CHANGE_DELETE_MARKER:
+	case metapb.ChangeKind_CHANGE_PUT, metapb.ChangeKind_CHANGE_POST, metapb.ChangeKind_CHANGE_COMPLETE,
+		metapb.ChangeKind_CHANGE_DELETE_MARKER:
 		return true
 	}
 	return false

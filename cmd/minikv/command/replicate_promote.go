@@ -211,6 +211,9 @@ func cutLines(b *ops.BucketCut) []string {
 	if b.Abandoned {
 		lines = append(lines, "warning: the cut was abandoned, so only some keys have gone back")
 	}
+	if b.Unlocked > 0 {
+		lines = append(lines, fmt.Sprintf("warning: keys whose earlier version stays locked, but whose current copy gets only the default retention: %d", b.Unlocked))
+	}
 	for _, rule := range b.ExpiringRules {
 		lines = append(lines, "warning: the later writes become noncurrent, and expire by the lifecycle rule "+rule)
 	}

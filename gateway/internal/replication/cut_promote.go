@@ -202,12 +202,15 @@ func (p *promotion) preview(ctx context.Context, b *promotedBucket) (*ops.Bucket
 	}
 	n := &metapb.CutProgress{Unsure: b.plan.unsure}
 	var expiring []string
+	var unlocked uint64
 	err = b.plan.run(ctx, "", func(c keyCut) error {
 		c.count(n)
 		if c.kind == "" {
 			return p.showProgress(b, n)
 		}
-		// Every late version is noncurrent after the cut, also below a late delete marker.
+		if isLocked(c.want.GetLock()) {
+			unlocked++
+		}
 		for _, rule := range rules.NoncurrentExpirations(c.key) {
 			if !slices.Contains(expiring, rule) {
 				expiring = append(expiring, rule)
@@ -217,7 +220,7 @@ func (p *promotion) preview(ctx context.Context, b *promotedBucket) (*ops.Bucket
 	})
 	cut := b.describe(n)
 	cut.Index, cut.TimeMs = b.moment.Index, b.moment.TimeMs
-	cut.ExpiringRules = expiring
+	cut.ExpiringRules, cut.Unlocked = expiring, unlocked
 	return cut, err
 }
 
@@ -246,9 +249,12 @@ func (p *promotion) awaitCut(ctx context.Context, b *promotedBucket) (*ops.Bucke
 			return nil, errs.E(op, errs.Unavailable, "the cut of the bucket %s has stopped: %s. It continues once that is solved; "+
 				"minikv replicate promote --force abandons it", b.Row.Name, n.Error)
 		default:
-			if err := cmp.Or(p.showProgress(b, n), pace.Sleep(ctx, every)); err != nil {
+			if err := p.showProgress(b, n); err != nil {
 				return nil, err
 			}
+		}
+		if err := pace.Sleep(ctx, every); err != nil {
+			return nil, err
 		}
 	}
 }

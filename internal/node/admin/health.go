@@ -336,6 +336,8 @@ func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume
 		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
 	case unneeded && slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return !w.Up && w.Shards > 0 }): // a rebuild may need the volume as its target
 		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
+	case unneeded && a.LoweredFrom > 0:
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node, or replace it", name, causeSuffix(v.Cause))
 	case unneeded:
 		remedy := removeCommand(a, v.Number)
 		if !slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return w.Node == v.Node && w.Shards > 0 }) {

@@ -147,8 +147,14 @@ func judgeLowering(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 	raise := fmt.Sprintf("minikv pool set-replication %d", a.LoweredFrom)
 	remedy, when := raise, ""
-	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return !v.Up && !declaredLost(l, v.Number) }) {
-		remedy, when = "", " once the volumes are back"
+	up, usable := reachable(a, l), uint32(0)
+	for _, v := range l.GetVolumes() {
+		if up(v.Number) && meta.TakesShards(v) {
+			usable++
+		}
+	}
+	if usable < a.LoweredFrom {
+		remedy, when = "", fmt.Sprintf(" once %d volumes are up", a.LoweredFrom)
 	}
 	r.addWithRemedy(ops.ProblemReplicationLowered, remedy, "the replication factor was lowered from %d to %d during an outage: run %s%s, "+
 		"or keep it with minikv pool set-replication %d --accept", a.LoweredFrom, a.Replicas, raise, when, a.Replicas)

@@ -10,8 +10,8 @@ import (
 
 // Rule is a line of `mc anonymous list`.
 type Rule struct {
-	Resource string // such as BUCKET/PREFIX*
-	Allows   string // readonly, writeonly or readwrite
+	Resource string `json:"resource"` // such as BUCKET/PREFIX*
+	Allows   string `json:"allow"`    // readonly, writeonly or readwrite
 }
 
 // Rules lists the resources below the prefix that everybody may read or write.

@@ -90,7 +90,7 @@ func (s *session) listAnonymous(ctx context.Context, args []string) error {
 		}
 		for _, rule := range g.Rules() {
 			if s.json {
-				s.printJSON(fields{"resource": rule.Resource, "allow": rule.Allows})
+				s.printJSON(rule)
 			} else {
 				fmt.Fprintln(s.out, rule.Resource, "=>", rule.Allows)
 			}

@@ -126,7 +126,10 @@ func (s *session) entities() *cobra.Command {
 			return err
 		}
 		if s.json {
-			s.printResult(fields{"result": result}, "")
+			s.printJSON(struct {
+				Status string `json:"status"`
+				Result any    `json:"result"`
+			}{"success", result})
 			return nil
 		}
 		if err := json.Unmarshal(result, &all); err != nil {

@@ -143,6 +143,7 @@ export type BucketCut = {
   unsure?: boolean;
   abandoned?: boolean;
   expiring_rules?: Array<string>;
+  unlocked?: number;
 };
 
 export type BucketPlan = {
