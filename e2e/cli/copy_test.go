@@ -60,13 +60,18 @@ func TestUploadsNameWhatTheySkip(t *testing.T) {
 	s.run(7, "cp", dir+"/good", "s3://photos/more")
 }
 
+func (s shell) reverseProxy() *httputil.ReverseProxy {
+	return &httputil.ReverseProxy{
+		FlushInterval: -1,
+		Rewrite:       func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(s.S3, "://") },
+	}
+}
+
 // proxy returns the URL of a proxy of the S3 API that changes its responses.
 func (s shell) proxy(modify func(*http.Response) error) string {
-	server := httptest.NewServer(&httputil.ReverseProxy{
-		FlushInterval:  -1,
-		Rewrite:        func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(s.S3, "://") },
-		ModifyResponse: modify,
-	})
+	proxy := s.reverseProxy()
+	proxy.ModifyResponse = modify
+	server := httptest.NewServer(proxy)
 	s.t.Cleanup(server.Close)
 	return server.URL
 }

@@ -9,14 +9,18 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
@@ -170,6 +174,67 @@ func TestFileThatIsRewrittenDuringItsUploadIsNotMixed(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"cp", "sync"}, s.keys("photos"))
+}
+
+// intercepting returns a shell whose requests pass through handle, which may give them to the store.
+func (s shell) intercepting(handle func(w http.ResponseWriter, r *http.Request, store http.Handler)) shell {
+	store := s.reverseProxy()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, store) }))
+	s.t.Cleanup(server.Close)
+	return s.with("MINIKV_S3_ENDPOINT", server.URL)
+}
+
+func TestFileThatChangesAfterItsRequestIsSignedIsSentAgain(t *testing.T) {
+	s := start(t)
+	const size = 15 << 20 // one request, whose body does not fit into the socket's buffers
+	name, longer := t.TempDir()+"/log", strings.Repeat("b", size+1)
+	require.NoError(t, writesFile(name, strings.Repeat("a", size))())
+	var puts atomic.Int64
+	s.intercepting(func(w http.ResponseWriter, r *http.Request, store http.Handler) {
+		if r.Method == http.MethodPut && puts.Add(1) == 1 {
+			assert.NoError(t, overwriteInPlace(name, longer))
+		}
+		store.ServeHTTP(w, r)
+	}).run(0, "cp", name, "s3://photos")
+	require.EqualValues(t, 2, puts.Load())
+	require.True(t, s.run(0, "cat photos/log").Out == longer[:size], "the object has the length that cp first saw")
+}
+
+// overwriteInPlace does not truncate the file, so a concurrent reader never finds it shorter.
+func overwriteInPlace(name, text string) error {
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}
+
+func TestFailedUploadIsAbortedOrNamed(t *testing.T) {
+	s := start(t)
+	dir := tree(t, "large")
+	require.NoError(t, os.Truncate(dir+"/large", 17<<20))
+	refusing := func(methods ...string) shell {
+		return s.intercepting(func(w http.ResponseWriter, r *http.Request, store http.Handler) {
+			if !slices.Contains(methods, r.Method) {
+				store.ServeHTTP(w, r)
+				return
+			}
+			_, _ = io.Copy(io.Discard, r.Body) // The client cancels its other parts.
+			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+		})
+	}
+	unfinished := func() int {
+		out, err := s.AWS().ListMultipartUploads(t.Context(), &s3.ListMultipartUploadsInput{Bucket: new("photos")})
+		require.NoError(t, err)
+		return len(out.Uploads)
+	}
+	const warning = `the unfinished upload to "s3://photos/large" stays on the server`
+
+	require.NotContains(t, refusing("PUT").run(6, "cp", dir+"/large", "s3://photos").Err, warning)
+	require.Zero(t, unfinished())
+	require.Contains(t, refusing("PUT", "DELETE").run(6, "cp", dir+"/large", "s3://photos").Err, warning)
+	require.Equal(t, 1, unfinished())
 }
 
 func TestParallelLimitsTheRequests(t *testing.T) {

@@ -86,6 +86,7 @@ func configuration(l lake) {
 		got := l.send("GET", config+"?warehouse="+warehouse, "").text
 		require.Contains(l, got, `"prefix":"`+l.bucket+`"`)
 		require.Contains(l, got, `"POST /v1/{prefix}/transactions/commit"`)
+		require.Contains(l, got, `"defaults":{"token-exchange-enabled":"false"}`)
 	}
 	require.Equal(l, "404 NoSuchWarehouseException", l.send("GET", config+"?warehouse=missing", "").summary)
 	require.Equal(l, invalid, l.send("GET", config+"?warehouse=s3://"+l.bucket+"/prefix", "").summary)
