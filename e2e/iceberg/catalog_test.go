@@ -42,6 +42,7 @@ func runScenarios(t *testing.T, size int) {
 		{"purge of directories that were empty", purgeOfDirectoriesThatWereEmpty},
 		{"purge of directories that had files", purgeOfDirectoriesThatHadFiles},
 		{"purge of shared hex directories", purgeOfSharedHexDirectories}, {"namespace locations", namespaceLocations},
+		{"purge of unclaimed directories", purgeOfUnclaimedDirectories},
 		{"purge of protected files", purgeOfProtectedFiles}, {"old metadata", oldMetadata},
 		{"purge without gc", purgeWithoutGC}, {"plus in names", plusInNames}, {"plus in namespaces", plusInNamespaces},
 		{"plus in commits", plusInCommits}, {"plus with few rights", plusWithFewRights},

@@ -124,15 +124,60 @@ func purgeOfSharedHexDirectories(l lake) {
 	l.refusesPurge(invalid, orders, "theirs.guest has files")
 	l.want("204", "DELETE", "namespaces/theirs/tables/guest", "")
 
-	// A tenant below the directory may not write a claim, so only its metadata files reveal it.
+	// A tenant below the directory may not write a claim.
 	tenant := l.user(inproc.Statement("Allow", "s3:*", l.bucket+"/theirs/*", ""), inproc.Statement("Allow", "s3:GetObject", "*", ""),
 		inproc.Statement("Allow", "s3:*", l.bucket+"/"+directory+"/tenant/*", ""))
 	tenant.want(forbidden, "POST", "namespaces/theirs/register", registration("twin", l.load().MetadataLocation))
 	created := tenant.want("200", "POST", "namespaces/theirs/tables", creation("tenant", located("LAKE/"+directory+"/tenant")))
-	l.refusesPurge(invalid, orders, "of another table")
+	l.refusesPurge(invalid, orders, "theirs.tenant has files")
+	outsider := l.user(inproc.AllowsAll, inproc.Statement("Deny", "s3:GetObject", l.bucket+"/theirs/.iceberg/entries/tenant", ""))
+	outsider.refusesPurge(invalid, orders, "of another table")
+	l.want("204", "DELETE", "namespaces/theirs/tables/tenant", "")
 	l.s3("DELETE", l.key(created.MetadataLocation), "")
 	l.want("204", "DELETE", orders+purge, "")
 	require.Empty(l, l.keys(directory))
+}
+
+// Release 0.5.0 registers and renames tables in these directories without a claim.
+func purgeOfUnclaimedDirectories(l lake) {
+	l.namespace("theirs")
+	l.namespace("theirs", "inner")
+	const unclaimed = "theirs/inner/.iceberg/entries/old"
+	for _, directory := range []string{"sales/t-" + hexDigits, "elsewhere/deep/t-" + hexDigits, anyUUID} {
+		created := l.create("orders", located("LAKE/"+directory))
+		writeEntry := func(uuid, metadata string) {
+			l.s3("PUT", unclaimed, fmt.Sprintf(`{"type":"table","uuid":%q,"metadata":%q}`, uuid, metadata))
+		}
+		writeEntry(created.UUID, l.key(created.MetadataLocation))
+		l.refusesPurge(invalid, orders, "theirs.inner.old has the same UUID")
+		writeEntry(anyUUID, directory+"/other/metadata/v1.json")
+		l.refusesPurge(invalid, orders, "theirs.inner.old has files")
+
+		l.s3("PUT", unclaimed, "a damaged entry of another namespace")
+		l.want("204", "DELETE", orders+purge, "")
+		require.Empty(l, l.keys(directory))
+	}
+
+	// Namespaces that are closed to the caller do not prevent a purge, nor end the search.
+	l.namespace("closed")
+	l.want("200", "POST", "namespaces/closed/tables", creation("hidden"))
+	for _, denial := range []string{
+		inproc.Statement("Deny", "s3:GetObject", l.bucket+"/closed/*", ""),
+		inproc.Statement("Deny", "s3:GetObject", l.bucket+"/closed/.iceberg/entries/*", ""),
+		inproc.Statement("Deny", "s3:ListBucket", l.bucket, "'StringLike':{'s3:prefix':'closed/*'}"),
+	} {
+		user := l.user(inproc.AllowsAll, denial)
+		user.create("orders", located("LAKE/sales/t-"+hexDigits))
+		l.s3("PUT", unclaimed, l.s3("GET", entry, ""))
+		user.refusesPurge(invalid, orders, "theirs.inner.old has the same UUID")
+		l.s3("DELETE", unclaimed, "")
+		user.want("204", "DELETE", orders+purge, "")
+	}
+	tenant := l.user(inproc.Statement("Allow", "s3:*Object", l.bucket+"/sales/*", ""),
+		inproc.Statement("Allow", "s3:ListBucket", l.bucket, "'StringLike':{'s3:prefix':'sales/*'}"))
+	tenant.create("orders", located("LAKE/sales/t-"+hexDigits))
+	tenant.want("204", "DELETE", orders+purge, "")
+	require.Empty(l, l.keys("sales/t-"))
 }
 
 func purgeOfSharedFiles(l lake) {

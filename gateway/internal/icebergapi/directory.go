@@ -137,6 +137,34 @@ func (d *directory) checkClaim(claim stored) error {
 	return d.checkEntry(found[0])
 }
 
+// checkUnclaimed searches the whole catalog for tables that use the directory without a claim, as
+// release 0.5.0 lets them in the directories that it does not know. The search passes over what the
+// caller may not read, so that a tenant can still purge its own tables.
+func (d *directory) checkUnclaimed() error {
+	if iceberg.IsUUIDDirectory(d.prefix) {
+		return nil
+	}
+	// A denied listing does not refuse the request, so the logs must not show it.
+	defer func(decided decision) { d.c.used.request = decided }(d.c.used.request)
+	for n, err := range d.c.readableNamespaces() {
+		if err != nil {
+			return err
+		}
+		if err := d.checkEach(n.EntriesPrefix(), d.checkReadableEntry); err != nil && !isDenied(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *directory) checkReadableEntry(s stored) error {
+	err := d.checkEntry(s)
+	if isDenied(err) || isDamaged(err) {
+		return nil
+	}
+	return err
+}
+
 // eachPage calls do with the keys of each page of files, unless one of them must be kept.
 func (d *directory) eachPage(do func(keys []string) error) error {
 	for page, err := range d.c.pages(&metapb.ListObjectsQuery{Prefix: d.prefix}) {
@@ -173,10 +201,9 @@ const headBytes = 4 << 10
 
 var uuidField = regexp.MustCompile(`"table-uuid"\s*:\s*"([^"]*)"`)
 
-// checkMetadata refuses the metadata file of another table. That finds tables without a claim:
-// those that were dropped without a purge, those that release 0.5.0 has created or renamed, and
-// those of mayOmitClaim. A directory that is named after its table is purged without this check, as
-// in that release.
+// checkMetadata refuses the metadata file of another table. That finds the tables that were dropped
+// without a purge, and those that checkUnclaimed may not read. A directory that is named after its
+// table is purged without this check, as in release 0.5.0.
 func (d *directory) checkMetadata(s stored) error {
 	isNamedAfterTable := iceberg.EndsWithUUID(d.prefix, d.entry.UUID) && d.owner.Namespace.Owns(d.prefix, d.entry.UUID)
 	if isNamedAfterTable || !iceberg.IsMetadataKey(s.Key) {

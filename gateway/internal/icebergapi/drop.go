@@ -92,6 +92,9 @@ func (c *call) tryDropForPurge() (*directory, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := d.checkUnclaimed(); err != nil {
+		return nil, err
+	}
 	if err := d.checkAll(); err != nil {
 		return nil, err
 	}

@@ -145,6 +145,28 @@ func (c *call) childNames(n iceberg.Namespace, after string, lookUp func([]strin
 	}
 }
 
+// readableNamespaces lists the namespaces of all levels that the caller can reach by listing.
+func (c *call) readableNamespaces() iter.Seq2[iceberg.Namespace, error] {
+	return func(yield func(iceberg.Namespace, error) bool) {
+		for parents := []iceberg.Namespace{nil}; len(parents) > 0; parents = parents[1:] {
+			for name, err := range c.childNames(parents[0], "", c.lookUpReadable) {
+				if isDenied(err) {
+					break
+				}
+				if err != nil {
+					yield(nil, err)
+					return
+				}
+				child := parents[0].Child(name)
+				if !yield(child, nil) {
+					return
+				}
+				parents = append(parents, child)
+			}
+		}
+	}
+}
+
 // childKeys returns the keys that the records of the directories in a page would have.
 func childKeys(n iceberg.Namespace, page []stored) (keys []string) {
 	for _, s := range page {
