@@ -176,7 +176,7 @@ func TestFileThatIsRewrittenDuringItsUploadIsNotMixed(t *testing.T) {
 	require.Equal(t, []string{"cp", "sync"}, s.keys("photos"))
 }
 
-// intercepting returns a shell whose requests pass through handle, which may give them to the store.
+// intercepting returns a shell whose requests go to handle, which may pass them to the store.
 func (s shell) intercepting(handle func(w http.ResponseWriter, r *http.Request, store http.Handler)) shell {
 	store := s.reverseProxy()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, store) }))
