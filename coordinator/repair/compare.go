@@ -167,7 +167,13 @@ func (c *Comparer) compareStarted(ctx context.Context) error {
 	var failed error
 	for v, x := range volumes {
 		w := c.walker()
-		report := func(bad []Finding) error { return c.report(ctx, bad) }
+		report := func(suspects []Finding) error {
+			responded, err := c.reportUnnoticed(ctx, suspects)
+			if err == nil && !responded {
+				return errs.E("repair.compareStarted", errs.Unavailable, "volume %d is unreachable", v)
+			}
+			return err
+		}
 		did, err := w.Walk(ctx, Scope{Volume: v, After: x.after}, report, func(Walked) error { return ctx.Err() })
 		x.after = w.done
 		if err != nil {
@@ -198,17 +204,10 @@ func (c *Comparer) walk(ctx context.Context) error {
 	return err
 }
 
-func (c *Comparer) report(ctx context.Context, bad []Finding) error {
-	n, err := ReportFindings(ctx, c.Metadata, bad)
-	if n > 0 {
-		c.mu.Lock()
-		c.stats.Found += int64(n)
-		c.mu.Unlock()
-		c.Log.Warn("replicas lack blobs that they should have", zap.Int("replicas", n))
-		if c.Found != nil {
-			c.Found()
-		}
-	}
+// report is reportUnnoticed for a round, which leaves a volume that does not respond to the next
+// one.
+func (c *Comparer) report(ctx context.Context, suspects []Finding) error {
+	_, err := c.reportUnnoticed(ctx, suspects)
 	return err
 }
 
@@ -362,55 +361,11 @@ func (c *Comparer) compareLists(ctx context.Context, t *topology, shard uint32) 
 			}
 		}
 		if len(suspects) >= clearMax {
-			if err := c.checkAndReport(ctx, t, suspects); err != nil {
+			if err := c.report(ctx, suspects); err != nil {
 				return err
 			}
 			suspects = nil
 		}
 	}
-	return c.checkAndReport(ctx, t, suspects)
-}
-
-// checkAndReport asks the volumes again for the live blobs that were absent from their lists, and
-// writes missing rows for those that they really lack.
-func (c *Comparer) checkAndReport(ctx context.Context, t *topology, suspects []Finding) error {
-	suspects, err := confirm(ctx, c.Metadata, suspects)
-	if err != nil || len(suspects) == 0 {
-		return err
-	}
-	ids := make([]object.BlobID, len(suspects))
-	for i := range suspects {
-		ids[i] = suspects[i].Blob
-	}
-	known, err := readLiveness(ctx, c.Metadata, ids)
-	if err != nil {
-		return err
-	}
-	by := map[uint32]*object.Check{}
-	for i, f := range suspects {
-		if by[f.Volume] == nil {
-			by[f.Volume] = &object.Check{}
-		}
-		if known[i].alive {
-			by[f.Volume].IDs, by[f.Volume].Lengths = append(by[f.Volume].IDs, f.Blob), append(by[f.Volume].Lengths, uint32(known[i].length))
-		}
-	}
-	var bad []Finding
-	for v, q := range by {
-		call, cancel := context.WithTimeout(ctx, callTimeout)
-		got, err := c.Volumes.Check(call, t.volumes[v], *q)
-		cancel()
-		if err != nil || len(got.Verdicts) != len(q.IDs) {
-			continue // The next round checks this volume again.
-		}
-		for i, verdict := range got.Verdicts {
-			if verdict != object.Good {
-				bad = append(bad, Finding{q.IDs[i], v, verdict})
-			}
-		}
-	}
-	if bad, err = confirm(ctx, c.Metadata, bad); err != nil || len(bad) == 0 {
-		return err
-	}
-	return c.report(ctx, bad)
+	return c.report(ctx, suspects)
 }

@@ -240,14 +240,7 @@ func (e *volumeCheck) check(ctx context.Context, volumes Volumes, at *metapb.Vol
 // processVerdicts counts the lost blobs of a page, and passes its missing and damaged replicas to
 // the found callback. It ignores blobs that were deleted or moved during the check.
 func (w *Walker) processVerdicts(ctx context.Context, t *topology, by map[uint32]*volumeCheck) error {
-	var suspects []Finding
-	for v, e := range by {
-		for i, verdict := range e.verdicts {
-			if verdict != object.Good {
-				suspects = append(suspects, Finding{e.ids[i], v, verdict})
-			}
-		}
-	}
+	suspects := findingsOf(by)
 	var gone []Finding
 	if w.scope.Volume == 0 {
 		gone = piecesOnLostVolumes(by)
@@ -270,6 +263,18 @@ func (w *Walker) processVerdicts(ctx context.Context, t *topology, by map[uint32
 		return nil
 	}
 	return w.found(suspects)
+}
+
+// findingsOf returns the replicas that their volumes have called missing or damaged.
+func findingsOf(by map[uint32]*volumeCheck) (bad []Finding) {
+	for v, e := range by {
+		for i, verdict := range e.verdicts {
+			if verdict != object.Good {
+				bad = append(bad, Finding{e.ids[i], v, verdict})
+			}
+		}
+	}
+	return bad
 }
 
 // withRunOf adds the base of a blob's run to a set of at most lostRunsMax.
