@@ -64,8 +64,8 @@ func TestUnknownFieldsAreFoundAnywhere(t *testing.T) {
 }
 
 // firstFields is the file that lists the protobuf fields of the first release, each in a line
-// "field MESSAGE NUMBER NAME ...".
-const firstFields = "../../e2e/release/1df4e69/surface.txt"
+// "MESSAGE NUMBER NAME".
+const firstFields = "testdata/first_fields.txt"
 
 // A coordinator of the first release stops permanently at an unknown field, so every newer field
 // must need a format level that this release does not support. Commands without newer fields must
@@ -75,9 +75,7 @@ func TestNewFieldsHaveALevel(t *testing.T) {
 	require.NoError(t, err)
 	known := map[string]bool{}
 	for line := range strings.Lines(string(b)) {
-		if w := strings.Fields(line); w[0] == "field" {
-			known[strings.Join(w[1:4], " ")] = true
-		}
+		known[strings.TrimSpace(line)] = true
 	}
 	isKnown := func(f protoreflect.FieldDescriptor) bool {
 		return known[fmt.Sprintf("%s %04d %s", f.Parent().FullName(), f.Number(), f.Name())]

@@ -12,7 +12,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-func TestFourthReleaseSharesARepositoryUntilABackupIsHeld(t *testing.T) {
+// The backups of 0.4.0 do not say which key ring their copy of ring.key belongs to.
+func TestRepositoryOfTheFourthReleaseSuppliesALostRingKey(t *testing.T) {
 	t.Parallel()
 	r := inDirectory(t)
 	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.FourthRelease, Args: r.serveFlags("--encrypt")})
@@ -27,20 +28,6 @@ func TestFourthReleaseSharesARepositoryUntilABackupIsHeld(t *testing.T) {
 	n.Run()
 	backUp(t, n) // takes the key from the first backup
 	require.Contains(t, run(t, n, 1, "repo", "hold", first).Err, "format raise")
-
-	data := t.TempDir()
-	restore := r.command("restore", "--data", data)
-	restore.Path = harness.BinaryOfRelease(t, harness.FourthRelease)
-	require.NoError(t, restore.Run())
-	old := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.FourthRelease, Data: data, Args: r.serveFlags("--backup.keep=last=2")})
-	require.Equal(t, want, objectsIn(t, old, "data"))
-	run(t, old, 0, "repo", "adopt")
-	last := backUp(t, old).Backup.ID
-
-	run(t, n, 0, "format", "raise")
-	run(t, n, 0, "repo", "adopt", "--force")
-	run(t, n, 0, "repo", "hold", last)
-	for _, args := range [][]string{{"repo", "adopt", "--force"}, {"repo", "backup"}} {
-		require.Contains(t, old.CLI(t, args...).Err, "use a newer minikv")
-	}
+	n.Kill()
+	require.Equal(t, want, objectsIn(t, r.serve(r.restore()), "data"))
 }

@@ -81,10 +81,7 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 	}
 	r.random = testenv.Rand(t)
 	r.stalls = harness.WatchStalls(t)
-	p.Args = slices.Concat(faultArgs, p.Args)
-	if p.ReleaseCommit != harness.FirstRelease && p.ReleaseCommit != harness.SecondRelease { // they have no soft delete
-		p.Args = slices.Concat(softDeleteArgs, p.Args)
-	}
+	p.Args = slices.Concat(softDeleteArgs, faultArgs, p.Args)
 	r.f = harness.StartFleet(t, p)
 	r.gates = r.f.Gateways()
 	for _, g := range r.gates {
@@ -106,7 +103,7 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 var faultArgs = []string{"--queue.delay", "3s", "--collect.interval", "1s", "--epoch.interval", "5s"}
 
 // softDeleteArgs shortens the soft delete period, so that deleted objects reach the deletion queue
-// during a script. The first two releases do not have this flag.
+// during a script.
 var softDeleteArgs = []string{"--soft-delete.period", "2s"}
 
 // next returns the client of the next gateway in round-robin order. Like a load balancer, it skips

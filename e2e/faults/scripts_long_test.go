@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestRollingUpgrades runs the scripts that upgrade a cluster from an earlier release.
+// TestRollingUpgrades runs the scripts that upgrade a cluster from the last release.
 func TestRollingUpgrades(t *testing.T) {
 	t.Parallel()
 	runScripts(t, "upgrade*", true)

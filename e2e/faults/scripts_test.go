@@ -34,11 +34,7 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 //	short                       the script also runs without -fault.all
 //	--KEY=VALUE                 a flag for all nodes
 //	disk:NODE:MIB               the node gets its own file system of that size (needs root)
-//	release                     all nodes start with an older release: the last one
-//	first-release               like release, with harness.FirstRelease
-//	second-release              like release, with harness.SecondRelease
-//	third-release               like release, with harness.ThirdRelease
-//	fourth-release              like release, with harness.FourthRelease
+//	release                     all nodes start with the last release
 //	faults                      the nodes run harness.FaultBinary
 //
 // In the other steps, NODE is a node's name, or "leader", "follower", "followers" or "all". These
@@ -63,6 +59,8 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 //	finish KEY [any]            send the rest; the put must succeed, unless "any" is given
 //	begin upload KEY PARTS      create a multipart upload and upload its parts
 //	complete KEY [while STEP]   complete it with retries; STEP runs at a random time during that
+//	tagged NODE                 set bucket tags at that gateway
+//	sealed NODE                 put encrypted objects at that gateway
 //
 // These steps inject faults:
 //
@@ -92,19 +90,12 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 // These steps test upgrades:
 //
 //	upgrade NODE                restart the node with the current version
-//	downgrade NODE              restart the node with the older release
+//	downgrade NODE              restart the node with the last release
 //	agree NODE                  wait until that node reports equal hashes of all coordinators'
 //	                            metadata, at an entry after the start of this step
-//	raise NODE                  run minikv format raise at that node
-//	tagged NODE                 set bucket tags at that gateway
-//	summed NODE                 use a SHA-512 checksum, an ACL and versioning at that gateway
-//	sealed NODE                 put encrypted objects at that gateway
-//	unraised NODE TEXT          check that raise is refused with TEXT as the reason
-//	untagged NODE TEXT          check that tagged and renames get 503 with TEXT as the reason
-//	unsummed NODE TEXT          check the same for summed
-//	unsealed NODE TEXT          check the same for sealed
-//	unopened NODE               check that the gateway does not serve the encrypted objects
-//	serves NODE                 create, write and read another bucket at that gateway
+//	raise NODE                  run minikv format raise at that node, if this version has a higher
+//	                            format level than the last release; check the level in the status
+//	unraised NODE TEXT          in that case, check that raise is refused with TEXT as the reason
 //
 // These steps are for clusters with the word "faults". NODE can then also be "it", which is the
 // node of the last clock or disk step.
@@ -201,18 +192,6 @@ func planOf(t *testing.T, words []string) (p harness.Plan) {
 			continue
 		case "faults":
 			p.Faults = true
-			continue
-		case "first-release":
-			p.Release, p.ReleaseCommit = true, harness.FirstRelease
-			continue
-		case "second-release":
-			p.Release, p.ReleaseCommit = true, harness.SecondRelease
-			continue
-		case "third-release":
-			p.Release, p.ReleaseCommit = true, harness.ThirdRelease
-			continue
-		case "fourth-release":
-			p.Release, p.ReleaseCommit = true, harness.FourthRelease
 			continue
 		case "release":
 			p.Release = true

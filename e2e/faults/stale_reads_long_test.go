@@ -12,11 +12,11 @@ import (
 )
 
 // TestThawedLeaderInMixedCluster is TestThawedLeaderServesNoStaleReads during a rolling upgrade.
-// The first frozen leader runs release 2790657. The last one runs the current version, and has a
-// follower of the old release.
+// The first frozen leader runs the last release. The last one runs the current version, and has a
+// follower of that release.
 func TestThawedLeaderInMixedCluster(t *testing.T) {
 	t.Parallel()
-	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true, ReleaseCommit: harness.SecondRelease})
+	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true})
 	old := r.f.Leader()
 	require.NoError(t, r.switchTo([]string{"followers"}, false))
 	thawLeaders(t, r, old)

@@ -73,13 +73,7 @@ func init() {
 		"raise":     (*faultRun).raise,
 		"unraised":  (*faultRun).unraised,
 		"tagged":    (*faultRun).tagged,
-		"untagged":  (*faultRun).untagged,
-		"summed":    (*faultRun).summed,
-		"unsummed":  (*faultRun).unsummed,
-		"serves":    (*faultRun).serves,
 		"sealed":    (*faultRun).sealed,
-		"unsealed":  func(r *faultRun, args []string) error { return r.expectRefusal(args, r.putEncrypted) },
-		"unopened":  (*faultRun).unopened,
 		"downgrade": func(r *faultRun, args []string) error { return r.switchTo(args, true) },
 
 		"start": (*faultRun).start,

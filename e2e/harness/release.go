@@ -12,10 +12,11 @@ import (
 	"testing"
 )
 
-// These are the commits of earlier releases, for tests that need a node without a later feature.
-// The file e2e/release/COMMIT names the latest release.
+// ReleaseLevel is the highest format level of the last release, which e2e/release/COMMIT names.
+const ReleaseLevel = 24
+
+// These are the commits of earlier releases, for long tests that need data that one of them wrote.
 const (
-	FirstRelease  = "1df4e69" // format level 3
 	SecondRelease = "2790657" // format level 9
 	ThirdRelease  = "599c349" // format level 14
 	FourthRelease = "e603bd8" // format level 19
@@ -27,13 +28,6 @@ var releases = struct {
 	sync.Mutex
 	paths map[string]string
 }{paths: map[string]string{}}
-
-// ReleaseBinary returns the path of the latest release's binary. It builds it once, from the commit
-// that e2e/release/COMMIT names.
-func ReleaseBinary(t testing.TB) string {
-	t.Helper()
-	return BinaryOfRelease(t, "")
-}
 
 // BinaryOfRelease returns the path of the binary for a commit, which it builds once. An empty
 // commit means the latest release.

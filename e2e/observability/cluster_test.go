@@ -15,13 +15,11 @@ import (
 )
 
 // joinGateway starts a node that has only the gateway role, and to which no other node can connect.
-// If release is true, the node runs the older release's binary.
-func joinGateway(t *testing.T, c *harness.Cluster, name string, release bool) *harness.Node {
+func joinGateway(t *testing.T, c *harness.Cluster, name string) *harness.Node {
 	t.Helper()
 	// The gateway advertises the address of another node, as can happen with the default rpc setting.
 	_, first, _ := strings.Cut(strings.Split(c.Peers(), ",")[0], "=")
 	g, _ := c.Join(name, "gateway", "--rpc-advertise", first)
-	g.SetRelease(release)
 	g.Run()
 	return g
 }
@@ -46,7 +44,7 @@ func awaitSettings(t *testing.T, n *harness.Node, answering, missing []string) (
 func TestClusterWithGatewayOnlyNode(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
-	g := joinGateway(t, c, "g1", false)
+	g := joinGateway(t, c, "g1")
 	leader, followers := c.Roles()
 	name := func(n *harness.Node) string { return fmt.Sprintf("n%d", slices.Index(c.Nodes, n)+1) }
 	survivor := followers[0]

@@ -3,7 +3,6 @@
 package release
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -14,23 +13,6 @@ import (
 	"minikv/e2e/internal/operator"
 	"minikv/internal/ops"
 )
-
-// These are the highest format levels of the last release and of harness.ThirdRelease.
-const (
-	releaseLevel      = 22
-	thirdReleaseLevel = 14
-)
-
-// switchNodes stops the nodes and starts them again on the same data. They run the last release if
-// release is true, and the binary under test otherwise.
-func switchNodes(t *testing.T, release bool, nodes ...*harness.Node) {
-	t.Helper()
-	for _, n := range nodes {
-		require.NoError(t, n.Stop())
-		n.SetRelease(release)
-	}
-	operator.StartAll(t, nodes...)
-}
 
 // useReleaseFeatures exercises the features that already exist in the last release and that change
 // the metadata.
@@ -64,13 +46,13 @@ func useReleaseFeatures(t *testing.T, n *harness.Node, load *disktest.Load) {
 	operator.MustRun(t, n, "repair")
 }
 
-// requireDowngrade checks that the format level has not risen. It then switches the nodes to their
+// requireDowngrade checks that the format level has not risen. It then switches the nodes to the last
 // release, which must serve all objects and accept new ones.
-func requireDowngrade(t *testing.T, level int, load *disktest.Load, nodes ...*harness.Node) {
+func requireDowngrade(t *testing.T, load *disktest.Load, nodes ...*harness.Node) {
 	t.Helper()
 	st, _ := harness.StatusOf(t, nodes[0])
-	require.EqualValues(t, level, st.Level)
-	switchNodes(t, true, nodes...)
+	require.EqualValues(t, harness.ReleaseLevel, st.Level)
+	operator.SwitchRelease(t, true, nodes...)
 	load.CheckAll()
 	load.Write(5)
 	operator.AwaitHealthy(t, nodes[0])
@@ -86,18 +68,18 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		n := harness.Start(t, harness.Options{Release: true})
 		load := disktest.NewLoad(t, n)
 		load.Write(10)
-		switchNodes(t, false, n)
+		operator.SwitchRelease(t, false, n)
 		useReleaseFeatures(t, n, load)
 		n.Kill()
 		n.Run()
-		requireDowngrade(t, releaseLevel, load, n)
+		requireDowngrade(t, load, n)
 	})
 	t.Run("four disks", func(t *testing.T) {
 		t.Parallel()
 		n := harness.Start(t, harness.Options{Release: true, Disks: 4, Args: []string{"--shards", "16"}})
 		load := disktest.NewLoad(t, n)
 		load.Write(10)
-		switchNodes(t, false, n)
+		operator.SwitchRelease(t, false, n)
 		useReleaseFeatures(t, n, load)
 		backup := operator.TakeBackup(t, n)
 
@@ -112,29 +94,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		operator.RestoreDisks(t, n, backup, n.Disks)
 		operator.AwaitHealthy(t, n)
 		operator.MustRun(t, n, "resume")
-		requireDowngrade(t, releaseLevel, load, n)
-	})
-	t.Run("two of four disks that release 599c349 could not rebuild", func(t *testing.T) {
-		t.Parallel()
-		n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.ThirdRelease, Disks: 4, Args: []string{"--shards", "16"}})
-		load := disktest.NewLoad(t, n)
-		load.Write(20)
-		harness.StatusShows(t, n, "no object is staged", func(st ops.StatusAnswer) bool {
-			return st.Health == ops.Healthy && st.Counts.StagedObjects == 0
-		})
-		require.NoError(t, n.Stop())
-		disktest.Unplug(t, n.Disks[2])
-		disktest.Unplug(t, n.Disks[3])
-		operator.StartAsAdvised(t, n)
-		for _, disk := range []int{3, 4} {
-			operator.AwaitAdvice(t, n, fmt.Sprint("--replace ", disk))
-			operator.MustRun(t, n, "disk", "add", n.Disks[disk-1], "--replace", fmt.Sprint(disk))
-		}
-		require.NoError(t, n.Stop())
-		n.SetRelease(false)
-		operator.StartAsAdvised(t, n)
-		operator.ApplyRemedies(t, n, nil)
-		requireDowngrade(t, thirdReleaseLevel, load, n)
+		requireDowngrade(t, load, n)
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
@@ -142,7 +102,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		n := c.Nodes[0]
 		load := disktest.NewLoad(t, n)
 		load.Write(10)
-		switchNodes(t, false, c.Nodes...)
+		operator.SwitchRelease(t, false, c.Nodes...)
 		leader, _ := c.Roles()
 		leader.Kill()
 		leader.Run()
@@ -150,6 +110,6 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		operator.MustRun(t, n, "raft", "transfer")
 		operator.MustRun(t, n, "rebalance", "start")
 		useReleaseFeatures(t, n, load)
-		requireDowngrade(t, releaseLevel, load, c.Nodes...)
+		requireDowngrade(t, load, c.Nodes...)
 	})
 }

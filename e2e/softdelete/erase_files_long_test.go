@@ -99,28 +99,18 @@ func TestEraseWithSeparateRoles(t *testing.T) {
 	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
 }
 
-// TestEraseNamesAnOlderRelease checks that an erasure reports the nodes that run an older release,
-// and never raises the format level on its own.
-func TestEraseNamesAnOlderRelease(t *testing.T) {
+// TestEraseInAnUpgradedStore checks that an erasure never raises the format level on its own, and
+// that it covers the files that an older release wrote.
+func TestEraseInAnUpgradedStore(t *testing.T) {
 	t.Parallel()
 	c := harness.StartClusterOfRelease(t, harness.ThirdRelease, 3)
-	upgrade := func(n *harness.Node) {
-		require.NoError(t, n.Stop())
-		n.SetRelease(false)
-		n.Run()
-	}
 	n := c.Nodes[0]
 	s := writeMarkedObjects(t, n)
 	deletePeople(t, n)
-	upgrade(n)
-	upgrade(c.Nodes[1])
+	operator.SwitchRelease(t, false, c.Nodes...)
+	operator.AwaitHealthy(t, n)
 	before, _ := harness.StatusOf(t, n)
 	erase := func(code int) string { return operator.Run(t, n, code, "undo", "purge", "crm", "--erase", "--yes") }
-	operator.Run(t, n, 0, "raft", "transfer", "n3")
-	require.Contains(t, erase(8), "nothing was purged")
-	operator.Run(t, n, 0, "raft", "transfer", "n1")
-	require.Contains(t, erase(8), "n3: nothing is erased, because its version")
-	upgrade(c.Nodes[2])
 	require.Contains(t, erase(8), "run minikv format raise")
 	after, _ := harness.StatusOf(t, n)
 	require.Equal(t, before.Level, after.Level)

@@ -145,19 +145,19 @@ func TestUndoListsPastManyNewKeys(t *testing.T) {
 }
 
 // TestUndoInAnUpgradedStore checks that a store that was upgraded from release 2790657 keeps no
-// history, and can still be opened by that release, until root turns soft delete on.
+// history until root turns soft delete on.
 func TestUndoInAnUpgradedStore(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.SecondRelease})
-	restart := func(release bool, flags ...string) {
+	restart := func(flags ...string) {
 		require.NoError(t, n.Stop())
-		n.SetRelease(release)
+		n.SetRelease(false)
 		n.Set(flags...)
 		n.Run()
 	}
 	c := n.AWS(harness.Retries)
 	makeBucket(t, c, "photos", map[string]string{"a": "a", "b": string(harness.ForVolumes("b"))})
-	restart(false)
+	restart()
 	require.NotContains(t, n.Log(), "Soft delete")
 	s3test.DeleteAll(t, c, "photos", "a")
 	key, secret := addUser(t, n, "ann", "AdministratorAccess")
@@ -168,13 +168,14 @@ func TestUndoInAnUpgradedStore(t *testing.T) {
 	require.Contains(t, n.Ask(t, "snapshot", "add", "photos", "earlier", "--at", "1s").Err, "soft delete is off")
 	operator.Run(t, n, 0, "undo", "set", "--default", "off")
 	operator.Run(t, n, 0, "undo", "purge", "--all", "--yes")
-	restart(true)
-	restart(false, "--soft-delete.period=1h")
+	st, _ := harness.StatusOf(t, n)
+	require.Less(t, st.Level, uint32(object.LevelSoftDelete))
+	restart("--soft-delete.period=1h")
 	harness.AwaitLog(t, n, "minikv undo set --default 1h")
 
 	operator.Run(t, n, 0, "undo", "set", "--default", "1h")
 	s3test.DeleteAll(t, c, "photos", "b")
-	restart(false)
+	restart()
 	harness.AwaitLog(t, n, "are kept for 1h")
 	operator.Run(t, n, 0, "undelete", "photos", "--key", harness.RootUser, "--yes")
 	require.Equal(t, map[string]string{"b": string(harness.ForVolumes("b"))}, bodiesOf(t, c, "photos"))

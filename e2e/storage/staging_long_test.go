@@ -3,79 +3,56 @@
 package storage
 
 import (
-	"fmt"
-	"net/http"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/e2e/internal/operator"
 	"minikv/internal/ops"
 )
 
-// TestStagingInAnUpgradedStore checks that an upgraded store stages objects only after the operator
-// has both raised the format level and set staging.mode to on. A gateway of release 2790657 must be
-// able to read objects while they are staged and after they have moved.
-func TestStagingInAnUpgradedStore(t *testing.T) {
+// TestStagingWithoutVolumes checks that while all volumes are down, objects are staged up to
+// staging.backlog and stay readable. After the mover's gateway and the leader are killed, another
+// gateway must move them.
+func TestStagingWithoutVolumes(t *testing.T) {
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 3, Gateways: 2, Release: true, ReleaseCommit: harness.SecondRelease,
-		Args: []string{"--shards", "24"}})
-	g, old := f.Gateways()[0], f.Gateways()[1]
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 2, Args: []string{"--staging.backlog", "16KiB", "--shards", "24"}})
+	g := f.Gateways()[0]
 	s := newSmallObjects(t, g)
-	restart := func(n *harness.Node, release bool, flags ...string) {
-		require.NoError(t, n.Stop())
-		n.SetRelease(release)
-		n.Set(flags...)
-		n.Run()
-	}
-	// batch sends a REST batch with more values than a volume of the older release accepts in one
-	// call.
-	batch := func(n *harness.Node) {
-		put := `{"op":"put","key":"k","value":"` + strings.Repeat("v", 600) + `"},`
-		harness.RESTAsRoot(t, n, http.MethodPost, "/batch", "["+strings.Repeat(put, 300)+`{"op":"get","key":"k"}]`)
-		require.Contains(t, harness.RESTAsRoot(t, n, http.MethodPost, "/batch", `[{"op":"get","key":"k"}]`), strings.Repeat("v", 600))
-	}
-	nothingInline := func(n *harness.Node) ops.StatusAnswer {
-		s.mustPut(n, 100, 1000)
-		st, _ := harness.StatusOf(t, n)
-		require.False(t, st.Staging)
-		require.Zero(t, st.Counts.InlineObjects)
-		return st
-	}
-	restart(g, false, "--staging.mode", "on")
-	batch(g)
-	for _, n := range append(f.Volumes(), f.Coordinators()[0], old) {
-		restart(n, false)
-	}
-	awaitMoved(t, g)
-	st := nothingInline(g)
-	require.Less(t, st.Level, uint32(11))
-	require.Contains(t, strings.Join(st.Notes, "\n"), "staging.mode on has no effect")
-
-	harness.Eventually(t, time.Minute, "format raise", func() error {
-		if r := g.Ask(t, "format", "raise"); r.Code != 0 {
-			return fmt.Errorf("%+v", r)
-		}
-		return nil
-	})
-	restart(old, false)
-	nothingInline(old)
-
-	restart(g, false)
-	restart(old, true)
 	for _, v := range f.Volumes() {
 		v.Kill()
 	}
-	staged := newSmallObjects(t, g)
-	staged.mustPut(g, 100, 1000)
-	staged.check(old)
-	for _, v := range f.Volumes() {
-		v.Run()
+	s.mustPut(g, 4096, 4096, 4096, 4096)
+	_, err := s.put(g, 4096)
+	require.ErrorContains(t, err, "503", "the backlog is full")
+	_, err = g.AWS(func(o *s3.Options) { o.Retryer = aws.NopRetryer{} }).CopyObject(t.Context(),
+		&s3.CopyObjectInput{Bucket: &s.bucket, Key: new("copy"), CopySource: new(s.bucket + "/key-0")})
+	require.ErrorContains(t, err, "503", "a copy does not add to it")
+	s.mustPut(g, 100)
+	st := harness.StatusShows(t, g, "the mover's failure", func(st ops.StatusAnswer) bool { return len(st.FailingWorkers) == 1 })
+	require.EqualValues(t, 16<<10, st.Counts.StagedBytes)
+	require.Contains(t, strings.Join(st.Reasons, "\n"), "staged objects cannot be moved")
+	s.check(g)
+
+	holder := f.Nodes[st.FailingWorkers[0].Node]
+	if holder == g {
+		g = f.Gateways()[1]
 	}
+	holder.Kill()
+	leader := f.Leader()
+	leader.Kill()
+	for _, n := range append(f.Volumes(), leader) {
+		require.NoError(t, n.Launch())
+	}
+	harness.StatusShows(t, g, "no staged object", func(st ops.StatusAnswer) bool {
+		return st.Counts != nil && st.Counts.StagedObjects == 0 && len(st.FailingWorkers) == 0
+	})
+	holder.Run()
 	require.EqualValues(t, 1, awaitMoved(t, g).InlineObjects)
-	staged.check(old)
-	s.check(old)
-	batch(old)
+	s.check(g)
+	operator.RequireIntact(t, g)
 }

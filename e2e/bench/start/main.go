@@ -2,7 +2,7 @@
 // that returns 200, and its idle memory.
 //
 //	go run ./e2e/bench/start -bin bin/minikv
-//	go run ./e2e/bench/start -bin bin/minikv-599c349 -bin bin/minikv -bin bin/minikv
+//	go run ./e2e/bench/start -bin bin/minikv-c69c506 -bin bin/minikv -bin bin/minikv
 //
 // Several binaries are measured alternately. Giving the same binary twice shows the noise.
 //

@@ -68,6 +68,17 @@ func StartAll(t *testing.T, nodes ...*harness.Node) {
 	}
 }
 
+// SwitchRelease stops the nodes and starts them again on the same data. They run their earlier
+// release if release is true, and the binary under test otherwise.
+func SwitchRelease(t *testing.T, release bool, nodes ...*harness.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		require.NoError(t, n.Stop())
+		n.SetRelease(release)
+	}
+	StartAll(t, nodes...)
+}
+
 // TakeBackup writes a metadata backup, and returns its path.
 func TakeBackup(t *testing.T, n *harness.Node) string {
 	t.Helper()

@@ -39,7 +39,7 @@ func (c client) putPayroll() {
 }
 
 func (f folder) startImageOf050(t *testing.T) *harness.Node {
-	return harness.Start(t, harness.Options{Release: true, ReleaseCommit: "09fae68", Wrap: func(cmd *exec.Cmd) {
+	return harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.FifthRelease, Wrap: func(cmd *exec.Cmd) {
 		value := func(flag string) string { return cmd.Args[slices.Index(cmd.Args, flag)+1] }
 		f.asImage(t, cmd, value("--s3"), value("--rest"))
 	}})

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -50,18 +49,14 @@ func getPaths() map[string]int {
 }
 
 // startFleet starts three nodes with all roles, and a gateway-only node that must call them for
-// everything. Half of the nodes export their spans over gRPC, and half over HTTP. The nodes named
-// in release run an older release.
-func startFleet(t *testing.T, b backend, release ...string) *harness.Fleet {
+// everything. Half of the nodes export their spans over gRPC, and half over HTTP.
+func startFleet(t *testing.T, b backend) *harness.Fleet {
 	return harness.StartFleet(t, harness.Plan{Nodes: 3, Gateways: 1, Change: func(name string, o *harness.Options) {
 		maps.Copy(o.Env, b.environment(map[bool]string{true: "grpc", false: "http/protobuf"}[name == "n2" || name == "g1"]))
 		if name == "n2" || name == "n3" {
 			o.Env["OTEL_EXPORTER_OTLP_COMPRESSION"] = "gzip"
 		}
-		if len(release) == 0 {
-			o.Args = append(o.Args, harness.StableLeader)
-		}
-		o.Release, o.ReleaseCommit = slices.Contains(release, name), harness.SecondRelease
+		o.Args = append(o.Args, harness.StableLeader)
 	}})
 }
 

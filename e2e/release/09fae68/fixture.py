@@ -140,16 +140,17 @@ def verify_hold(binary: str, work: str, held: str) -> None:
     s.stop()
 
 MOVED_KEYS, MOVED_BYTES = [f"{i:03}" for i in range(200)], 9000
+MOVE = {"MINIKV_TAKEOVER_MOVE": "minio-is-stopped-no-way-back"}
 
-class MovingServer(base.Server):
-    """The binary under the name minio, which moves the objects out of MinIO's folder."""
-    def __init__(self, binary: str, folder: str) -> None:
+class MinIOServer(base.Server):
+    """The binary under the name minio, with further variables."""
+    def __init__(self, binary: str, folder: str, **more: str) -> None:
         self.binary, self.name = binary, folder
         self.s3, self.rest = f"{previous.MINIO}:{base.S3_PORT}", f"{previous.MINIO}:{base.REST_PORT}"
         self.root = S3(self.s3, base.ROOT, base.PASSWORD)
         self.log = open(folder + ".log", "ab")
         env = base.env(HOME=os.path.dirname(folder), MINIO_ROOT_USER=base.ROOT, MINIO_ROOT_PASSWORD=base.PASSWORD, MINIKV_REST=self.rest,
-                       MINIKV_BALLAST_SIZE="0", MINIKV_VOLUME_RESERVE="1MiB", MINIKV_TAKEOVER_MOVE="minio-is-stopped-no-way-back")
+                       MINIKV_BALLAST_SIZE="0", MINIKV_VOLUME_RESERVE="1MiB", **more)
         self.p = subprocess.Popen(["minio", "server", "--address", self.s3, folder], executable=binary, env=env, stdout=self.log, stderr=self.log)
         base.running.append(self)
 
@@ -162,7 +163,7 @@ def make_move(binary: str, out: str) -> None:
     with previous.minio_with_bucket(folder, "moved") as client:
         for key in MOVED_KEYS:
             client.must("PUT", "moved", key, body=body(key, MOVED_BYTES))
-    s = MovingServer(binary, folder)
+    s = MinIOServer(binary, folder, **MOVE)
     while s.p.poll() is None and keys_in(folder) > len(MOVED_KEYS) * 3 // 4:
         time.sleep(0.001)
     s.stop(signal.SIGKILL)
@@ -171,7 +172,7 @@ def make_move(binary: str, out: str) -> None:
 def verify_move(binary: str, work: str) -> None:
     folder = os.path.join(work, "move")
     for moment in "during", "after":
-        s = MovingServer(binary, folder).ready()
+        s = MinIOServer(binary, folder, **MOVE).ready()
         same(f"objects {moment} the move", MOVED_KEYS, intact(s, "moved", MOVED_KEYS, MOVED_BYTES))
         until("the end of the move", lambda: keys_in(folder) == 0 and "moved" not in json.dumps(s.cli("origin", "list")), 120)
         s.cli("verify", "--deep")

@@ -3,14 +3,10 @@
 package erasure
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
@@ -50,47 +46,4 @@ func TestCodedAndCompressedObjectsAreImportedAndRestored(t *testing.T) {
 	requireObjects(t, n, bucket, want)
 	_, problems, code := harness.Verify(t, n, "--deep")
 	require.Zero(t, code, problems)
-}
-
-// TestAnOlderGatewayServesNoCodedOrCompressedBytes checks that a gateway of release 2790657
-// responds with a 5xx error, and never with wrong bytes, for erasure-coded and compressed objects.
-// The compression setting alone must not raise the format level.
-func TestAnOlderGatewayServesNoCodedOrCompressedBytes(t *testing.T) {
-	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 2, Release: true, ReleaseCommit: harness.SecondRelease})
-	g, old := f.Gateways()[0], f.Gateways()[1]
-	g.Set("--compression", "on")
-	for _, n := range append(f.Volumes(), f.Coordinators()[0], g) {
-		require.NoError(t, n.Stop())
-		n.SetRelease(false)
-		n.Run()
-	}
-	bucket, c, text := g.Bucket(t), g.AWS(harness.Retries), compressible(1, 100_000)
-	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "before", text))
-	mustRun(t, g, "storage", "set", "--compress", "off")
-	st, _ := harness.StatusOf(t, g)
-	require.Contains(t, strings.Join(st.Notes, "\n"), "compression on has no effect")
-
-	// The format level cannot be raised while the older gateway runs.
-	require.NoError(t, old.Stop())
-	harness.Eventually(t, time.Minute, "volumes that can hold pieces", func() error {
-		return g.Operate("pool/add", map[string]any{"code": "2+2", "default": true, "yes": true}, new(map[string]any))
-	})
-	mustRun(t, g, "storage", "set", bucket, "--compress", "on")
-	old.Run()
-	want := map[string][]byte{"compressed replicas": text, "2+2": harness.Noise(2, 1<<20), "compressed 2+2": compressible(3, 1<<20)}
-	for form, body := range want {
-		harness.Eventually(t, time.Minute, form, func() error {
-			require.NoError(t, harness.PutKey(t.Context(), c, bucket, form, body))
-			if got := storageFormOf(t, g, bucket, form); got != form {
-				return fmt.Errorf("stored as %s", got)
-			}
-			return nil
-		})
-		_, err := old.AWS().GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &form})
-		status, _ := harness.Status(err)
-		require.GreaterOrEqual(t, status, 500, "%s: %v", form, err)
-	}
-	require.Equal(t, text, harness.Get(t, old.AWS(harness.Retries), bucket, "before"))
-	requireObjects(t, g, bucket, want)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
 
-	"minikv/coordinator/meta"
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
 	"minikv/e2e/internal/s3test"
@@ -297,46 +296,4 @@ func TestLostSegmentsOfPieces(t *testing.T) {
 	harness.StatusShows(t, s.gateway, "lost data, and nothing to repair", func(st ops.StatusAnswer) bool {
 		return len(st.Problems) == 1 && st.Problems[0].Code == ops.ProblemDataLost.Code
 	})
-}
-
-// TestOlderReleaseBesideAPool runs nodes of an older release in a cluster with an erasure-coded
-// pool. An older volume must get no slots, and an older gateway must return no wrong bytes. The
-// older release must refuse to open a volume with pieces, and the coordinator's metadata.
-func TestOlderReleaseBesideAPool(t *testing.T) {
-	f, s := codedFleet(t, 5, func(name string, o *harness.Options) {
-		o.Release, o.ReleaseCommit = name == "v5" || name[0] == 'o', harness.SecondRelease
-	})
-	require.Contains(t, s.run(0, "pool", "add", "2+2", "--default"), "on v5 runs an older version")
-	s.gateway.Restart()
-	s.put(10)
-	require.Contains(t, s.run(1, "node", "drain", "v1"), "no spare disk")
-
-	old := f.Join("old-gateway", "gateway")
-	require.Error(t, s.read(old))
-	require.NoError(t, harness.PutKey(t.Context(), old.AWS(harness.Retries), s.bucket, "old", stripedBody(1)))
-	require.Equal(t, stripedBody(1), harness.Get(t, s.gateway.AWS(), s.bucket, "old"))
-
-	refuses := func(n *harness.Node, text string) {
-		n.Kill()
-		n.SetRelease(true)
-		require.NoError(t, n.Launch())
-		harness.AwaitLog(t, n, text)
-		n.Kill()
-		n.SetRelease(false)
-		n.Run()
-	}
-	refuses(f.Nodes["v1"], "VOLUME has format version 2")
-	refuses(f.Nodes["c1"], fmt.Sprint("level ", meta.Level))
-
-	written := harness.StatusShows(t, s.gateway, "a leader", func(st ops.StatusAnswer) bool { return st.Leader != "" }).Epoch
-	harness.Eventually(t, 2*time.Minute, "the horizon passes", func() error {
-		var st ops.StatusAnswer
-		if err := s.gateway.Operate("status", ops.None{}, &st); err != nil || st.Horizon <= written+2 {
-			return fmt.Errorf("horizon %d: %v", st.Horizon, err)
-		}
-		return nil
-	})
-	s.awaitIntact()
-	s.awaitReadable("reads")
-	s.awaitPool("nothing is missing", func(p ops.Pool) bool { return p.Stripes == 10 && p.Degraded == 0 })
 }
