@@ -147,7 +147,8 @@ func (g *Gateway) open(ctx context.Context) error {
 		Store: g.restStore(), Bucket: object.Bucket(restBucket), Ready: ready, Status: backend.Status,
 		Identities: g.Identities, Objects: g.Objects, AccessLog: g.AccessLogs, Watches: g.restWatches,
 	})
-	return g.serveS3(restBucket, ready)
+	g.serveS3(restBucket, ready)
+	return nil
 }
 
 // startWorker runs work in the background. Close cancels its context and waits for it.

@@ -24,7 +24,7 @@ func (g *Gateway) objectOperations() *ObjectOperations {
 // or later.
 func (g *Gateway) Operations() []ops.Handler {
 	return slices.Concat(g.objectOperations().Handlers(), g.replication.Operations(), g.converter.Operations(), g.settingsOperations(),
-		[]ops.Handler{ops.OriginLosses.Handle(g.takeoverLosses), ops.OriginUpdate.Handle(g.updateFromFolder)})
+		[]ops.Handler{ops.Handle(ops.OriginLosses, g.takeoverLosses), ops.Handle(ops.OriginUpdate, g.updateFromFolder)})
 }
 
 // AddStatusNotes adds the gateway's notes, such as refused access log deliveries, to the response

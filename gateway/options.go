@@ -64,7 +64,7 @@ type Options struct {
 	Iceberg bool
 
 	// LDAP is the directory whose users can sign in. The zero value turns that off.
-	LDAP LDAPOptions
+	LDAP ldap.Config
 
 	// DefaultBuckets are created for root if they are missing.
 	DefaultBuckets []string
@@ -148,9 +148,6 @@ type Options struct {
 	// be nil.
 	ComesBack func() string
 }
-
-// LDAPOptions describe an LDAP directory.
-type LDAPOptions = ldap.Config
 
 // Backend connects a gateway to the coordinators and volumes. Metadata is required. Volumes is
 // required too, unless Metadata returns nil.

@@ -67,7 +67,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	issuers := reach.New(opt.outbound(0))
 	g.onClose(issuers.Close)
 	g.issuers = oidc.New(issuers)
-	g.Identities = identity.NewWithOptions(meta, g.Ring, directory, identity.Options{
+	g.Identities = identity.New(meta, g.Ring, directory, identity.Options{
 		Region: opt.Region, Issuers: g.issuers, DataKeys: g.Keys, Objects: g.Objects, ShortenSessions: opt.AsMinIO,
 		Decider: &identity.Decider{Principal: g.Callers.Principal, Bucket: g.Objects.Ruled},
 		SignIn:  &identity.SignInOptions{Root: opt.Accounts.Root, LDAP: opt.LDAP, Log: g.log.Named("identity")},

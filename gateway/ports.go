@@ -66,19 +66,15 @@ func (g *Gateway) serveS3WhileStarting(ctx context.Context, ready func(context.C
 		return err
 	}
 	g.started = make(chan struct{})
-	if err := g.newS3(restBucket, ready); err != nil {
-		return err
-	}
+	g.newS3(restBucket, ready)
 	g.accept(g.s3.Serve, g.opt.S3)
 	return nil
 }
 
 // serveS3 begins to serve clients on the S3 port and in the console.
-func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) error {
+func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) {
 	if g.s3 == nil {
-		if err := g.newS3(restBucket, ready); err != nil {
-			return err
-		}
+		g.newS3(restBucket, ready)
 	}
 	if g.console != nil {
 		g.openConsole()
@@ -91,12 +87,11 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 	case g.opt.S3 != nil:
 		g.accept(g.s3.Serve, g.opt.S3)
 	}
-	return nil
 }
 
-func (g *Gateway) newS3(restBucket string, ready func(context.Context) error) (err error) {
+func (g *Gateway) newS3(restBucket string, ready func(context.Context) error) {
 	opt := &g.opt
-	g.s3, err = New(Config{
+	g.s3 = New(Config{
 		Objects: g.Objects, Directory: opt.Accounts.directory, Callers: g.Callers, Identity: g.Identities, replication: g.replication,
 		Region: opt.RequiredRegion, Domains: opt.Domains, Websites: opt.Websites, CORS: opt.CORS,
 		Log: g.log.Named("s3"), Audit: opt.Audit, AccessLog: g.AccessLogs, Rates: opt.Rates, Metrics: g.registerer(),
@@ -108,7 +103,6 @@ func (g *Gateway) newS3(restBucket string, ready func(context.Context) error) (e
 		consoleURL:    g.consoleURL(), sharesConsoleOrigin: g.sharesConsoleOrigin(),
 		iceberg: opt.Iceberg, plaintextBasic: opt.PlaintextBasic,
 	})
-	return err
 }
 
 // accept runs the accept loop of a port in the background until Shutdown. If the loop fails

@@ -102,7 +102,7 @@ func (g *Gateway) applyMinIOSettings(ctx context.Context) {
 }
 
 func (g *Gateway) settingsOperations() []ops.Handler {
-	return []ops.Handler{ops.StoreShow.Handle(g.showSettings), ops.StoreSet.Handle(g.setSettings)}
+	return []ops.Handler{ops.Handle(ops.StoreShow, g.showSettings), ops.Handle(ops.StoreSet, g.setSettings)}
 }
 
 func (g *Gateway) showSettings(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StoreSettings, error) {

@@ -116,11 +116,7 @@ func (g *Gateway) importFolderSetup(ctx context.Context, folder *miniofolder.Dep
 	if err := g.recordTakeoverStart(ctx, *r); err != nil {
 		return err
 	}
-	store, err := g.takeoverStore(r, done)
-	if err != nil {
-		return err
-	}
-	result, err := g.opt.MinIOFolder.Prepare(ctx, folder, store)
+	result, err := g.opt.MinIOFolder.Prepare(ctx, folder, g.takeoverStore(r, done))
 	if err != nil {
 		return err
 	}
@@ -128,9 +124,9 @@ func (g *Gateway) importFolderSetup(ctx context.Context, folder *miniofolder.Dep
 	return nil
 }
 
-func (g *Gateway) takeoverStore(r *takeoverRecord, done map[string]bool) (takeover.Store, error) {
+func (g *Gateway) takeoverStore(r *takeoverRecord, done map[string]bool) takeover.Store {
 	// This server has no listener, and none of the port's rate limits, logs and domains.
-	server, err := New(Config{
+	server := New(Config{
 		Objects: g.Objects, Directory: g.opt.Accounts.directory, Callers: g.Callers, Identity: g.Identities,
 		Region: g.opt.RequiredRegion, Audit: g.opt.Audit, replication: g.replication, notify: g.notify,
 	})
@@ -144,7 +140,7 @@ func (g *Gateway) takeoverStore(r *takeoverRecord, done map[string]bool) (takeov
 		},
 		FinishBucket: g.attachFolder,
 		Log:          func(line string) { g.log.Info("taking over MinIO's folder", zap.String("event", line)) },
-	}, err
+	}
 }
 
 // recordTakeoverStart stores r, and then the folder's present state as the expected one.

@@ -45,10 +45,7 @@ func (g *Gateway) repeatTakeover(ctx context.Context, from *miniofolder.Deployme
 			found = append(found, ops.OriginFinding{Kind: ops.FoundNew, Name: name, Text: "a bucket with its settings and objects"})
 		}
 	}
-	store, err := g.takeoverStore(&r, skipped)
-	if err != nil {
-		return nil, err
-	}
+	store := g.takeoverStore(&r, skipped)
 	store.Update = &takeover.Update{DryRun: !apply, Report: func(f ops.OriginFinding) {
 		if !slices.Contains(r.NotTaken, f.Name+": "+f.Text) { // minikv origin losses has those.
 			found = append(found, f)

@@ -28,18 +28,13 @@ type Ports struct {
 	RPCAddress, RaftAddress string
 }
 
-// Listen opens the ports for traffic between nodes. allowed is called with the RPC listener's
-// address, and returns an error if RPC must not be served there.
-func Listen(ctx context.Context, cfg *config.Config, allowed func(net.Addr) error, waiting *Waiting, log *zap.Logger) (*Ports, error) {
-	return ListenOn(ctx, new(net.ListenConfig).Listen, cfg, allowed, waiting, log)
-}
-
 // ListenFunc opens a port, as net.ListenConfig.Listen does. The address of its listener must be a
 // *net.TCPAddr.
 type ListenFunc = func(ctx context.Context, network, address string) (net.Listener, error)
 
-// ListenOn is like Listen, but opens the ports with listen.
-func ListenOn(ctx context.Context, listen ListenFunc, cfg *config.Config, allowed func(net.Addr) error, waiting *Waiting, log *zap.Logger) (*Ports, error) {
+// Listen opens the ports for traffic between nodes with listen. allowed is called with the RPC
+// listener's address, and returns an error if RPC must not be served there.
+func Listen(ctx context.Context, listen ListenFunc, cfg *config.Config, allowed func(net.Addr) error, waiting *Waiting, log *zap.Logger) (*Ports, error) {
 	l := &portOpener{open: listen, cfg: cfg, waiting: waiting, log: log}
 	if err := l.listen(ctx, allowed); err != nil {
 		l.ports.Close()

@@ -15,8 +15,7 @@
 //     replicas, unless failure domains force other moves.
 //   - P3: A volume's share of the replicas is proportional to its weight.
 //   - P4: No shard has the same volume twice. Two replicas share a zone only if no unused zone is
-//     left, and a node only if no unused node is left. For Fill, this applies to the replicas that
-//     it adds.
+//     left, and a node only if no unused node is left.
 //
 // Source: Thaler and Ravishankar, "A name-based mapping scheme for rendezvous", 1996; the weighted
 // form is from Schindelhauer and Schomaker, "Weighted distributed hash tables", 2005.
@@ -33,7 +32,7 @@ import (
 type Volume struct {
 	Number uint32
 	// Weight is the volume's relative share, in any unit, such as bytes of capacity. A volume without
-	// a positive weight gets no new replicas, but Fill can keep it.
+	// a positive weight gets no new replicas.
 	Weight float64
 	Node   string // failure domain; if empty, the volume counts as a node of its own
 	Zone   string // failure domain above nodes; if empty, the node is a zone of its own
@@ -53,13 +52,6 @@ func Table(shards, replication uint32, volumes []Volume) [][]uint32 {
 // Shard returns the volumes of one shard, as Table would.
 func Shard(shard, replication uint32, volumes []Volume) []uint32 {
 	return newPlacer(volumes).shard(shard, int(replication))
-}
-
-// Fill returns the volumes in keep, followed by enough others to give the shard replication
-// replicas. It adds the volumes with the highest scores, in unused failure domains as far as there
-// are enough. Volumes in keep that are not in volumes are left out.
-func Fill(shard, replication uint32, volumes []Volume, keep []uint32) []uint32 {
-	return newPlacer(volumes).fill(shard, int(replication), keep)
 }
 
 type candidate struct {
@@ -96,10 +88,6 @@ func withDefaultDomains(v Volume) Volume {
 }
 
 func (p *placer) shard(shard uint32, replication int) []uint32 {
-	return p.fill(shard, replication, nil)
-}
-
-func (p *placer) fill(shard uint32, replication int, keep []uint32) []uint32 {
 	for i := range p.all {
 		c := &p.all[i]
 		c.score, c.taken = 0, false
@@ -113,16 +101,6 @@ func (p *placer) fill(shard uint32, replication int, keep []uint32) []uint32 {
 	clear(p.nodes)
 	clear(p.zones)
 	out := make([]uint32, 0, replication)
-	take := func(c *candidate) {
-		c.taken = true
-		p.nodes[c.Node], p.zones[c.Zone] = true, true
-		out = append(out, c.Number)
-	}
-	for _, v := range keep {
-		if i := slices.IndexFunc(p.all, func(c candidate) bool { return c.Number == v }); i >= 0 && !p.all[i].taken {
-			take(&p.all[i])
-		}
-	}
 	// To keep the replicas apart, take volumes in unused zones, then on unused nodes, then any.
 	for _, free := range []func(*candidate) bool{
 		func(c *candidate) bool { return !p.zones[c.Zone] },
@@ -132,7 +110,9 @@ func (p *placer) fill(shard uint32, replication int, keep []uint32) []uint32 {
 		for i := range p.all {
 			c := &p.all[i]
 			if len(out) < replication && !c.taken && !c.ineligible && free(c) {
-				take(c)
+				c.taken = true
+				p.nodes[c.Node], p.zones[c.Zone] = true, true
+				out = append(out, c.Number)
 			}
 		}
 	}

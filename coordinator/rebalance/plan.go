@@ -54,14 +54,6 @@ func Plan(l *metapb.Layout, spread bool, up func(volume uint32) bool) []Move {
 	return factsOf(l, up).plan(spread).ready()
 }
 
-// Due is like Plan, but evens out the volumes only if the layout has a running rebalancing. It also
-// returns the number of moves that are needed but blocked, for example because volumes are down or
-// too few.
-func Due(l *metapb.Layout, up func(volume uint32) bool) (moves []Move, blocked int) {
-	p := factsOf(l, up).plan(l.GetRebalance().GetRunning())
-	return p.ready(), p.blocked
-}
-
 // EvenOut changes the shard table of a cluster that has no data yet, so that it starts balanced.
 func EvenOut(l *metapb.Layout) {
 	for _, m := range factsOf(l, allUp).plan(true).moves {

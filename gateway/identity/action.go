@@ -80,14 +80,8 @@ type SignInOptions struct {
 	Log  *zap.Logger // may be nil
 }
 
-// New returns a Directory for the identities in meta, without optional features.
-func New(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory) *Directory {
-	return NewWithOptions(meta, ring, settings, Options{})
-}
-
-// NewWithOptions returns a Directory for the identities in meta, with the features that opt
-// enables.
-func NewWithOptions(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory, opt Options) *Directory {
+// New returns a Directory for the identities in meta, with the features that opt enables.
+func New(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory, opt Options) *Directory {
 	signIn := cmp.Or(opt.SignIn, new(SignInOptions))
 	return &Directory{
 		meta: meta, ring: ring, settings: settings, retrySlot: make(chan struct{}, 1), shortenSessions: opt.ShortenSessions,
@@ -96,14 +90,6 @@ func NewWithOptions(meta metadata.Store, ring *keyring.Ring, settings *iam.Direc
 		ldap: signIn.LDAP, ldapConns: make(chan struct{}, ldapConnsMax),
 		log: cmp.Or(signIn.Log, zap.NewNop()),
 	}
-}
-
-// Region sets the region that is used in the ARNs of KMS keys and in presigned URLs.
-//
-// Deprecated: Pass Options.Region to NewWithOptions.
-func (x *Directory) Region(name string) *Directory {
-	x.region = name
-	return x
 }
 
 // Ask is a request to execute an action: the caller, its credentials and the action's parameters.

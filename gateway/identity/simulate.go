@@ -21,11 +21,6 @@ type Decider struct {
 	Bucket func(ctx context.Context, name string) (*iam.Bucket, error)
 }
 
-// Decides sets the Decider, which enables SimulatePrincipalPolicy.
-//
-// Deprecated: Pass Options.Decider to NewWithOptions.
-func (x *Directory) Decides(by Decider) { x.decider = &by }
-
 // Evaluation is the result of simulating one action on one resource.
 type Evaluation struct {
 	EvalActionName, EvalResourceName string

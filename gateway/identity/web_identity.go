@@ -13,14 +13,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Issuers sets the verifier for web identity tokens. Without one, all tokens are rejected.
-//
-// Deprecated: Pass Options.Issuers to NewWithOptions.
-func (x *Directory) Issuers(v *oidc.Verifier) *Directory {
-	x.issuers = v
-	return x
-}
-
 // WithWebIdentity is the name of an action that needs no request signature. The caller
 // authenticates with a token from an OpenID Connect provider instead.
 const WithWebIdentity = "AssumeRoleWithWebIdentity"

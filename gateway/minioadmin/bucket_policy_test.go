@@ -91,7 +91,7 @@ func FuzzRewritePolicy(f *testing.F) {
 	f.Add(bucketPolicy(denyAnyone + `'NotAction':['s3:Head*'],'NotResource':'@/${jwt:a}${$}{b','Condition':{'Null':{'aws:groups':true}}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if _, err := policy.Parse(text); err == nil {
-			require.Equal(t, CanonicalPolicy(text), CanonicalPolicy(NormalizePolicy(text)))
+			require.Equal(t, CanonicalPolicy(text), CanonicalPolicy(rewrite(text, normalize)))
 		}
 		require.NotEmpty(t, BucketPolicyDigest("b", TranslateBucketPolicy(text)))
 		LikelyMistakes(text)

@@ -11,12 +11,8 @@ import (
 	"minikv/gateway/iam/policy"
 )
 
-// NormalizePolicy rewrites a policy of any kind: names in another letter case, unknown and empty
-// elements, a repeated Sid, an empty Version, and unknown variables, which MinIO takes literally.
-func NormalizePolicy(text []byte) []byte { return rewrite(text, normalize) }
-
-// NormalizeUserPolicy is like NormalizePolicy for the policy of a user, group, key or session. It
-// also removes principals, which MinIO ignores there.
+// NormalizeUserPolicy normalizes the policy of a user, group, key or session. It also removes
+// principals, which MinIO ignores there.
 func NormalizeUserPolicy(text []byte) []byte {
 	return rewrite(text, func(p object) {
 		normalize(p)
@@ -37,6 +33,8 @@ var (
 	principalKinds    = strings.Fields("AWS CanonicalUser Service Federated")
 )
 
+// normalize rewrites a policy of any kind: names in another letter case, unknown and empty
+// elements, a repeated Sid, an empty Version, and unknown variables, which MinIO takes literally.
 func normalize(p object) {
 	if !hasElement(p, "Statement") { // The parser names what the text has instead.
 		return

@@ -12,15 +12,6 @@ import (
 // verbBodyMax is the size limit, in bytes, of the request body of an identity action.
 const verbBodyMax = 64 << 10
 
-// Identities sets the directory that executes the IAM, STS and KMS actions under /admin/v1/. If d
-// is nil, they fail with 503.
-//
-// Deprecated: Pass Backend.Identities to Open.
-func (s *Server) Identities(d *identity.Directory) *Server {
-	s.identities.Store(d)
-	return s
-}
-
 // identityVerb returns the handler for the actions of an identity service, such as IAM or STS. The
 // last path segment names the action, and the request and response bodies are JSON. Package
 // identity authorizes each action.

@@ -110,7 +110,6 @@ type Config struct {
 	Pprof   http.Handler                           // serves /debug/pprof/; may be nil
 
 	accessLog *accesslog.Log // set from Backend; nil disables access logs
-	region    string         // overrides Region in access logs, if not empty
 	watches   *watch.Port    // set from Backend; nil disables /watch
 
 	Log      *zap.Logger       // may be nil
@@ -197,32 +196,9 @@ func (s *Server) Open(b Backend) {
 	s.started.Store(true)
 }
 
-// Start gives a server that was created without a Store its store, so that it serves all requests.
-// The server may already be running.
-//
-// Deprecated: Use Open.
-func (s *Server) Start(store Store, ready func(context.Context) error, status func(context.Context) (any, error)) {
-	s.cfg.Store = store
-	s.cfg.Ready, s.cfg.Status = ready, status
-	s.started.Store(true)
-}
-
-// Bind sets the bucket that the API serves. It must be called before Start.
-//
-// Deprecated: Pass Backend.Bucket to Open.
-func (s *Server) Bind(b object.Bucket) { s.cfg.Bucket = b }
-
 // spareOperations are the operations that are served on spare connections, beyond the port's
 // connection limit.
 var spareOperations = map[string]bool{"live": true, "ready": true, "metrics": true}
-
-// Root sets the account that requests without credentials act as if Config.Open is true.
-//
-// Deprecated: Set Config.Root.
-func (s *Server) Root(a *iam.Account) *Server {
-	s.cfg.Root = a
-	return s
-}
 
 // Serve serves requests on l, a listener from door.Guard. After Shutdown it returns nil.
 func (s *Server) Serve(l net.Listener) error {

@@ -1,8 +1,6 @@
 package s3
 
 import (
-	"bytes"
-	"io"
 	"strings"
 
 	"minikv/internal/digest"
@@ -20,20 +18,6 @@ const (
 	DeleteObjectsMax = 1000
 	CompletePartsMax = 10000
 )
-
-// ReadBody reads a body of at most limit bytes. It returns 400 MaxMessageLengthExceeded for a
-// longer body, and returns errors from r unchanged.
-func ReadBody(r io.Reader, limit int) ([]byte, error) {
-	var b bytes.Buffer
-	n, err := b.ReadFrom(io.LimitReader(r, int64(limit)+1))
-	if err != nil {
-		return nil, err
-	}
-	if n > int64(limit) {
-		return nil, NewError(CodeMaxMessageLengthExceeded, "").With("MaxMessageLengthBytes", utoa(uint64(limit)))
-	}
-	return b.Bytes(), nil
-}
 
 // NewBucket is the body of CreateBucket.
 type NewBucket struct {

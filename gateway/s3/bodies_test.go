@@ -1,11 +1,9 @@
 package s3
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
-	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,17 +11,6 @@ import (
 )
 
 const ns = ` xmlns="http://s3.amazonaws.com/doc/2006-03-01/"`
-
-func TestReadBody(t *testing.T) {
-	b, err := ReadBody(strings.NewReader("abcd"), 4)
-	require.NoError(t, err)
-	require.Equal(t, "abcd", string(b))
-	_, err = ReadBody(strings.NewReader("abcde"), 4)
-	requireCode(t, err, CodeMaxMessageLengthExceeded, 400)
-	broken := errors.New("broken")
-	_, err = ReadBody(iotest.ErrReader(broken), 4)
-	require.ErrorIs(t, err, broken)
-}
 
 func TestParseCreateBucket(t *testing.T) {
 	for body, want := range map[string]string{

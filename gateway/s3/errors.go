@@ -18,15 +18,6 @@ type Error struct {
 	Status  int     // HTTP status
 	Fields  []Field // additional XML elements, in order
 	Header  []Field // additional response headers; the case of their names is preserved
-
-	// Wrapped makes AppendError write an ErrorResponse.
-	//
-	// Deprecated: Call AppendErrorResponse.
-	Wrapped bool
-	// JSON has no effect.
-	//
-	// Deprecated: Each protocol writes its own errors.
-	JSON bool
 }
 
 func (e *Error) Error() string {
@@ -101,7 +92,7 @@ func NotModified() *Error { return NewError(CodeNotModified, "") }
 // AppendError appends the XML body of e. It omits the elements for resource, requestID and hostID
 // if they are empty. The caller must not send a body in response to HEAD or with a 304.
 func AppendError(dst []byte, e *Error, resource, requestID, hostID string) []byte {
-	return appendError(dst, e, resource, requestID, hostID, e.Wrapped)
+	return appendError(dst, e, resource, requestID, hostID, false)
 }
 
 // AppendErrorResponse is AppendError for IAM, STS and S3 Control, which wrap the error in an

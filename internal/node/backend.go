@@ -103,7 +103,7 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 	if err = b.setUpSecurity(); err != nil {
 		return err
 	}
-	if b.ports, err = member.ListenOn(ctx, b.opt.Listen, cfg, b.security.CheckListener, &b.awaiting, b.log); err != nil {
+	if b.ports, err = member.Listen(ctx, b.opt.Listen, cfg, b.security.CheckListener, &b.awaiting, b.log); err != nil {
 		return err
 	}
 	if b.pool, err = rpc.NewPool(b.security); err != nil {

@@ -90,7 +90,7 @@ func TestOnlyUnstartedOperationsAreRetried(t *testing.T) {
 func TestLostLeadershipGivesIndeterminateResult(t *testing.T) {
 	leading, lose := context.WithCancel(t.Context())
 	d := &Dispatcher{Coordinator: fakeCoordinator{leading}}
-	d.Add(Resume.Handle(func(ctx context.Context, _ *ResumeRequest, _ Progress) (*ResumeAnswer, error) {
+	d.Add(Handle(Resume, func(ctx context.Context, _ *ResumeRequest, _ Progress) (*ResumeAnswer, error) {
 		lose()
 		return nil, ctx.Err()
 	}))

@@ -8,7 +8,7 @@
 // A new operation has three parts:
 //
 //	declaration   var X = newOp[XRequest, XAnswer](Spec{Name: "topic/x", ...}) and the two types, in this package
-//	handler       X.Handle(func(ctx, *XRequest, Progress) (*XAnswer, error)), which its feature adds to the Dispatcher
+//	handler       Handle(X, func(ctx, *XRequest, Progress) (*XAnswer, error)), which its feature adds to the Dispatcher
 //	command       ops.Call(ctx, client, ops.X, &request, progress), in cmd/minikv/command
 //
 // It also needs a row in TestAccessControl and a call in TestEveryAdminOperation, or those tests

@@ -139,7 +139,7 @@ func (p Progress) Throttled() Progress {
 	}
 }
 
-// Handler is the implementation of an operation. Op.Handle and Op.HandleBytes create Handlers.
+// Handler is the implementation of an operation. Handle and HandleBytes create Handlers.
 type Handler struct {
 	Spec Spec
 	run  func(ctx context.Context, request []byte, sink Sink) ([]byte, error)
@@ -150,7 +150,9 @@ type checker interface{ Check() error }
 
 // Handle returns a Handler that decodes the request, calls f and encodes the response. If *Q has a
 // method Check() error, the request is validated with it before f is called.
-func (o Op[Q, A]) Handle(f func(ctx context.Context, q *Q, progress Progress) (*A, error)) Handler {
+//
+// It is not a method of Op, because every package that uses an Op would compile its methods again.
+func Handle[Q, A any](o Op[Q, A], f func(ctx context.Context, q *Q, progress Progress) (*A, error)) Handler {
 	return Handler{Spec: o.Spec, run: func(ctx context.Context, request []byte, sink Sink) ([]byte, error) {
 		q := new(Q)
 		if err := decode(o.Name, request, q); err != nil {
@@ -169,7 +171,7 @@ func (o Op[Q, A]) Handle(f func(ctx context.Context, q *Q, progress Progress) (*
 }
 
 // HandleBytes is like Handle for an operation of kind Bytes, whose function writes its data to w.
-func (o Op[Q, A]) HandleBytes(f func(ctx context.Context, q *Q, w io.Writer) error) Handler {
+func HandleBytes[Q, A any](o Op[Q, A], f func(ctx context.Context, q *Q, w io.Writer) error) Handler {
 	return Handler{Spec: o.Spec, run: func(ctx context.Context, request []byte, sink Sink) ([]byte, error) {
 		q := new(Q)
 		if err := decode(o.Name, request, q); err != nil {

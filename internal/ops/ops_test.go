@@ -18,7 +18,7 @@ func (s *recordingSink) Event(b []byte) error { s.events = append(s.events, stri
 func (s *recordingSink) Chunk(b []byte) error { s.chunks = append(s.chunks, string(b)); return nil }
 
 func TestRequestsAreDecodedAndValidated(t *testing.T) {
-	dispatcher := new(Dispatcher).Add(RaftAdd.Handle(func(_ context.Context, q *RaftAddRequest, progress Progress) (*RaftMembers, error) {
+	dispatcher := new(Dispatcher).Add(Handle(RaftAdd, func(_ context.Context, q *RaftAddRequest, progress Progress) (*RaftMembers, error) {
 		require.NoError(t, progress(map[string]int{"n": 1}))
 		return &RaftMembers{Members: []RaftMember{{Address: q.Address}}}, nil
 	}))
@@ -46,7 +46,7 @@ func TestBytesAreSentInChunks(t *testing.T) {
 	spec := Op[None, None]{Spec{Name: "bytes", Kind: Bytes, Timeout: TimeoutDefault}}
 	var s recordingSink
 	want := strings.Repeat("abc", ChunkMax)
-	_, err := new(Dispatcher).Add(spec.HandleBytes(func(_ context.Context, _ *None, w io.Writer) error {
+	_, err := new(Dispatcher).Add(HandleBytes(spec, func(_ context.Context, _ *None, w io.Writer) error {
 		_, err := io.WriteString(w, want)
 		return err
 	})).run(t.Context(), spec.Spec, nil, &s)

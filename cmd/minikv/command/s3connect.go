@@ -134,7 +134,7 @@ func openS3(ctx context.Context, endpoint string, keys aws.CredentialsProvider, 
 		return nil, err
 	}
 	s, err := transfer.OpenS3(ctx, transfer.S3Config{URL: endpoint, Credentials: keys, TLS: trust, Connections: parallel})
-	if errors.Is(err, transfer.ErrURL) {
+	if errors.Is(err, s3client.ErrURL) {
 		return nil, usageError{err}
 	}
 	if err != nil {

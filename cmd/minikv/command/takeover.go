@@ -41,12 +41,6 @@ func (s MinIOServer) Main(args []string) int {
 	return runUntilSignal(Machine{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, minio: &s}, args)
 }
 
-// MainOnMinIOFolder is like Main, but minikv serve takes the place of the MinIO server that had
-// these drives and secrets.
-func MainOnMinIOFolder(args, drives []string, secrets miniofolder.Secrets) int {
-	return MinIOServer{Drives: drives, Secrets: secrets}.Main(args)
-}
-
 func (s MinIOServer) takeover() *node.MinIO {
 	if s.Drives == nil {
 		return nil

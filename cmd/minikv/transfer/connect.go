@@ -43,9 +43,6 @@ type S3 struct {
 	partSlots chan struct{} // semaphore that limits concurrent part uploads
 }
 
-// ErrURL is returned for an invalid server URL.
-var ErrURL = s3client.ErrURL
-
 // OpenS3 connects to a server and finds out its region and how buckets are addressed there.
 func OpenS3(ctx context.Context, cfg S3Config) (*S3, error) {
 	return openS3(ctx, cfg, s3client.NewHTTP(cfg.TLS, cfg.Connections))

@@ -29,7 +29,7 @@ type Operations struct {
 // Handlers returns the operations of this package and those of soft delete.
 func (g *Operations) Handlers() []ops.Handler {
 	return slices.Concat(g.originOps(), g.workerOps(), g.storageOps(), g.bucketOps(),
-		[]ops.Handler{ops.VerifyContents.Handle(g.verifyContents)},
+		[]ops.Handler{ops.Handle(ops.VerifyContents, g.verifyContents)},
 		softdelete.Operations(g.Origins, g.Now, softdelete.Targets{Objects: g.Objects, Notify: g.Notify}))
 }
 

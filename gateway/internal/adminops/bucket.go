@@ -11,7 +11,7 @@ import (
 )
 
 func (g *Operations) bucketOps() []ops.Handler {
-	return []ops.Handler{ops.BucketShow.Handle(g.showBucket), ops.BucketSet.Handle(g.setBucket)}
+	return []ops.Handler{ops.Handle(ops.BucketShow, g.showBucket), ops.Handle(ops.BucketSet, g.setBucket)}
 }
 
 func (g *Operations) showBucket(ctx context.Context, q *ops.BucketShowRequest, _ ops.Progress) (*ops.BucketSettings, error) {

@@ -19,7 +19,7 @@ import (
 
 func (g *Operations) originOps() []ops.Handler {
 	return []ops.Handler{
-		ops.OriginList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.OriginListAnswer, error) {
+		ops.Handle(ops.OriginList, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.OriginListAnswer, error) {
 			all, err := g.Origins.Buckets(ctx)
 			a := &ops.OriginListAnswer{Origins: make([]ops.Origin, len(all))}
 			for i, b := range all {
@@ -32,15 +32,15 @@ func (g *Operations) originOps() []ops.Handler {
 			a.Origins = slices.DeleteFunc(a.Origins, func(o ops.Origin) bool { return o.Endpoint == "" && o.Folder == nil })
 			return a, err
 		}),
-		ops.OriginSet.Handle(g.setOrigin),
-		ops.OriginRecord.Handle(func(ctx context.Context, q *ops.OriginRecordRequest, _ ops.Progress) (*ops.None, error) {
+		ops.Handle(ops.OriginSet, g.setOrigin),
+		ops.Handle(ops.OriginRecord, func(ctx context.Context, q *ops.OriginRecordRequest, _ ops.Progress) (*ops.None, error) {
 			var lost []origin.Loss
 			for _, l := range q.Losses {
 				lost = append(lost, origin.Loss(l))
 			}
 			return new(ops.None), g.Origins.Record(ctx, q.Bucket, lost, q.Repaired...)
 		}),
-		ops.OriginCopy.Handle(func(ctx context.Context, q *ops.OriginCopyRequest, tell ops.Progress) (*ops.OriginCopied, error) {
+		ops.Handle(ops.OriginCopy, func(ctx context.Context, q *ops.OriginCopyRequest, tell ops.Progress) (*ops.OriginCopied, error) {
 			totals := tell.Throttled()
 			fromFolder, err := g.Origins.CopyFolder(ctx, q.Bucket, q.AcceptLoss, func(event ops.OriginCopied) error {
 				if event.Finding != nil {
@@ -57,7 +57,7 @@ func (g *Operations) originOps() []ops.Handler {
 			}
 			return originCopied(did, lost), nil
 		}),
-		ops.OriginEnd.Handle(func(ctx context.Context, q *ops.OriginEndRequest, _ ops.Progress) (*ops.OriginEnded, error) {
+		ops.Handle(ops.OriginEnd, func(ctx context.Context, q *ops.OriginEndRequest, _ ops.Progress) (*ops.OriginEnded, error) {
 			lost, err := g.Origins.EndAccepting(ctx, q.Bucket, q.Force, q.AcceptLoss)
 			if errs.Is(err, errs.Conflict) && len(lost) > 0 {
 				err = errUnacceptedLosses(q.Bucket, lost)

@@ -27,7 +27,7 @@ type storage struct {
 }
 
 func storageOp[Q, A any](g *Operations, op ops.Op[Q, A], f func(storage, *Q) (*A, error)) ops.Handler {
-	return op.Handle(func(ctx context.Context, q *Q, progress ops.Progress) (*A, error) {
+	return ops.Handle(op, func(ctx context.Context, q *Q, progress ops.Progress) (*A, error) {
 		if err := g.Origins.RefreshLayout(ctx); err != nil {
 			return nil, err
 		}

@@ -24,7 +24,7 @@ type workerCall struct {
 
 func (g *Operations) workerOps() []ops.Handler {
 	handle := func(op ops.Op[ops.WorkerRequest, ops.WorkersAnswer], do func(workerCall) (uint64, error)) ops.Handler {
-		return op.Handle(func(ctx context.Context, q *ops.WorkerRequest, _ ops.Progress) (*ops.WorkersAnswer, error) {
+		return ops.Handle(op, func(ctx context.Context, q *ops.WorkerRequest, _ ops.Progress) (*ops.WorkersAnswer, error) {
 			c := workerCall{WorkerRequest: q, ctx: ctx, meta: g.Origins, op: op.Name, root: g.Root, answer: new(ops.WorkersAnswer)}
 			changes, err := do(c)
 			if err != nil {

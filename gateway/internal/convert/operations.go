@@ -47,11 +47,11 @@ func (c *Converter) Operations() []ops.Handler {
 		return nil
 	}
 	return []ops.Handler{
-		ops.ConvertPlan.Handle(c.plan), ops.ConvertStart.Handle(c.start), ops.ConvertStatus.Handle(c.status),
-		ops.ConvertPause.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.ConvertStatusAnswer, error) {
+		ops.Handle(ops.ConvertPlan, c.plan), ops.Handle(ops.ConvertStart, c.start), ops.Handle(ops.ConvertStatus, c.status),
+		ops.Handle(ops.ConvertPause, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.ConvertStatusAnswer, error) {
 			return c.set(ctx, &metapb.SetConversion{Paused: true})
 		}),
-		ops.ConvertResume.Handle(c.resume),
+		ops.Handle(ops.ConvertResume, c.resume),
 	}
 }
 

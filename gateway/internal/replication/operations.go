@@ -21,16 +21,16 @@ func (s *Service) Operations() []ops.Handler {
 		handle(ops.RemoteAdd, s.AddRemote), handle(ops.RemoteSet, s.SetRemote),
 		handle(ops.RemoteList, s.Remotes), handle(ops.RemoteRemove, s.RemoveRemote),
 		handle(ops.ReplicateAdd, s.Add), handle(ops.ReplicateList, s.Rules), handle(ops.ReplicateRemove, s.Remove),
-		handle(ops.ReplicateStatus, s.Status), ops.ReplicateWait.Handle(s.Wait), ops.ReplicateVerify.Handle(s.Verify),
+		handle(ops.ReplicateStatus, s.Status), ops.Handle(ops.ReplicateWait, s.Wait), ops.Handle(ops.ReplicateVerify, s.Verify),
 		handle(ops.ReplicateResync, s.Resync), handle(ops.ReplicateSkip, s.Skip), handle(ops.ReplicateResume, s.Resume),
 		handle(ops.ReplicateStandby, s.Standby), handle(ops.ReplicatePrimary, s.Primary), handle(ops.ReplicateSwitch, s.Switch),
-		handle(ops.ReplicatePromote, s.Promote), ops.ReplicateRejoin.Handle(s.Rejoin), handle(ops.ReplicateUnpair, s.Unpair),
-		ops.ReplicatePromoteConsistent.Handle(s.PromoteConsistent),
+		handle(ops.ReplicatePromote, s.Promote), ops.Handle(ops.ReplicateRejoin, s.Rejoin), handle(ops.ReplicateUnpair, s.Unpair),
+		ops.Handle(ops.ReplicatePromoteConsistent, s.PromoteConsistent),
 	}
 }
 
 func handle[Q, A any](op ops.Op[Q, A], f func(context.Context, *Q) (*A, error)) ops.Handler {
-	return op.Handle(func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) { return f(ctx, q) })
+	return ops.Handle(op, func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) { return f(ctx, q) })
 }
 
 // authorizedConfig reads the configuration of a bucket. It returns errs.AccessDenied unless the

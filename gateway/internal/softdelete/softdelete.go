@@ -39,7 +39,7 @@ type undo struct {
 }
 
 func handle[Q, A any](s store, op ops.Op[Q, A], f func(undo, *Q) (*A, error)) ops.Handler {
-	return op.Handle(func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) {
+	return ops.Handle(op, func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) {
 		u := undo{ctx: ctx, meta: s.meta, now: s.now(), targets: s.targets, spec: op.Spec}
 		if err := u.resolveKeys(q); err != nil {
 			return nil, err

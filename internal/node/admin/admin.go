@@ -80,7 +80,7 @@ func New(p Parts) *ops.Dispatcher {
 // startJobOp returns the handler that starts a background job on this node. A job that must run on
 // the leader ends when this node loses leadership.
 func startJobOp(jobs *monitor.Jobs, d *ops.Dispatcher) ops.Handler {
-	return ops.JobStart.Handle(func(_ context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
+	return ops.Handle(ops.JobStart, func(_ context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
 		if spec, _ := ops.Find(q.Operation); spec.Place == ops.Leader {
 			return jobs.Start(q, d.Leading())
 		}

@@ -26,10 +26,10 @@ func checkResume(ctx context.Context, check ResumeCheck) error {
 
 func backupOps(c *coordinator.Coordinator, check ResumeCheck) []ops.Handler {
 	return []ops.Handler{
-		ops.Backup.HandleBytes(func(ctx context.Context, _ *ops.None, w io.Writer) error {
+		ops.HandleBytes(ops.Backup, func(ctx context.Context, _ *ops.None, w io.Writer) error {
 			return retryAtLeader(c.Backup(ctx, w))
 		}),
-		ops.Resume.Handle(func(ctx context.Context, q *ops.ResumeRequest, _ ops.Progress) (*ops.ResumeAnswer, error) {
+		ops.Handle(ops.Resume, func(ctx context.Context, q *ops.ResumeRequest, _ ops.Progress) (*ops.ResumeAnswer, error) {
 			if q.KeepUnreferenced && q.DiscardMoved {
 				return nil, errs.E("", errs.Invalid, "--keep-unreferenced keeps the data that --discard-moved deletes: use only one of them")
 			}

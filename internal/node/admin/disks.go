@@ -57,11 +57,11 @@ type diskOperator struct {
 func diskOps(v View, disks Disks, leader ops.Caller, moves func(context.Context) *ops.RebalanceAnswer, timeout election.Timeout) []ops.Handler {
 	d := diskOperator{timeout, v, disks, leader, moves}
 	return []ops.Handler{
-		ops.DiskList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.DiskListAnswer, error) {
+		ops.Handle(ops.DiskList, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.DiskListAnswer, error) {
 			probeDisks(ctx, v)
 			return d.list(ctx)
 		}),
-		ops.DiskAdd.Handle(d.add), ops.DiskDrain.Handle(d.drain), ops.DiskRemove.Handle(d.remove),
+		ops.Handle(ops.DiskAdd, d.add), ops.Handle(ops.DiskDrain, d.drain), ops.Handle(ops.DiskRemove, d.remove),
 	}
 }
 

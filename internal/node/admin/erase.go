@@ -77,7 +77,7 @@ type erasure struct {
 }
 
 func eraseOp(p Parts) ops.Handler {
-	return ops.UndoErase.Handle(func(ctx context.Context, q *ops.UndoEraseRequest, progress ops.Progress) (*ops.UndoEraseAnswer, error) {
+	return ops.Handle(ops.UndoErase, func(ctx context.Context, q *ops.UndoEraseRequest, progress ops.Progress) (*ops.UndoEraseAnswer, error) {
 		e := &erasure{Parts: p}
 		err := e.run(ctx, q, progress)
 		slices.Sort(e.answer.Left)

@@ -14,7 +14,7 @@ import (
 // formatOps returns the handlers for the format level. They run only while coord is the leader.
 func formatOps(coord *coordinator.Coordinator) []ops.Handler {
 	return []ops.Handler{
-		ops.FormatRaise.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.FormatAnswer, error) {
+		ops.Handle(ops.FormatRaise, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.FormatAnswer, error) {
 			from, err := coord.RaiseFormat(ctx)
 			return &ops.FormatAnswer{From: from, Level: meta.Level}, err
 		}),

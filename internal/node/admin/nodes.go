@@ -35,19 +35,19 @@ func nodeOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 		}
 	}
 	return []ops.Handler{
-		ops.NodeList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.NodeListAnswer, error) {
+		ops.Handle(ops.NodeList, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.NodeListAnswer, error) {
 			return n.list(ctx)
 		}),
-		ops.NodeAdd.Handle(change(func(ctx context.Context, r *ops.NodeRequest) error { return coord.AddNode(ctx, r.Node) })),
-		ops.NodeDrain.Handle(change(func(ctx context.Context, r *ops.NodeRequest) error { return coord.DrainNode(ctx, r.Node) })),
-		ops.NodeRemove.Handle(n.remove),
-		ops.NodeWeight.Handle(n.setWeight),
-		ops.RebalanceStatus.Handle(set(&metapb.SetRebalance{})),
-		ops.RebalancePlan.Handle(n.plan),
-		ops.RebalanceStart.Handle(set(&metapb.SetRebalance{Running: proto.Bool(true), Paused: proto.Bool(false)})),
-		ops.RebalancePause.Handle(set(&metapb.SetRebalance{Paused: proto.Bool(true)})),
-		ops.RebalanceResume.Handle(set(&metapb.SetRebalance{Paused: proto.Bool(false)})),
-		ops.RebalanceLimit.Handle(func(ctx context.Context, r *ops.RebalanceLimitRequest, _ ops.Progress) (*ops.RebalanceAnswer, error) {
+		ops.Handle(ops.NodeAdd, change(func(ctx context.Context, r *ops.NodeRequest) error { return coord.AddNode(ctx, r.Node) })),
+		ops.Handle(ops.NodeDrain, change(func(ctx context.Context, r *ops.NodeRequest) error { return coord.DrainNode(ctx, r.Node) })),
+		ops.Handle(ops.NodeRemove, n.remove),
+		ops.Handle(ops.NodeWeight, n.setWeight),
+		ops.Handle(ops.RebalanceStatus, set(&metapb.SetRebalance{})),
+		ops.Handle(ops.RebalancePlan, n.plan),
+		ops.Handle(ops.RebalanceStart, set(&metapb.SetRebalance{Running: proto.Bool(true), Paused: proto.Bool(false)})),
+		ops.Handle(ops.RebalancePause, set(&metapb.SetRebalance{Paused: proto.Bool(true)})),
+		ops.Handle(ops.RebalanceResume, set(&metapb.SetRebalance{Paused: proto.Bool(false)})),
+		ops.Handle(ops.RebalanceLimit, func(ctx context.Context, r *ops.RebalanceLimitRequest, _ ops.Progress) (*ops.RebalanceAnswer, error) {
 			return n.rebalance(ctx, &metapb.SetRebalance{BytesPerSecond: &r.BytesPerSecond})
 		}),
 	}

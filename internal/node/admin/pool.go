@@ -17,10 +17,10 @@ import (
 // poolOps returns the handlers for pools. They run only while coord is the leader.
 func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 	return []ops.Handler{
-		ops.PoolList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.PoolListAnswer, error) {
+		ops.Handle(ops.PoolList, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.PoolListAnswer, error) {
 			return poolList(ctx, coord, v)
 		}),
-		ops.PoolSetReplication.Handle(func(ctx context.Context, q *ops.PoolReplicationRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
+		ops.Handle(ops.PoolSetReplication, func(ctx context.Context, q *ops.PoolReplicationRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
 			warnings, err := coord.SetReplication(ctx, coordinator.ReplicationChange{
 				Pool: q.Pool, Replication: q.Replication, Fewer: q.Yes, Crowded: q.Force,
 				Accept: q.Accept, Outage: q.Yes && hasOutage(ctx, v),
@@ -34,7 +34,7 @@ func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 			}
 			return a, err
 		}),
-		ops.PoolAdd.Handle(func(ctx context.Context, q *ops.PoolAddRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
+		ops.Handle(ops.PoolAdd, func(ctx context.Context, q *ops.PoolAddRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
 			code, warnings, err := coord.AddPool(ctx, coordinator.PoolRequest{Code: q.Code, Default: q.Default, Confirmed: q.Yes})
 			if err != nil {
 				return nil, err
@@ -49,7 +49,7 @@ func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 			}
 			return a, nil
 		}),
-		ops.PoolRemove.Handle(func(ctx context.Context, q *ops.PoolRemoveRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
+		ops.Handle(ops.PoolRemove, func(ctx context.Context, q *ops.PoolRemoveRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
 			if err := coord.RemovePool(ctx, q.Code); err != nil {
 				return nil, err
 			}

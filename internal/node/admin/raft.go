@@ -34,16 +34,16 @@ type raftGroup struct {
 
 func (g raftGroup) handlers() []ops.Handler {
 	return []ops.Handler{
-		ops.RaftList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.RaftMembers, error) {
+		ops.Handle(ops.RaftList, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.RaftMembers, error) {
 			return g.listWithTimes(ctx)
 		}),
-		ops.RaftAdd.Handle(func(ctx context.Context, q *ops.RaftAddRequest, _ ops.Progress) (*ops.RaftMembers, error) {
+		ops.Handle(ops.RaftAdd, func(ctx context.Context, q *ops.RaftAddRequest, _ ops.Progress) (*ops.RaftMembers, error) {
 			return g.listAfter(ctx, g.add(ctx, q.Address))
 		}),
-		ops.RaftRemove.Handle(func(ctx context.Context, q *ops.RaftRemoveRequest, _ ops.Progress) (*ops.RaftMembers, error) {
+		ops.Handle(ops.RaftRemove, func(ctx context.Context, q *ops.RaftRemoveRequest, _ ops.Progress) (*ops.RaftMembers, error) {
 			return g.listAfter(ctx, g.remove(ctx, q.Member))
 		}),
-		ops.RaftTransfer.Handle(func(ctx context.Context, q *ops.RaftTransferRequest, _ ops.Progress) (*ops.RaftTransferAnswer, error) {
+		ops.Handle(ops.RaftTransfer, func(ctx context.Context, q *ops.RaftTransferRequest, _ ops.Progress) (*ops.RaftTransferAnswer, error) {
 			a, err := g.transfer(ctx, q.Member)
 			return a, retryAtLeader(err)
 		}),

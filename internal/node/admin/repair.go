@@ -30,7 +30,7 @@ type Volumes interface {
 // leader.
 func repairOps(coord *coordinator.Coordinator, v Volumes, resume ResumeCheck, metadata metadataCheck) []ops.Handler {
 	r := repairer{coord, v, resume, metadata}
-	return []ops.Handler{ops.Verify.Handle(r.verify), ops.Repair.Handle(r.repair), ops.Compact.Handle(r.compact)}
+	return []ops.Handler{ops.Handle(ops.Verify, r.verify), ops.Handle(ops.Repair, r.repair), ops.Handle(ops.Compact, r.compact)}
 }
 
 type repairer struct {

@@ -49,7 +49,7 @@ func queryStats(ctx context.Context, v View, q *metapb.StatsQuery) (*metapb.Stat
 }
 
 func statusOp(p Parts, d *ops.Dispatcher, moves func(context.Context) *ops.RebalanceAnswer) ops.Handler {
-	return ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
+	return ops.Handle(ops.Status, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
 		// Queries can wait longer for a leader than the client waits for the status.
 		ctx, cancel := context.WithTimeout(ctx, ops.Status.Timeout-statusMax)
 		defer cancel()

@@ -86,10 +86,10 @@ func New(o Options) *Service {
 // Handlers returns the admin operations on the repository.
 func (s *Service) Handlers() []ops.Handler {
 	return []ops.Handler{
-		ops.RepoInit.Handle(s.init), ops.RepoAdopt.Handle(s.adopt), ops.RepoBackup.Handle(s.backup),
-		ops.RepoHold.Handle(s.hold), ops.RepoLoad.Handle(s.Load), ops.RepoLoaded.HandleBytes(s.WriteLoaded),
-		ops.RepoStatus.Handle(func(context.Context, *ops.None, ops.Progress) (*ops.RepoStatusAnswer, error) { return s.status(), nil }),
-		ops.RepoList.Handle(s.list),
+		ops.Handle(ops.RepoInit, s.init), ops.Handle(ops.RepoAdopt, s.adopt), ops.Handle(ops.RepoBackup, s.backup),
+		ops.Handle(ops.RepoHold, s.hold), ops.Handle(ops.RepoLoad, s.Load), ops.HandleBytes(ops.RepoLoaded, s.WriteLoaded),
+		ops.Handle(ops.RepoStatus, func(context.Context, *ops.None, ops.Progress) (*ops.RepoStatusAnswer, error) { return s.status(), nil }),
+		ops.Handle(ops.RepoList, s.list),
 	}
 }
 
