@@ -22,7 +22,8 @@ export CGO_ENABLED := 0
 LONGEST   = ./coordinator/meta ./volume/store ./e2e/s3 ./e2e/iam ./e2e/cluster ./e2e/simulator ./e2e/simulator/races ./e2e/storage ./e2e/replication ./e2e/migration
 PACKAGES  = $(LONGEST) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKGS) | \
 	sed 's,^minikv,.,' | grep -v /internal/tools/ | grep -vxF $(addprefix -e ,$(LONGEST)))
-E2E_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build e2e' . | sed 's,/[^/]*$$,,' | sort -u)
+E2E_FILES    = grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build e2e' .
+E2E_PACKAGES = $$($(E2E_FILES) | sed 's,/[^/]*$$,,' | sort -u)
 # These packages have first-tier tests that the tag e2e hides, so the checks read them twice.
 MIXED_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build !e2e' ./e2e | sed 's,/[^/]*$$,,' | sort -u)
 TESTENV   = GO=$(GO) MINIKV_BIN=$(CURDIR)/bin/minikv
@@ -39,7 +40,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 HOMEPAGE ?= $(shell git config remote.origin.url | sed -En -e 's,^git@([^:]+):,https://\1/,' -e 's,^https://([^/@]*@)?(.*[^/])$$,https://\2,' -e 's,\.git$$,,' -e '/^https:/p')
 RELEASE  ?= $(or $(and $(HOMEPAGE),$(HOMEPAGE)/releases/download/$(VERSION)),file://$(CURDIR)/bin/packages)
 
-.PHONY: help run build binary image image-minio install uninstall manual packages shared test stress race check fmt vet staticcheck lint flow arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
+.PHONY: help run build binary image image-minio install uninstall manual packages shared test stress race check fmt vet staticcheck lint vulncheck flow arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
 
 build: binary bin/share/man/man1/minikv.1 ## build the static binary bin/minikv, and its man pages in bin/share
 
@@ -115,10 +116,12 @@ test: shared binary bin/testreport ## run the unit tests, the simulation, and th
 
 # Two packages run at a time, the slowest first. Those of E2E_ALONE depend on real time, so they run
 # afterwards, without other servers beside them.
-E2E_FIRST = $(addprefix ./e2e/,backup migration docs storage/damage storage/rebalance cli iam/ldap cli/mcdiff)
+E2E_FIRST = $(addprefix ./e2e/,backup migration docs cli storage/damage storage/rebalance iam/ldap)
 E2E_ALONE = ./e2e/storage/space ./e2e/cluster ./e2e/s3 ./e2e/faults ./internal/rpc ./internal/rpc/raftnet
 E2E_OTHER = $$(printf '%s\n' $(E2E_PACKAGES) | grep -vxF $(addprefix -e ,$(E2E_FIRST) $(E2E_ALONE)))
-E2E_TEST  = $(TESTENV) bin/testreport $(TAGS),e2e -vet=off -count=1 -timeout 20m
+# Tests without a tag are left to `make test`.
+E2E_NAMES = $$($(E2E_FILES) | xargs sed -En 's/^func ((Test|Fuzz|Example)[A-Za-z0-9_]*).*/\1/p' | sort -u | paste -sd '|' -)
+E2E_TEST  = $(TESTENV) bin/testreport $(TAGS),e2e -vet=off -count=1 -timeout 20m -run "^($(E2E_NAMES))\$$"
 e2e: binary bin/testreport ## test the real binary, as one process and as clusters, with real clients
 	@$(E2E_TEST) -p 2 -parallel 3 $(E2E_FIRST) $(E2E_OTHER); paired=$$?; \
 	$(E2E_TEST) -p 1 -parallel 4 $(E2E_ALONE) && exit $$paired
@@ -126,17 +129,19 @@ e2e: binary bin/testreport ## test the real binary, as one process and as cluste
 bin/testreport: $(wildcard internal/tools/testreport/*.go)
 	@$(GO) build -o $@ ./internal/tools/testreport
 
-# The first run recompiles everything for the race detector, which takes longer than the tests. With
-# -short, property tests try a fifth of their random cases, because races depend on timing and not
-# on the data. The short run also skips slow packages whose code is sequential or is covered by
-# e2e/s3, the simulator, and the tests that use e2e/internal/site, which take minutes. `make race
-# RACE=` runs everything.
+# The first run recompiles everything for the race detector, which takes as long as the tests. It
+# covers the concurrent core, and the whole server through e2e/s3. Races depend on timing and not on
+# the data, so property tests try a fifth of their cases (-short), and the tests of RACE_SKIP, which
+# sweep large tables or fill disks, are left out. `make race RACE=` runs everything.
 RACE ?= -short
-SITE_FILES = $$(grep -rl --include='*_test.go' --exclude-dir=node_modules '"minikv/e2e/internal/site"' ./e2e)
-SITE_TESTS = ^($$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)[(]t .*/\1/p' $(SITE_FILES) | paste -sd '|' -))\$$
-RACE_SKIP  = ./e2e/cluster ./e2e/softdelete ./coordinator/meta ./e2e/iam ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference
-RACE_SHORT = -skip "$(SITE_TESTS)" $$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
-race: binary bin/testreport ## run the tests under the race detector; needs a C compiler
+RACE_CORE  = ./e2e/s3 ./gateway/payload ./coordinator/consensus ./volume/store ./coordinator ./internal/rpc ./internal/rpc/raftnet \
+	./internal/rpc/share ./internal/disks ./internal/metaclient ./gateway/objects ./gateway/door
+RACE_SKIP  = ABadSectorLosesNothingUnnoticed ChurnOnNearlyFullDisk CrashInALongGroup CrashScripted DefaultBallastSufficesAtEverySize \
+	EncryptedMultipartUploads EveryFailedOperationKeepsAcknowledgedBlobs EverySubsetOfLostPieces FullDiskReclaimsDeletedInlineData \
+	ListPartsHasAllPartsUnderTheNameMinIO LogScalesWithDiskAndLoad LogSurvivesPowerCutsAtEveryOperation \
+	PowerCutsDuringAnInstallLeaveOneWholeState RetryingClientsDeleteEverythingOnAFullDisk SpaceScripts
+RACE_SHORT = -skip "^Test($$(echo $(RACE_SKIP) | tr ' ' '|'))\$$" $(RACE_CORE)
+race: binary bin/testreport ## test the concurrent core under the race detector; needs a C compiler
 	@$(TESTENV) CGO_ENABLED=1 GOGC=400 bin/testreport -race $(RACE) -vet=off -timeout $(if $(RACE),40m,2h) $(TESTFLAGS) $(if $(RACE),$(RACE_SHORT),$(PACKAGES))
 
 # BASE is the last commit that was pushed, or HEAD on a branch without an upstream.
@@ -163,13 +168,17 @@ staticcheck:
 	$(GO) tool staticcheck $(MIXED_PACKAGES)
 
 LINT_VERSION = v2.12.2
-LINT = bin/tools/golangci-lint-$(LINT_VERSION)/golangci-lint
+LINT ?= bin/tools/golangci-lint-$(LINT_VERSION)/golangci-lint
 lint: $(LINT)
 	$(LINT) run --build-tags grpcnotrace,e2e,long $(PKGS)
 	$(LINT) run $(MIXED_PACKAGES)
 
 $(LINT):
 	GOBIN=$(CURDIR)/$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
+
+# This reads Go's vulnerability database from the network, so it is no part of `make check`.
+vulncheck: ## check the binary's code, with this Go's standard library, for known vulnerabilities
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(TAGS) $(VULNFLAGS) ./cmd/minikv
 
 flow:
 	$(GO) run ./internal/tools/flowcheck $$($(GO) list $(PKGS) | grep -v ^minikv/e2e/)
@@ -185,10 +194,10 @@ generated: bin/testreport ## check that proto/metapb, the assembly of the hashes
 	{ echo "$(HASHLANES)/blocks_amd64.s is stale: run go generate there"; exit 1; }
 	GO=$(GO) bin/testreport -vet=off ./internal/tools/... ./cmd/internal/reference
 
-bench: binary bin/minikv-09fae68 ## benchmark clusters and single processes against a release and other servers; see docs/benchmarks.md
+bench: binary bin/minikv-c69c506 ## benchmark clusters and single processes against a release and other servers; see docs/benchmarks.md
 	$(GO) run ./e2e/bench $(BENCHFLAGS)
 
-bin/minikv-2790657 bin/minikv-599c349 bin/minikv-e603bd8 bin/minikv-09fae68: bin/minikv-%:
+bin/minikv-c69c506: bin/minikv-%:
 	rm -rf $@.src && mkdir -p $@.src && git archive $* | tar -xC $@.src
 	cd $@.src && $(GO) build -trimpath -ldflags '-s -w -X minikv/internal/buildinfo.Version=$*' -o ../$(@F) ./cmd/minikv
 	rm -rf $@.src

@@ -15,7 +15,7 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: list
         run: echo "names=$(bash .ci/run list $SIZE | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
   part:
@@ -28,17 +28,27 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 90 }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the tests build earlier releases from their commits
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-      - uses: mamba-org/setup-micromamba@v3 # .ci/run installs mc, restic and other programs with it
+      - uses: actions/setup-go@v7
+        with: # the newest patch release; go.mod names only the oldest that works
+          go-version: "1.26"
+          check-latest: true
+      - uses: mamba-org/setup-micromamba@v3 # .ci/run then installs programs instead of compiling them
       - run: bash .ci/run $SIZE ${{ matrix.name }}
-  ci: # sums up all parts, so that branch protection needs to require only this check
-    if: always()
-    needs: part
+  vulnerabilities:
     runs-on: ubuntu-24.04
     steps:
-      - run: test "${{ needs.part.result }}" = success
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: # the newest patch release; go.mod names only the oldest that works
+          go-version: "1.26"
+          check-latest: true
+      - run: make vulncheck
+  ci: # sums up all jobs, so that branch protection needs to require only this check
+    if: always()
+    needs: [part, vulnerabilities]
+    runs-on: ubuntu-24.04
+    steps:
+      - run: test "${{ needs.part.result }} ${{ needs.vulnerabilities.result }}" = "success success"

@@ -14,13 +14,15 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the tests build earlier releases from their commits
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-      - uses: mamba-org/setup-micromamba@v3 # .ci/run installs mc, restic and other programs with it
+      - uses: actions/setup-go@v7
+        with: # the newest patch release; go.mod names only the oldest that works
+          go-version: "1.26"
+          check-latest: true
+      - uses: mamba-org/setup-micromamba@v3 # .ci/run then installs programs instead of compiling them
+      - run: make vulncheck
       - run: bash .ci/run
       - run: make packages
       - name: Images, for the registry and as files

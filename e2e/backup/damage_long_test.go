@@ -45,3 +45,27 @@ func TestUnreadableBlobMakesBackupIncomplete(t *testing.T) {
 	require.Contains(t, r.offline(8, "restore", "--data", data).Err, `"1" of bucket data`)
 	require.Equal(t, harness.Noise(2, 100_000), harness.Get(t, r.serve(data).AWS(), "data", "2"))
 }
+
+func TestAnyBackupSuppliesAKeyOfTheRing(t *testing.T) {
+	t.Parallel()
+	r := inDirectory(t)
+	n := r.newStore("--encrypt")
+	putMany(t, n, "data", 1, 100_000)
+	want := objectsIn(t, n, "data")
+	key, aside := filepath.Join(n.Data, "ring.key"), filepath.Join(t.TempDir(), "ring.key")
+	move := func(from, to string) {
+		require.NoError(t, n.Stop())
+		require.NoError(t, os.Rename(from, to))
+		n.Run()
+	}
+	move(key, aside)
+	require.Contains(t, run(t, n, 8, "repo", "backup").Err, "1 keys of the key ring")
+	move(aside, key)
+	backUp(t, n)
+	move(key, aside)
+	backUp(t, n)
+	for _, b := range r.list() {
+		require.Equal(t, want, objectsIn(t, r.serve(r.restore("--backup", b.ID)), "data"))
+	}
+	r.offline(0, "repo", "verify")
+}

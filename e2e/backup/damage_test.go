@@ -103,30 +103,6 @@ func TestBackupHasTheKeyRingAfterItsFileWasLost(t *testing.T) {
 	require.Equal(t, want, objectsIn(t, r.serve(r.restore()), "data"))
 }
 
-func TestAnyBackupSuppliesAKeyOfTheRing(t *testing.T) {
-	t.Parallel()
-	r := inDirectory(t)
-	n := r.newStore("--encrypt")
-	putMany(t, n, "data", 1, 100_000)
-	want := objectsIn(t, n, "data")
-	key, aside := filepath.Join(n.Data, "ring.key"), filepath.Join(t.TempDir(), "ring.key")
-	move := func(from, to string) {
-		require.NoError(t, n.Stop())
-		require.NoError(t, os.Rename(from, to))
-		n.Run()
-	}
-	move(key, aside)
-	require.Contains(t, run(t, n, 8, "repo", "backup").Err, "1 keys of the key ring")
-	move(aside, key)
-	backUp(t, n)
-	move(key, aside)
-	backUp(t, n)
-	for _, b := range r.list() {
-		require.Equal(t, want, objectsIn(t, r.serve(r.restore("--backup", b.ID)), "data"))
-	}
-	r.offline(0, "repo", "verify")
-}
-
 func TestStatusChecksTheRepository(t *testing.T) {
 	t.Parallel()
 	r := inDirectory(t)

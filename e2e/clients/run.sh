@@ -386,7 +386,7 @@ mc=$(command -v mc || :) # Midnight Commander is also called mc
 if [ -n "$mc" ] && [[ $("$mc" --version 2>/dev/null) == *MinIO* ]]; then
   check "mc admin" e2e/clients/mc.sh "$mc" "$S3" "$S3_OTHER"
 else
-  skip "mc admin: there is no mc, which .ci/run installs with micromamba"
+  skip "mc admin: there is no mc, which .ci/run installs"
 fi
 own=$(mktemp -d)
 ln -s "$(realpath "$BIN")" "$own/mc"
@@ -396,7 +396,7 @@ restic=$(command -v restic || :)
 if [ -n "$restic" ]; then
   check "restic in a locked bucket" restic_locked "$restic"
 else
-  skip "restic: it is missing, and .ci/run installs it with micromamba"
+  skip "restic: it is missing, and .ci/run installs it"
 fi
 check "curl --aws-sigv4" curl_s3
 check "curl REST" curl_rest

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -51,14 +52,30 @@ var notRun = map[string]string{
 	"minikv node remove":                         "waits until the node is empty; TestClusterGrowsAndShrinks does",
 }
 
+// slowGuides have the commands that take longest. The long test TestSlowGuides runs them.
+var slowGuides = []string{
+	"../../docs/guides/disaster-recovery.md",
+	"../../docs/guides/encryption.md",
+	"../../docs/guides/replication.md",
+	"../../docs/guides/soft-delete.md",
+	"../../docs/guides/temporary-credentials.md",
+	"../../docs/guides/users.md",
+	"../../docs/guides/versioning.md",
+}
+
 // TestDocumentedCommands runs the commands in the sh blocks of the README and of the hand-written
 // pages, against servers that it starts for each page.
 func TestDocumentedCommands(t *testing.T) {
+	isLong := func(page string) bool { return page == icebergGuide || slices.Contains(slowGuides, page) }
+	runPages(t, slices.DeleteFunc(docPages(t), isLong))
+}
+
+func runPages(t *testing.T, pages []string) {
 	t.Parallel()
 	binary, err := filepath.Abs(harness.Binary(t))
 	require.NoError(t, err)
-	for _, page := range docPages(t) {
-		if commands := commandsOf(t, page); commands != "" && page != icebergGuide {
+	for _, page := range pages {
+		if commands := commandsOf(t, page); commands != "" {
 			t.Run(filepath.Base(page), func(t *testing.T) {
 				readme := page == "../../README.md"
 				t.Parallel()

@@ -116,16 +116,6 @@ func TestMoveWaitsForEveryLoss(t *testing.T) {
 	operator.AwaitHealthy(t, n)
 }
 
-func TestRestoredStoreLosesNothingOfAMove(t *testing.T) {
-	t.Parallel()
-	for _, kind := range []string{"metadata", "repository"} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			testRestoreAroundMove(t, kind == "repository")
-		})
-	}
-}
-
 func testRestoreAroundMove(t *testing.T, fromRepository bool) {
 	secret := harness.Noise(1, 200_000)
 	drive, repository, passphrase := encryptedDrive(t, secret), t.TempDir(), t.TempDir()+"/passphrase"

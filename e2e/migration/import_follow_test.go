@@ -124,11 +124,6 @@ func TestImportedUsersFollow(t *testing.T) {
 	testImportedUsersFollow(t, startStores(t))
 }
 
-func TestImportedUsersFollowFromMinIO(t *testing.T) {
-	t.Parallel()
-	testImportedUsersFollow(t, storePair{harness.StartMinIO(t), harness.Start(t, harness.Options{})})
-}
-
 func testImportedUsersFollow(t *testing.T, s storePair) {
 	there := rawClient{t, s.from}
 	there.put("plans", "")

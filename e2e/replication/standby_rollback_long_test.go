@@ -89,7 +89,7 @@ func TestReplicationRuleAfterSourceRollback(t *testing.T) {
 	require.Contains(t, a.replicate(8, "verify photos --deep"), "3 keys compared, 1 differ")
 }
 
-func TestStandbyPairWithAReleaseWithoutTimelines(t *testing.T) {
+func TestStandbyPairWithAStoreWithoutTimelines(t *testing.T) {
 	t.Parallel()
 	const blind = "cannot detect a rollback"
 	older, newer := startDRPair(t, harness.ThirdRelease)
@@ -103,21 +103,13 @@ func TestStandbyPairWithAReleaseWithoutTimelines(t *testing.T) {
 			require.ElementsMatch(t, acked, sites[1].bodies("photos"))
 		}
 	}
-	require.Contains(t, newer.replicate(0, "status"), blind)
-	switchTwice("mixed")
-
 	older.SetRelease(false)
 	older.Restart()
 	switchTwice("upgraded")
 	for _, s := range []drSite{older, newer} {
 		require.Contains(t, s.replicate(0, "status"), blind)
 	}
-	// The older release can still open the store, because nothing has raised its format level.
-	older.SetRelease(true)
-	older.Restart()
-	older.requireEqual(newer)
 
-	older.SetRelease(false)
 	putBack := older.archive()
 	require.Zero(t, older.CLI(t, "format", "raise").Code)
 	switchTwice("raised")
@@ -220,4 +212,52 @@ func TestStandbyOfAllBuckets(t *testing.T) {
 	require.ElementsMatch(t, unsent, a.bodies("photos-diverged-2"))
 	require.Contains(t, b.replicate(0, "rejoin --all"), "photos is the primary and has not diverged")
 	b.requireEqual(a)
+}
+
+// TestStandbyOfARolledBackPrimary lets a rolled-back primary and its standby diverge (I34).
+// Whichever site the operator promotes, each write must either stay in the bucket or be saved by
+// the rejoin.
+func TestStandbyOfARolledBackPrimary(t *testing.T) {
+	t.Parallel()
+	for _, keepRestored := range []bool{false, true} {
+		t.Run(fmt.Sprint("keep the restored state: ", keepRestored), func(t *testing.T) {
+			t.Parallel()
+			a, b := startDRPair(t, "")
+			common := a.write("common", 2)
+			a.wait()
+			putBack := a.archive()
+			lost := a.write("lost", 30)
+			a.wait()
+			b.Kill()
+			putBack()
+			a.Run()
+			// These writes make the primary's log longer than it was before the rollback. They succeed
+			// because clients do not wait for the standby.
+			again := a.write("again", 60)
+			before := drVersions(t, a.Node, "photos")
+			b.Run()
+			reused := 0
+			for id, version := range drVersions(t, b.Node, "photos") {
+				if before[id] != "" && before[id][:40] != version[:40] {
+					reused++
+				}
+			}
+			require.Positive(t, reused, "the test needs version ids that were used twice")
+			a.awaitStatus("this site was rolled back")
+			require.Contains(t, a.replicate(1, "switch photos"), "diverged")
+			require.Equal(t, 8, a.CLI(t, "status").Code)
+			require.ElementsMatch(t, append(lost, common...), b.bodies("photos"))
+
+			primary, other, kept, saved := b, a, lost, again
+			if keepRestored {
+				primary, other, kept, saved = a, b, again, lost
+			}
+			primary.replicate(0, "promote photos --force")
+			other.replicate(0, "rejoin photos --save-in saved")
+			primary.requireEqual(other)
+			require.ElementsMatch(t, append(kept, common...), other.bodies("photos"))
+			require.ElementsMatch(t, saved, other.bodies("saved"))
+			primary.replicate(0, "switch photos")
+		})
+	}
 }

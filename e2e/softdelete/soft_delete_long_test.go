@@ -49,3 +49,25 @@ func TestMassRestoreIsFasterThanTheDeletes(t *testing.T) {
 	require.Less(t, took, deletes)
 	requireMassRestored(t, n, objects, a.Jobs[0])
 }
+
+// TestMassRestoreSurvivesLeaderCrash kills the leader, which runs the restore job, while a quota
+// blocks the job partway through. The next leader must finish the job.
+func TestMassRestoreSurvivesLeaderCrash(t *testing.T) {
+	t.Parallel()
+	const objects = 30_000
+	leader, followers := harness.StartCluster(t, 3, nil, "--rest-bucket=mass").Roles()
+	n := followers[0]
+	key, then, _ := massDelete(t, n, objects)
+	operator.Run(t, n, 0, "quota", "set", "mass", "--objects", fmt.Sprint(objects-objects/20))
+	require.Contains(t, operator.Run(t, n, 8, "undo", "restore", "mass", "--to", then, "--key", key, "--yes"), "is waiting: 1000 undeleted")
+	leader.Kill()
+	operator.Run(t, n, 0, "quota", "set", "mass", "--objects", fmt.Sprint(objects))
+	var job ops.RestoreJob
+	harness.Eventually(t, time.Minute, "the end of the job", func() error {
+		if job = operator.RunJSON[ops.RestoreJobs](t, n, "undo", "jobs").Jobs[0]; job.State != "done" {
+			return fmt.Errorf("%+v", job)
+		}
+		return nil
+	})
+	requireMassRestored(t, n, objects, job)
+}

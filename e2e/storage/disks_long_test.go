@@ -3,8 +3,10 @@
 package storage
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -137,5 +139,31 @@ func TestAStoreGrowsFromOneDiskToThree(t *testing.T) {
 	}
 	n.Restart()
 	harness.AwaitPool(t, n, "three replicas", harness.SteadyAt(3))
+	load.CheckAll()
+}
+
+// TestClusterNodeSurvivesLossOfFirstDisk checks that a cluster node survives the loss of the disk
+// that has its first copy of the metadata, and that the disk can be replaced with a command that is
+// sent to another node.
+func TestClusterNodeSurvivesLossOfFirstDisk(t *testing.T) {
+	t.Parallel()
+	c := harness.StartClusterWithDisks(t, 3, 2, harness.StableLeader, "--shards", "24")
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	load := disktest.NewLoad(t, n1)
+	load.Write(10)
+	all := operator.AwaitDisks(t, n1, "six disks", func(all []ops.Disk) bool {
+		return len(all) == 6 && !slices.ContainsFunc(all, func(d ops.Disk) bool { return d.Number == 0 || d.Path == "" })
+	})
+	number := fmt.Sprint(all[slices.IndexFunc(all, func(d ops.Disk) bool { return d.Path == n2.Data })].Number)
+	disktest.Unplug(t, n2.Data)
+	operator.AwaitAdvice(t, n1, "minikv disk add "+n2.Data+" --node n2 --replace "+number)
+	load.Write(5)
+	operator.MustRun(t, n1, "disk", "add", n2.Data, "--replace", number)
+	operator.AwaitDisks(t, n1, "the old disk is gone", func(all []ops.Disk) bool { return len(all) == 6 })
+	operator.AwaitHealthy(t, n1)
+	requireRefused(t, n1, `there is no node "n9"`, "disk", "add", "/nowhere", "--node", "n9")
+	requireRefused(t, n1, "does not exist", "disk", "add", "/nowhere", "--node", "n2")
+	n2.Restart()
+	operator.AwaitHealthy(t, n2)
 	load.CheckAll()
 }

@@ -3,9 +3,7 @@
 package storage
 
 import (
-	"fmt"
 	"os"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,7 +11,6 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/disktest"
 	"minikv/e2e/internal/operator"
-	"minikv/internal/ops"
 )
 
 func requireRefused(t *testing.T, n *harness.Node, why string, args ...string) {
@@ -53,30 +50,4 @@ func TestStoreSurvivesLossOfFirstDisk(t *testing.T) {
 	harness.AwaitMetric(t, n, "minikv_disk_metadata_copies", 3)
 	require.NoError(t, n.Stop())
 	require.NoError(t, os.Remove(n.Disks[0]), "it is empty")
-}
-
-// TestClusterNodeSurvivesLossOfFirstDisk checks that a cluster node survives the loss of the disk
-// that has its first copy of the metadata, and that the disk can be replaced with a command that is
-// sent to another node.
-func TestClusterNodeSurvivesLossOfFirstDisk(t *testing.T) {
-	t.Parallel()
-	c := harness.StartClusterWithDisks(t, 3, 2, harness.StableLeader, "--shards", "24")
-	n1, n2 := c.Nodes[0], c.Nodes[1]
-	load := disktest.NewLoad(t, n1)
-	load.Write(10)
-	all := operator.AwaitDisks(t, n1, "six disks", func(all []ops.Disk) bool {
-		return len(all) == 6 && !slices.ContainsFunc(all, func(d ops.Disk) bool { return d.Number == 0 || d.Path == "" })
-	})
-	number := fmt.Sprint(all[slices.IndexFunc(all, func(d ops.Disk) bool { return d.Path == n2.Data })].Number)
-	disktest.Unplug(t, n2.Data)
-	operator.AwaitAdvice(t, n1, "minikv disk add "+n2.Data+" --node n2 --replace "+number)
-	load.Write(5)
-	operator.MustRun(t, n1, "disk", "add", n2.Data, "--replace", number)
-	operator.AwaitDisks(t, n1, "the old disk is gone", func(all []ops.Disk) bool { return len(all) == 6 })
-	operator.AwaitHealthy(t, n1)
-	requireRefused(t, n1, `there is no node "n9"`, "disk", "add", "/nowhere", "--node", "n9")
-	requireRefused(t, n1, "does not exist", "disk", "add", "/nowhere", "--node", "n2")
-	n2.Restart()
-	operator.AwaitHealthy(t, n2)
-	load.CheckAll()
 }

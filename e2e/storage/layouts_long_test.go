@@ -101,3 +101,12 @@ func TestVerifyNamesWritesMissingFromLastReplica(t *testing.T) {
 	})
 	load.CheckAll()
 }
+
+// TestTwoOfThreeDisksAreReplaced runs one quick case of the long test TestEveryLayoutRecovers.
+func TestTwoOfThreeDisksAreReplaced(t *testing.T) {
+	if harness.Tiers() {
+		t.Skip("removes the disks of a single process")
+	}
+	t.Parallel()
+	loseDisks(t, 3, []int{0, 2}, false, "--shards", "16")
+}

@@ -27,15 +27,6 @@ import (
 // as its default. An empty string means replicas only.
 var layoutCodes = map[int]string{3: "", 4: "2+2", 5: "2+2", 6: "3+2", 7: "4+2", 8: "5+2"}
 
-// TestTwoOfThreeDisksAreReplaced runs one quick case of the long test TestEveryLayoutRecovers.
-func TestTwoOfThreeDisksAreReplaced(t *testing.T) {
-	if harness.Tiers() {
-		t.Skip("removes the disks of a single process")
-	}
-	t.Parallel()
-	loseDisks(t, 3, []int{0, 2}, false, "--shards", "16")
-}
-
 // loseDisks starts a server with the given number of disks, unplugs those with the indexes in lost,
 // and follows the server's advice until it has recovered. If running is false, the server is
 // stopped while the disks are unplugged.

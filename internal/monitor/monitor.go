@@ -77,11 +77,11 @@ type operations struct {
 func (m *Monitor) Operations(cluster Cluster) []ops.Handler {
 	o := &operations{Monitor: m, cluster: cluster}
 	return []ops.Handler{
-		ops.JobList.Handle(o.listJobs), ops.JobCancel.Handle(o.cancelJob),
-		ops.MetricsHistory.Handle(o.history), ops.Settings.Handle(o.settings),
-		ops.NotifyTargets.Handle(o.notifyTargets), ops.NotifyTest.Handle(o.notifyTest),
-		ops.Trace.Handle(o.trace), ops.Top.Handle(o.top),
-		ops.Log.Handle(o.log), ops.LogLevel.Handle(o.setLogLevel), ops.LogLevels.Handle(o.logLevels),
+		ops.Handle(ops.JobList, o.listJobs), ops.Handle(ops.JobCancel, o.cancelJob),
+		ops.Handle(ops.MetricsHistory, o.history), ops.Handle(ops.Settings, o.settings),
+		ops.Handle(ops.NotifyTargets, o.notifyTargets), ops.Handle(ops.NotifyTest, o.notifyTest),
+		ops.Handle(ops.Trace, o.trace), ops.Handle(ops.Top, o.top),
+		ops.Handle(ops.Log, o.log), ops.Handle(ops.LogLevel, o.setLogLevel), ops.Handle(ops.LogLevels, o.logLevels),
 	}
 }
 

@@ -2,7 +2,11 @@
 
 package s3diff
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 // TestEveryFormOnEveryOperation sends each S3 operation in each general form and with each odd key.
 func TestEveryFormOnEveryOperation(t *testing.T) {
@@ -23,4 +27,16 @@ func TestEveryFormOnEveryOperation(t *testing.T) {
 	}
 	theirs, ours := startServers(t)
 	runTrials(t, theirs, ours, trials)
+}
+
+func TestDifferencesFromMinIOAreListed(t *testing.T) {
+	theirs, ours := startServers(t)
+	checkCoverage(t, theirs)
+	seen := runTrials(t, theirs, ours, append(listedTrials(), randomTrials()...))
+	if *only != "" {
+		return
+	}
+	for _, c := range classes {
+		assert.Positive(t, seen[c.name], "the class %q no longer occurs", c.name)
+	}
 }

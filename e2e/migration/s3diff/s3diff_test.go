@@ -101,18 +101,6 @@ func runTrials(t *testing.T, theirs, ours *server, trials []trial) map[string]in
 	return seen
 }
 
-func TestDifferencesFromMinIOAreListed(t *testing.T) {
-	theirs, ours := startServers(t)
-	checkCoverage(t, theirs)
-	seen := runTrials(t, theirs, ours, append(listedTrials(), randomTrials()...))
-	if *only != "" {
-		return
-	}
-	for _, c := range classes {
-		assert.Positive(t, seen[c.name], "the class %q no longer occurs", c.name)
-	}
-}
-
 // checkCoverage requires a row in operations for each operation that both servers have. It asks
 // MinIO about the others: MinIO must refuse them, or take them for a request without a subresource.
 func checkCoverage(t *testing.T, theirs *server) {

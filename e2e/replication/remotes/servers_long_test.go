@@ -3,6 +3,7 @@
 package remotes
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -80,5 +81,33 @@ func TestReplicationTestsTheStorageClassAtMinIO(t *testing.T) {
 	r.Add("--storage-class", "REDUCED_REDUNDANCY")
 	r.Put(r.Here, "key", "data")
 	r.Wait()
+	r.RequireEqual()
+}
+
+// TestReplicationInACluster checks that the replication worker moves to another gateway when its
+// node, which may also be the leader, is killed.
+func TestReplicationInACluster(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, 3, nil, replicated.AllowLoopback...)
+	r := replicated.New(t, c.Nodes[0], harness.Start(t, harness.Options{}))
+	r.Put(r.Here, "existing", "existing")
+	r.Add()
+	r.Wait()
+	var holder *harness.Node
+	name := r.Status().Node
+	for i, n := range c.Nodes {
+		if fmt.Sprint("n", i+1) == name {
+			holder = n
+		} else {
+			r.From, r.Here = n, n.AWS(harness.Retries)
+		}
+	}
+	after, stop := r.Churn(2)
+	after(50)
+	holder.Kill()
+	after(50)
+	stop()
+	r.Wait()
+	require.NotEqual(t, name, r.Status().Node)
 	r.RequireEqual()
 }

@@ -3,7 +3,6 @@
 package remotes
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -74,32 +73,4 @@ func testEncryption(t *testing.T, from, to *harness.Node, encrypts bool) {
 		require.Equal(t, "secret", string(harness.Get(t, r.There, r.Bucket, string(kind))))
 		require.Equal(t, encrypts, r.Head(r.There, string(kind)).ServerSideEncryption == kind)
 	}
-}
-
-// TestReplicationInACluster checks that the replication worker moves to another gateway when its
-// node, which may also be the leader, is killed.
-func TestReplicationInACluster(t *testing.T) {
-	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, replicated.AllowLoopback...)
-	r := replicated.New(t, c.Nodes[0], harness.Start(t, harness.Options{}))
-	r.Put(r.Here, "existing", "existing")
-	r.Add()
-	r.Wait()
-	var holder *harness.Node
-	name := r.Status().Node
-	for i, n := range c.Nodes {
-		if fmt.Sprint("n", i+1) == name {
-			holder = n
-		} else {
-			r.From, r.Here = n, n.AWS(harness.Retries)
-		}
-	}
-	after, stop := r.Churn(2)
-	after(50)
-	holder.Kill()
-	after(50)
-	stop()
-	r.Wait()
-	require.NotEqual(t, name, r.Status().Node)
-	r.RequireEqual()
 }

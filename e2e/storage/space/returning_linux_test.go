@@ -129,24 +129,3 @@ func (o *outage) requireRecovered() {
 		return st.Counts != nil && st.Counts.Objects >= mibAfterOutage*keysPerMiB
 	})
 }
-
-func TestNodeWithoutRoomForASnapshotServesAndNamesWhatItLacks(t *testing.T) {
-	t.Parallel()
-	o := beforeOutage(t, harness.StartCluster(t, 3, nil, smallReserve...))
-	leaveFree(t, o.away.Data, 12*mib)
-	o.awaitProblem(ops.ProblemCoordinatorLowRoom)
-	o.returnWith(14 * mib)
-	o.awaitProblem(ops.ProblemCoordinatorNoRoom)
-	o.away.Kill()
-	o.away.Run()
-	require.NoError(t, harness.PutKey(t.Context(), o.away.AWS(harness.Retries), "minikv", "large", noise[:100_000]))
-	harness.StatusShows(t, o.away, "a blob on each volume", func(st ops.StatusAnswer) bool {
-		return len(st.Volumes) == 3 && !slices.ContainsFunc(st.Volumes, func(v ops.StatusVolume) bool { return v.Blobs == 0 })
-	})
-
-	_, lacking := o.awaitProblem(ops.ProblemCoordinatorNoRoom)
-	enough := usageOf(t, o.away.Data).AvailBytes + lacking
-	require.Less(t, enough, uint64(mibAfterOutage*mib*3/2), "one copy is enough")
-	leaveFree(t, o.away.Data, enough)
-	o.requireRecovered()
-}

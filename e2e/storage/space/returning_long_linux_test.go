@@ -5,6 +5,7 @@ package space
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,13 +36,14 @@ func TestNodeWithoutRoomCatchesUpWithoutItsOldMetadata(t *testing.T) {
 }
 
 func TestNodeThatRelease050FilledWithSnapshotsStarts(t *testing.T) {
-	o := beforeOutage(t, harness.StartClusterOfRelease(t, "09fae68", 3, smallReserve...))
+	o := beforeOutage(t, harness.StartClusterOfRelease(t, harness.FifthRelease, 3, smallReserve...))
 	o.returnWith(40 * mib)
 	harness.AwaitLog(t, o.away, "failed to restore snapshot")
 	o.away.Kill()
 	require.NoError(t, o.away.Launch())
 	require.Eventually(t, func() bool { return operator.Exited(t, o.away) }, 2*time.Minute, time.Millisecond)
 	leaveFree(t, o.away.Data, 0)
+	operator.SwitchRelease(t, false, o.first, o.second)
 	o.away.SetRelease(false)
 	o.away.Run()
 	o.requireRecovered()
@@ -88,4 +90,25 @@ func TestRepairWithoutRoomNamesWhatItLacks(t *testing.T) {
 	o.first.CLI(t, "verify", "--deep", "--repair")
 	verified := o.first.CLI(t, "verify", "--deep")
 	require.Zero(t, verified.Code, verified.Out+verified.Err)
+}
+
+func TestNodeWithoutRoomForASnapshotServesAndNamesWhatItLacks(t *testing.T) {
+	t.Parallel()
+	o := beforeOutage(t, harness.StartCluster(t, 3, nil, smallReserve...))
+	leaveFree(t, o.away.Data, 12*mib)
+	o.awaitProblem(ops.ProblemCoordinatorLowRoom)
+	o.returnWith(14 * mib)
+	o.awaitProblem(ops.ProblemCoordinatorNoRoom)
+	o.away.Kill()
+	o.away.Run()
+	require.NoError(t, harness.PutKey(t.Context(), o.away.AWS(harness.Retries), "minikv", "large", noise[:100_000]))
+	harness.StatusShows(t, o.away, "a blob on each volume", func(st ops.StatusAnswer) bool {
+		return len(st.Volumes) == 3 && !slices.ContainsFunc(st.Volumes, func(v ops.StatusVolume) bool { return v.Blobs == 0 })
+	})
+
+	_, lacking := o.awaitProblem(ops.ProblemCoordinatorNoRoom)
+	enough := usageOf(t, o.away.Data).AvailBytes + lacking
+	require.Less(t, enough, uint64(mibAfterOutage*mib*3/2), "one copy is enough")
+	leaveFree(t, o.away.Data, enough)
+	o.requireRecovered()
 }

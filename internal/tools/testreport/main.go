@@ -1,8 +1,5 @@
 // Command testreport runs go test with the given arguments. It shows the progress, the output of
 // failed tests and the result of each package, and ends with the slowest and the skipped tests.
-//
-// If MINIKV_TEST_RESULTS names a file, it appends a line "pass|fail|skip PACKAGE TEST" to it for
-// each test.
 package main
 
 import (
@@ -40,7 +37,7 @@ func run(args []string) error {
 	printSlowest(os.Stdout, r.results)
 	printSkips(os.Stdout, r.results)
 	printFailures(os.Stdout, r.results)
-	return errors.Join(err, cmd.Wait(), appendResults(os.Getenv("MINIKV_TEST_RESULTS"), r.results))
+	return errors.Join(err, cmd.Wait())
 }
 
 // countPackages returns the number of packages that args name, or 0 if they have a pattern.
@@ -54,20 +51,4 @@ func countPackages(args []string) (n int) {
 		}
 	}
 	return n
-}
-
-func appendResults(path string, results []result) error {
-	if path == "" {
-		return nil
-	}
-	var lines strings.Builder
-	for _, r := range results {
-		fmt.Fprintln(&lines, r.Action, r.Package, r.Test)
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(lines.String())
-	return errors.Join(err, f.Close())
 }

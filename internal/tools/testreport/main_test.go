@@ -46,12 +46,6 @@ func TestCrashes(t *testing.T) { go panic("crash"); select {} }
 	out.Reset()
 	printFailures(&out, r.results)
 	require.Contains(t, out.String(), "\n  sample TestFails\n")
-
-	path := filepath.Join(dir, "results")
-	require.NoError(t, appendResults(path, r.results))
-	recorded, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.Contains(t, string(recorded), "pass sample TestPasses\nskip sample TestSkips\nfail sample TestFails\n")
 }
 
 func TestProgressIsShownWhileNoPackageFinishes(t *testing.T) {

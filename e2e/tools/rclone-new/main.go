@@ -1,6 +1,6 @@
-// Command rclone is a recent rclone for the client tests, built from its Go module with only the S3
-// and local backends. It is needed because Debian's package predates the checksums that current
-// SDKs send by default.
+// Command rclone-new is a recent rclone for the client tests on machines without conda-forge's. It
+// has only the S3 and local backends. Debian's package predates the checksums that current SDKs
+// send by default.
 package main
 
 import (

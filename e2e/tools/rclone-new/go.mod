@@ -1,4 +1,4 @@
-module minikv/e2e/tools/rclone
+module minikv/e2e/tools/rclone-new
 
 go 1.26.0
 
