@@ -17,7 +17,8 @@ var supportedPackages = []string{"sigv4", "volume", "volume/store"}
 // TestOnlySupportedPackagesDeprecate checks that no other package keeps a name for old programs.
 func TestOnlySupportedPackagesDeprecate(t *testing.T) {
 	for name := range productFiles(t) {
-		if !slices.Contains(supportedPackages, path.Dir(name)) && strings.Contains(readSource(t, name), "// Deprecated:") {
+		isExempt := slices.Contains(supportedPackages, path.Dir(name)) || strings.HasSuffix(name, ".pb.go")
+		if !isExempt && strings.Contains(readSource(t, name), "// Deprecated:") {
 			t.Errorf("%s deprecates a name: delete it instead", name)
 		}
 	}

@@ -46,8 +46,8 @@ func useReleaseFeatures(t *testing.T, n *harness.Node, load *disktest.Load) {
 	operator.MustRun(t, n, "repair")
 }
 
-// requireDowngrade checks that the format level has not risen. It then switches the nodes to the last
-// release, which must serve all objects and accept new ones.
+// requireDowngrade checks that the format level has not risen. It then switches the nodes to the
+// last release, which must serve all objects and accept new ones.
 func requireDowngrade(t *testing.T, load *disktest.Load, nodes ...*harness.Node) {
 	t.Helper()
 	st, _ := harness.StatusOf(t, nodes[0])
