@@ -168,12 +168,12 @@ staticcheck:
 	$(GO) tool staticcheck $(MIXED_PACKAGES)
 
 LINT_VERSION = v2.12.2
-LINT ?= bin/tools/golangci-lint-$(LINT_VERSION)/golangci-lint
-lint: $(LINT)
-	$(LINT) run --build-tags grpcnotrace,e2e,long $(PKGS)
-	$(LINT) run $(MIXED_PACKAGES)
+LINTER ?= bin/tools/golangci-lint-$(LINT_VERSION)/golangci-lint
+lint: $(LINTER)
+	$(LINTER) run --build-tags grpcnotrace,e2e,long $(PKGS)
+	$(LINTER) run $(MIXED_PACKAGES)
 
-$(LINT):
+$(LINTER):
 	GOBIN=$(CURDIR)/$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
 # This reads Go's vulnerability database from the network, so it is no part of `make check`.

@@ -8,13 +8,11 @@ import (
 	"minikv/internal/ops"
 )
 
-// ObjectOperations are the admin operations that need only the object layer of a gateway: soft
+// objectOperations returns the admin operations that need only the object layer of a gateway: soft
 // delete, storage rules, origins, workers and the verification of contents. Gateway.Operations
 // includes them.
-type ObjectOperations = adminops.Operations
-
-func (g *Gateway) objectOperations() *ObjectOperations {
-	return &ObjectOperations{
+func (g *Gateway) objectOperations() *adminops.Operations {
+	return &adminops.Operations{
 		Objects: g.Objects, Origins: g.Origins, Root: g.opt.Accounts.Root().CanonicalID, Region: g.opt.Region, Now: g.opt.Now,
 		Notify: g.notify,
 	}

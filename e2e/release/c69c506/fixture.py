@@ -58,6 +58,10 @@ def contents(s: Server, bucket: str) -> dict[str, int]:
     bodies = {key: s.root.call("GET", bucket, key).body for key in keys}
     return {key: len(data) if data == body(key, len(data)) else -1 for key, data in bodies.items()}
 
+def same_objects(what: str, want: dict[str, int], s: Server, bucket: str) -> None:
+    """Compares lists, because same accepts further keys in a dictionary."""
+    same(what, sorted(want.items()), sorted(contents(s, bucket).items()))
+
 # ---- Iceberg tables in the directories that Trino chooses, in a namespace with its own location.
 
 PLACED = "namespaces/placed/tables"
@@ -175,19 +179,19 @@ def make_lowered(binary: str, out: str) -> None:
 def verify_lowered(binary: str, work: str) -> None:
     a, witness = [s.ready() for s in [launch_mirrored(binary, work, node) for node in "ac"]]
     same("mirrored: the factors", [1, 2], factors(a))
-    same("mirrored: objects on one side", AROUND_THE_LOWERING, contents(a, "minikv"))
+    same_objects("mirrored: objects on one side", AROUND_THE_LOWERING, a, "minikv")
     b = launch_mirrored(binary, work, "b").ready()
     until("mirrored: both volumes", lambda: [volume["up"] for volume in status(b)["volumes"]] == [True, True])
     same("mirrored: the reminder", True, "replication-lowered" in problems(b))
     b.cli("pool", "set-replication", "2", "--wait")
     b.cli("verify", "--deep")
     a.stop()
-    same("mirrored: objects on the side that returned", AROUND_THE_LOWERING, contents(b, "minikv"))
+    same_objects("mirrored: objects on the side that returned", AROUND_THE_LOWERING, b, "minikv")
     stores.stop([b, witness])
 
     nodes = start_cluster(binary, work, "reduced")
     same("reduced: the factors", [2, None], factors(nodes[0]))
-    same("reduced: objects", AROUND_THE_LOWERING, contents(nodes[0], "minikv"))
+    same_objects("reduced: objects", AROUND_THE_LOWERING, nodes[0], "minikv")
     nodes[0].cli("verify", "--deep")
     stores.stop(nodes)
 
@@ -222,15 +226,15 @@ def verify_paused(binary: str, work: str) -> None:
     s = start(binary, work, "paused", "--queue.delay=1s", "--collect.interval=1s")
     s.cli("verify", "--deep")
     same("paused: expiry and collection", [True, True], pauses(s))
-    same("paused: objects", {"expired": BLOB_BYTES}, contents(s, "minikv"))
+    same_objects("paused: objects", {"expired": BLOB_BYTES}, s, "minikv")
     until("paused: the blob from after the backup", lambda: blobs() == 3)
-    same("paused: objects at the remote", {}, contents(remote, "copy-paused"))
+    same_objects("paused: objects at the remote", {}, remote, "copy-paused")
     s.cli("resume")
     same("resumed: expiry and collection", [False, False], pauses(s))
     until("resumed: the expiry", lambda: contents(s, "minikv") == {}, 120)
     s.cli("replicate", "resume", "replicated")
     s.cli("replicate", "wait", "replicated")
-    same("resumed: objects at the remote", {"unsent": BLOB_BYTES}, contents(remote, "copy-paused"))
+    same_objects("resumed: objects at the remote", {"unsent": BLOB_BYTES}, remote, "copy-paused")
     stores.stop([s, remote])
 
 # ---- A cluster that was killed while it loaded a backup, which only two of its volumes had received.
@@ -297,7 +301,7 @@ def make_pair(binary: str, out: str) -> None:
         primary.root.must("DELETE", bucket, "deleted")
         until("the writes behind the large one", lambda: contents(standby, bucket) == arrived)
     standby.cli("replicate", "promote", "cut", "--consistent", "--force", "--yes")
-    same("objects after a cut", OLD, contents(standby, "cut"))
+    same_objects("objects after a cut", OLD, standby, "cut")
     standby.stop()
     for bucket in "promoted", "resumed":
         put(primary, bucket, "last", NEW["last"])
@@ -305,14 +309,14 @@ def make_pair(binary: str, out: str) -> None:
 
 def verify_pair(binary: str, work: str) -> None:
     standby = start(binary, work, "standby", host=stores.REMOTE)
-    same("pair: objects after the release's cut", OLD, contents(standby, "cut"))
+    same_objects("pair: objects after the release's cut", OLD, standby, "cut")
     put(standby, "cut", "new", BLOB_BYTES)
     standby.cli("replicate", "promote", "promoted", "--consistent", "--yes")
-    same("pair: objects after a cut", OLD, contents(standby, "promoted"))
+    same_objects("pair: objects after a cut", OLD, standby, "promoted")
     primary = start(binary, work, "primary")
     limit_bandwidth(primary, "resumed", "0")
     primary.cli("replicate", "wait", "resumed")
-    same("pair: objects after the unsent changes", NEW, contents(standby, "resumed"))
+    same_objects("pair: objects after the unsent changes", NEW, standby, "resumed")
     primary.cli("replicate", "verify", "resumed", "--deep")
     stores.stop([standby, primary])
 
@@ -332,7 +336,7 @@ def make_locked_ring(binary: str, out: str) -> None:
 
 def verify_locked_ring(binary: str, work: str) -> None:
     s = start_as_minio(binary, work)
-    same("as minio: objects", {"s3": 1500, "kms": 1500}, contents(s, "sealed"))
+    same_objects("as minio: objects", {"s3": 1500, "kms": 1500}, s, "sealed")
     same("as minio: the access rules", True, s.cli("store")["minio_access"])
     s.stop()
     same("as minio: key files", [], [str(path) for path in Path(s.name).rglob("ring.key")])
