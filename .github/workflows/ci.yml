@@ -17,7 +17,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - id: list
-        run: echo "names=$(bash .ci/run list $SIZE | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+        run: echo "names=$(bash .ci/run list ${SIZE:+"$SIZE"} | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
   part:
     name: ${{ matrix.name }}
     needs: parts
@@ -36,7 +36,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - uses: mamba-org/setup-micromamba@v3 # .ci/run then installs programs instead of compiling them
-      - run: bash .ci/run $SIZE ${{ matrix.name }}
+      - run: bash .ci/run ${SIZE:+"$SIZE"} ${{ matrix.name }}
   vulnerabilities:
     runs-on: ubuntu-24.04
     steps:
