@@ -107,6 +107,9 @@ func TestEraseInAnUpgradedStore(t *testing.T) {
 	n := c.Nodes[0]
 	s := writeMarkedObjects(t, n)
 	deletePeople(t, n)
+	for _, node := range c.Nodes {
+		node.Set(harness.StableLeader) // the old release lacks this flag
+	}
 	operator.SwitchRelease(t, false, c.Nodes...)
 	operator.AwaitHealthy(t, n)
 	before, _ := harness.StatusOf(t, n)
