@@ -346,19 +346,19 @@ func (t *Topology) checkPiecesRemain(l *metapb.Layout, removing func(uint32) boo
 }
 
 // unfitForStripes returns the volumes that new stripes should avoid: those that are silent or out,
-// and those that are full.
+// and those that are full. A store without stripes gets only the latter, for layout.FullZoneOf.
 func (t *Topology) unfitForStripes(l *metapb.Layout) (away, full []uint32) {
-	if len(l.GetSlots()) == 0 {
-		return nil, nil
-	}
 	now := t.cfg.Clock.Now()
-	for _, row := range l.Volumes {
+	for _, row := range l.GetVolumes() {
 		switch silent, v := t.heartbeats.Silent(row.Id, now); {
 		case row.State >= meta.VolumeOut, row.Address != "" && t.healthOf(silent, v) != Up:
 			away = append(away, row.Number)
 		case v.Last.GetFull():
 			full = append(full, row.Number)
 		}
+	}
+	if len(l.GetSlots()) == 0 {
+		return nil, full
 	}
 	return away, full
 }

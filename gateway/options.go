@@ -168,6 +168,7 @@ type Backend struct {
 	Distance     func(*metapb.VolumeRow) int        // see objects.Options
 	Slow         func(volume uint32) bool           // see objects.Options
 	Away, Full   func(volume uint32) bool           // see objects.Options
+	OutOfSpace   func(volume uint32) bool           // see objects.Options
 	Claimed      func(volume uint32) bool           // see objects.Options
 	Unsynced     bool                               // see objects.Options
 	Spool        payload.SpoolDir                   // see objects.Options

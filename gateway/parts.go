@@ -100,7 +100,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,
 		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay, Compression: opt.Compression, CodedBytesMin: opt.CodedBytesMin,
 		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow, Away: backend.Away, Full: backend.Full,
-		Claimed: backend.Claimed, Unsynced: backend.Unsynced,
+		OutOfSpace: backend.OutOfSpace, Claimed: backend.Claimed, Unsynced: backend.Unsynced,
 		Spool: backend.Spool, SpoolBytes: opt.BodySpoolBytes,
 		OnSpoolError: func(err error) {
 			spoolWarnings.Do(func() {

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -51,9 +52,7 @@ func (t *txn) setReplication(op *metapb.SetReplication, res *metapb.Result) erro
 
 // TakesShards reports whether shards may be moved to the volume. Its state must be VolumeIn, and
 // its weight must not be 0.
-func TakesShards(v *metapb.VolumeRow) bool {
-	return v.State == VolumeIn && (v.Weight == nil || *v.Weight > 0)
-}
+func TakesShards(v *metapb.VolumeRow) bool { return layout.TakesShards(v) }
 
 // setVolumeWeight changes the weight of a volume, which determines its share of the shards.
 func (t *txn) setVolumeWeight(op *metapb.SetVolumeWeight, res *metapb.Result) error {

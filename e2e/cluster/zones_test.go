@@ -132,17 +132,17 @@ func TestZoneBehindThinLinkHasAcknowledgedWrites(t *testing.T) {
 func TestStatusNamesDataInOneZone(t *testing.T) {
 	t.Parallel()
 	cut := func(z *twoZones) func() { return z.setUplink(memnet.Link{Blocked: true}) }
-	full := func(z *twoZones) func() {
-		z.farFault.Store(&vfs.Fault{Err: syscall.ENOSPC})
+	fail := func(z *twoZones) func() {
+		z.farFault.Store(&vfs.Fault{Err: syscall.EIO})
 		return func() { z.farFault.Store(nil) }
 	}
 	for name, c := range map[string]struct {
 		fail    func(*twoZones) (undo func())
 		problem ops.ProblemKind
 	}{
-		"silent zone": {cut, ops.ProblemDataInOneZone},
-		"full zone":   {full, ops.ProblemDataInOneZone},
-		"silent node": {cut, ops.ProblemDataOnOneNode},
+		"silent zone":  {cut, ops.ProblemDataInOneZone},
+		"failing zone": {fail, ops.ProblemDataInOneZone},
+		"silent node":  {cut, ops.ProblemDataOnOneNode},
 	} {
 		t.Run(name, func(t *testing.T) {
 			site.Simulate(t, func(t *testing.T) {

@@ -56,7 +56,8 @@ type sim struct {
 
 	// historyWasCut is set if soft delete history may have been discarded since the last backup.
 	historyWasCut atomic.Bool
-	// fullDiskMayStopWrites is set if the store may have an erasure-coded pool or only two replicas.
+	// fullDiskMayStopWrites is set if the store may have zones, an erasure-coded pool or only two
+	// replicas.
 	fullDiskMayStopWrites atomic.Bool
 	converting            atomic.Bool // set if a conversion may have been started since the last audit
 	movesPaused           atomic.Bool // set while a chore has paused rebalancing
@@ -139,7 +140,7 @@ func (s *sim) startSites() {
 	s.must(err, "starting the webhook")
 	go func() { s.must(http.Serve(l, s.receiver), "the webhook") }()
 
-	s.fullDiskMayStopWrites.Store(s.plan.code != "off")
+	s.fullDiskMayStopWrites.Store(s.plan.code != "off" || s.plan.has(zones))
 	s.home = s.newSite(homeName, s.plan.layout, append(s.startDirectory(), "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
 		s.notifyTargets())...)
 	if s.plan.has(repoBackups) {

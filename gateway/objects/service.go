@@ -59,6 +59,8 @@ type Options struct {
 	Slow func(volume uint32) bool
 	// Away and Full, if not nil, report whether a volume is down and whether it has no space.
 	Away, Full func(volume uint32) bool
+	// OutOfSpace is described in payload.Options.
+	OutOfSpace func(volume uint32) bool
 	// Claimed, if not nil, reports whether a rebuild needs the free space of a volume.
 	Claimed func(volume uint32) bool
 	// Unsynced indicates that the volumes run with an fsync policy other than "always".
@@ -120,6 +122,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 			Slow:          opt.Slow,
 			Away:          opt.Away,
 			Full:          opt.Full,
+			OutOfSpace:    opt.OutOfSpace,
 			Claimed:       opt.Claimed,
 			Unsynced:      opt.Unsynced,
 			Successor:     successorIn(meta),

@@ -31,8 +31,9 @@
 //   - P8: A stripe counts as written when all its pieces are confirmed. Otherwise the blob is
 //     written as replicas. Reconstructed bytes are verified against the writer's checksums.
 //   - P9: The majority of P1 includes two zones, or otherwise two nodes, if the shard has them.
-//     Only new data is accepted without the second, after its replicas there have refused, or have
-//     made no progress for 3 s. Blobs prefer the shards that can reach it (spread.go).
+//     Only new data is accepted without the second, after its replicas there have failed, or have
+//     made no progress for 3 s. Blobs prefer the shards that can reach it (spread.go). If only a
+//     lack of space keeps all shards from it, the write is refused (full_zone.go).
 //   - P10: The calls to replicas outside the quorum outlive their write. They hold at most a quarter
 //     of the budget for uploads, and are dropped when an upload waits for memory (late.go).
 //   - P11: While memory is in demand, a slow client holds one small buffer. A slow upload waits in

@@ -131,7 +131,7 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 		}
 		if err := w.copyToVolume(ctx, a, row.Epoch, number, buf, patience); err != nil {
 			worst = err
-			w.excuseAfter(ctx, number, err)
+			w.excuseAfter(ctx, t, number, err)
 		}
 	}
 	w.mu.Lock()
@@ -143,8 +143,12 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 }
 
 // excuseAfter excuses a volume to which a copy has failed with err, if that is the volume's fault.
-func (w *Write) excuseAfter(ctx context.Context, volume uint32, err error) {
+// A lack of space excuses only a volume that takes no shards.
+func (w *Write) excuseAfter(ctx context.Context, t table, volume uint32, err error) {
 	if w.relocates || ctx.Err() != nil || isStale(err) {
+		return
+	}
+	if row := layout.Volume(t.l, volume); lacksSpace(err) && row != nil && layout.TakesShards(row) {
 		return
 	}
 	w.mu.Lock()

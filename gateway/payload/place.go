@@ -122,7 +122,7 @@ func (w *Write) settle(ctx context.Context, b *blob, a *attempt) (*attempt, erro
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if errors.Is(err, errConfined) {
+		if errors.Is(err, errConfined) || isFullZone(err) {
 			return nil, err
 		}
 		if a.pieces != nil {
@@ -457,7 +457,7 @@ func (a *attempt) recordResult(l *lane, err error) {
 	// about the volume.
 	if l.err == nil && !errors.Is(err, errCallCanceled) {
 		l.err = err
-		a.w.s.failing.add(l.number, failingFor)
+		a.w.s.refusedBlob(l.number, err)
 	}
 	if a.err == nil {
 		a.err = err // becomes the verdict if the quorum fails

@@ -27,7 +27,7 @@ var (
 // still worth waiting for. The caller must hold w.mu.
 func (a *attempt) checkSpread() {
 	if a.t.spans(a.row, a.hasConfirmed, nil) {
-		a.decide(nil)
+		a.decide(a.checkFullZone())
 		return
 	}
 	silent := a.silentVolumes()
@@ -77,6 +77,9 @@ func (a *attempt) checkConfinement(afterSilence bool) error {
 	willing := func(v uint32) bool { return !contains(a.pending, v) && !a.hasRefused(v) }
 	if !a.t.spans(a.row, a.hasConfirmed, willing) {
 		return cmp.Or(a.err, errPlaceAgain)
+	}
+	if err := a.checkFullZone(); err != nil {
+		return err
 	}
 	// A client does not wait for one silent volume of a zone after the other.
 	if afterSilence && !w.relocates {
@@ -147,7 +150,10 @@ func (a *attempt) isSafeIn(t table) bool {
 
 // promising reports whether a volume is likely to accept a blob. The caller must hold w.mu.
 func (w *Write) promising(volume uint32) bool {
-	return !w.lane(volume).refused() && !w.s.isDown(volume) && !w.s.failing.has(volume)
+	if w.lane(volume).refused() || w.seemsDown(volume) {
+		return false
+	}
+	return w.triesFull || !w.s.full.has(volume)
 }
 
 // canSpread reports whether any shard is likely to give a new blob a majority, with the given
@@ -172,7 +178,8 @@ func (w *Write) canSpread(t table, least layout.Spread) bool {
 // hasBetterShard reports whether a shard is likely to miss its second zone, while another would
 // reach one, or would at least have a majority. The caller must hold w.mu.
 func (w *Write) hasBetterShard(t table, row *metapb.ShardRow) bool {
-	if layout.Spans(t.l, row.Members, w.promising, nil) {
+	// Beside a full zone, a shard that has only one zone is not good enough either.
+	if !w.triesFull && layout.Spans(t.l, row.Members, w.promising, nil) {
 		return false
 	}
 	if !t.hasMajority(row, w.promising) {

@@ -136,23 +136,21 @@ func TestWritesLeaveShardsWhoseMajorityIsInASilentZone(t *testing.T) {
 }
 
 func TestOnlyNewDataIsAcceptedInOneZone(t *testing.T) {
-	for _, kind := range []errs.Kind{errs.Unavailable, errs.StorageFull} {
-		synctest.Test(t, func(t *testing.T) {
-			c := zonedCluster("aabb", 8, 64<<10)
-			c.fakes[3].prepare, c.fakes[4].prepare = failing(kind), failing(kind)
-			s := zoneStore(t, c, Options{})
-			began := time.Now()
-			_, written := mustWrite(t, s, body(500_000))
-			requireSpread(t, c, written, layout.SeveralNodes)
-			require.Zero(t, time.Since(began))
+	synctest.Test(t, func(t *testing.T) {
+		c := zonedCluster("aabb", 8, 64<<10)
+		c.fakes[3].prepare, c.fakes[4].prepare = failing(errs.Unavailable), failing(errs.Unavailable)
+		s := zoneStore(t, c, Options{})
+		began := time.Now()
+		_, written := mustWrite(t, s, body(500_000))
+		requireSpread(t, c, written, layout.SeveralNodes)
+		require.Zero(t, time.Since(began))
 
-			_, err := s.Rewrite(t.Context(), written.Run, 0, pace.New(nil, 0))
-			require.ErrorIs(t, err, errConfined)
-			staged, err := s.Stored(&metapb.InlineRow{Data: body(1000), Crc: crc32c.Checksum(body(1000))})
-			require.NoError(t, err)
-			require.ErrorIs(t, s.WriteMany(t.Context(), []*Write{staged}), errConfined)
-		})
-	}
+		_, err := s.Rewrite(t.Context(), written.Run, 0, pace.New(nil, 0))
+		require.ErrorIs(t, err, errConfined)
+		staged, err := s.Stored(&metapb.InlineRow{Data: body(1000), Crc: crc32c.Checksum(body(1000))})
+		require.NoError(t, err)
+		require.ErrorIs(t, s.WriteMany(t.Context(), []*Write{staged}), errConfined)
+	})
 }
 
 // P9: a zone with one working volume gets every blob, however its volumes lag or fail.

@@ -79,7 +79,8 @@ type Store struct {
 
 	suspects expiringSet // volumes that recently responded late
 	stalled  expiringSet // volumes on which the write of a piece recently hung
-	failing  expiringSet // volumes that recently refused a blob or were silent
+	failing  expiringSet // volumes that recently failed a call or were silent
+	full     expiringSet // volumes that recently refused a blob for lack of space
 	silences silences
 	counts   counts
 }
@@ -234,6 +235,7 @@ func (s *Store) suspected(volume uint32) bool { return s.suspects.has(volume) }
 func (s *Store) stored(volume uint32) {
 	s.stalled.remove(volume)
 	s.failing.remove(volume)
+	s.full.remove(volume)
 	s.silences.end(volume)
 }
 

@@ -89,7 +89,7 @@ func (w *Write) healthOf(group []*metapb.ShardRow, known map[uint32]health) (wor
 func (w *Write) volumeHealth(v uint32) health {
 	s, bad := w.s, w.lane(v).err
 	switch {
-	case errs.Is(bad, errs.StorageFull), errs.Is(bad, errs.SlowDown): // replicas would need even more space
+	case lacksSpace(bad): // replicas would need even more space
 		return full
 	case bad != nil || s.isDown(v) || s.stalled.has(v):
 		return unavailable
@@ -207,7 +207,10 @@ func (a *attempt) runStripe(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	return stale
+	if stale != nil {
+		return stale
+	}
+	return a.checkStripeZones()
 }
 
 // checkLatePieces marks the volumes that have not responded as suspected. It returns an error if

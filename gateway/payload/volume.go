@@ -54,6 +54,9 @@ type Options struct {
 	// Away and Full, if not nil, report whether the leader has found a volume to be down, or out of
 	// space. Stripes avoid such volumes.
 	Away, Full func(volume uint32) bool
+	// OutOfSpace, if not nil, is like Full, but never waits for the leader, and includes the volumes
+	// on which space is being freed.
+	OutOfSpace func(volume uint32) bool
 	// Claimed, if not nil, reports whether a rebuild needs the free space of a volume. New blobs are
 	// written to shards and groups without such a volume, or are refused with errs.StorageFull.
 	Claimed func(volume uint32) bool

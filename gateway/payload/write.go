@@ -69,6 +69,7 @@ type Write struct {
 	mu           sync.Mutex
 	lanes        []*lane
 	excused      []uint32      // see excuse
+	triesFull    bool          // volumes that recently lacked space count as promising
 	reportedFull []uint32      // the result of fullVolumes for the latest stripe
 	attempts     []*attempt    // the latest attempt of each blob, indexed by position in the body
 	counter      uint32        // the next blob counter to try

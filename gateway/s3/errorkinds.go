@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/space"
 )
@@ -89,6 +90,9 @@ func ErrorOf(err error) *Error {
 	}
 	if large, ok := errors.AsType[space.TooLarge](err); ok {
 		message = "The upload was refused, because " + large.Error() + "."
+	}
+	if zone, ok := errors.AsType[*layout.FullZone](err); ok {
+		message = "The write was refused, because " + zone.Error() + "."
 	}
 	if kind == errs.StorageFull && space.IsGrowingDelete(err) {
 		message = "The request was refused, because " + space.DeletesGrow + "."

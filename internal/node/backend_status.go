@@ -43,6 +43,7 @@ func (v *localVolume) statsReply() *volumepb.StatsReply {
 		Prepares: uint64(st.Prepares), Deletes: uint64(st.Deletes), Reads: uint64(st.Reads), ReadErrors: uint64(st.ReadErrors),
 		Groups: uint64(st.Groups), Syncs: uint64(st.Syncs), BytesWritten: uint64(st.BytesWritten), WriteFailures: uint64(st.WriteFailures),
 		WriteError: cmp.Or(st.WriteError, v.probe.lastFailure()), Quota: st.Quota, NotFreeing: st.CompactionPaused,
+		AwaitsRoom: st.AwaitsRoom,
 		Load: &volumepb.DiskLoad{
 			OpenNs: int64(load.Open), BusyNs: int64(load.Busy),
 			Reads: load.Reads.Count, ReadNs: int64(load.Reads.Time), ReadBytes: load.Reads.Bytes,

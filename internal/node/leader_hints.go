@@ -110,6 +110,8 @@ func (b *backend) slow(volume uint32) bool {
 
 func (b *backend) away(volume uint32) bool { return containsVolume(b.hints.away.Load(), volume) }
 
+func (b *backend) outOfSpace(volume uint32) bool { return containsVolume(b.hints.full.Load(), volume) }
+
 func (b *backend) claimed(volume uint32) bool { return containsVolume(b.hints.claimed.Load(), volume) }
 
 func containsVolume(volumes *[]uint32, volume uint32) bool {

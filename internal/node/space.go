@@ -87,14 +87,14 @@ func (b *backend) outlook() *coordpb.SpaceOutlook {
 // full reports whether new stripes should avoid a volume for lack of space. A volume for which
 // space is being freed decides itself whether they wait.
 func (b *backend) full(volume uint32) bool {
-	if !containsVolume(b.hints.full.Load(), volume) {
+	if !b.outOfSpace(volume) {
 		return false
 	}
 	if slices.Contains(b.hints.outlook.Load().GetUneven(), volume) {
 		return true
 	}
 	freeing := b.outlook().GetFreeingBytes() > 0
-	return !freeing && containsVolume(b.hints.full.Load(), volume)
+	return !freeing && b.outOfSpace(volume)
 }
 
 // allowsHoles reports whether the store's format level is known to allow holes in segments.

@@ -143,6 +143,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *node
 		},
 		Volumes: store, Operations: store.operations, Ready: store.ready, Status: n.status,
 		Distance: store.distance, Slow: store.slow, Away: store.away, Full: store.full, Claimed: store.claimed,
+		OutOfSpace:   store.outOfSpace,
 		OnBadReplica: store.badReplica,
 		Spool:        &spoolDir{b: store, path: n.dir.Path},
 		Unsynced:     n.cfg.Fsync != "always",

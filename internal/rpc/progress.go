@@ -12,7 +12,7 @@ import (
 // On a thin link, a prepare can take minutes, and its sender learns nothing until it ends: buffers
 // in kernels and proxies hide whether bytes arrive. A sender that waits therefore probes the
 // volume. The volume makes progress if it responds, and its disk either has no blob to store or has
-// stored one since the previous probe.
+// stored one since the previous probe. So it does while blobs wait for space to be freed.
 
 const (
 	probeEvery = 200 * time.Millisecond // the least time between two probes on one connection
@@ -73,7 +73,7 @@ func (c *VolumeClient) probe(peer *Peer, state *probeState) {
 	if err != nil {
 		return
 	}
-	if !reply.Storing || reply.Prepares != p.prepares {
+	if !reply.Storing || reply.AwaitsRoom || reply.Prepares != p.prepares {
 		p.signs++
 	}
 	p.prepares = reply.Prepares

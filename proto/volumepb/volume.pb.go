@@ -705,7 +705,8 @@ type StatsReply struct {
 	Load          *DiskLoad `protobuf:"bytes,140,opt,name=load,proto3" json:"load,omitempty"`
 	// The error with which writes keep failing, unless it is a lack of space. Empty if they work.
 	WriteError    string `protobuf:"bytes,141,opt,name=write_error,json=writeError,proto3" json:"write_error,omitempty"`
-	Storing       bool   `protobuf:"varint,142,opt,name=storing,proto3" json:"storing,omitempty"` // blobs from other nodes have arrived, and wait for the disk
+	Storing       bool   `protobuf:"varint,142,opt,name=storing,proto3" json:"storing,omitempty"`                         // blobs from other nodes have arrived, and wait for the disk
+	AwaitsRoom    bool   `protobuf:"varint,143,opt,name=awaits_room,json=awaitsRoom,proto3" json:"awaits_room,omitempty"` // blobs wait for space that is being freed, on a disk that responds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -939,6 +940,13 @@ func (x *StatsReply) GetWriteError() string {
 func (x *StatsReply) GetStoring() bool {
 	if x != nil {
 		return x.Storing
+	}
+	return false
+}
+
+func (x *StatsReply) GetAwaitsRoom() bool {
+	if x != nil {
+		return x.AwaitsRoom
 	}
 	return false
 }
@@ -1778,7 +1786,7 @@ const file_volume_proto_rawDesc = "" +
 	"\rcluster_epoch\x18\x04 \x01(\x04R\fclusterEpoch\x12\x1f\n" +
 	"\vshard_epoch\x18\x05 \x01(\x04R\n" +
 	"shardEpoch\"\x0e\n" +
-	"\fStatsRequest\"\xea\x06\n" +
+	"\fStatsRequest\"\x8c\a\n" +
 	"\n" +
 	"StatsReply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12 \n" +
@@ -1815,7 +1823,9 @@ const file_volume_proto_rawDesc = "" +
 	"\x04load\x18\x8c\x01 \x01(\v2\x1a.minikv.volume.v1.DiskLoadR\x04load\x12 \n" +
 	"\vwrite_error\x18\x8d\x01 \x01(\tR\n" +
 	"writeError\x12\x19\n" +
-	"\astoring\x18\x8e\x01 \x01(\bR\astoring\"\xde\x01\n" +
+	"\astoring\x18\x8e\x01 \x01(\bR\astoring\x12 \n" +
+	"\vawaits_room\x18\x8f\x01 \x01(\bR\n" +
+	"awaitsRoom\"\xde\x01\n" +
 	"\bDiskLoad\x12\x17\n" +
 	"\aopen_ns\x18\x01 \x01(\x03R\x06openNs\x12\x17\n" +
 	"\abusy_ns\x18\x02 \x01(\x03R\x06busyNs\x12\x14\n" +

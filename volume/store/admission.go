@@ -34,6 +34,8 @@ const (
 type admission struct {
 	running atomic.Int64 // bytes of the admitted prepares
 	waiting atomic.Int64 // bytes of the waiting prepares
+	// retriedAt is when a waiting prepare last measured the disk and found too little room.
+	retriedAt atomic.Pointer[time.Time]
 
 	// turn is held by the first waiting prepare, and guards the following fields.
 	turn      pace.Mutex
@@ -74,6 +76,7 @@ func (st *Store) awaitRoom(ctx context.Context, n int64) error {
 			a.running.Add(n)
 			return nil
 		}
+		a.retriedAt.Store(new(time.Now()))
 		st.janitor.wakeUp()
 		if err := pace.Sleep(ctx, admissionPoll); err != nil {
 			return err
@@ -122,6 +125,12 @@ func (st *Store) tryAdmission(n int64, late bool) (done bool, err error) {
 	}
 	st.markFull(n)
 	return true, nil
+}
+
+// awaitsRoom returns Stats.AwaitsRoom.
+func (a *admission) awaitsRoom() bool {
+	at := a.retriedAt.Load()
+	return at != nil && a.waiting.Load() > 0 && time.Since(*at) < space.NoticeTime
 }
 
 // noteRoom counts the end of a lack of room as freed space. A coordinator on the same disk frees

@@ -36,6 +36,8 @@ type Stats struct {
 	// wait or are refused.
 	Room    int64
 	Waiting int64 // the bytes of the prepares that wait for room
+	// AwaitsRoom is true while prepares wait for room, unless the disk has stopped responding.
+	AwaitsRoom bool
 	// Reclaiming estimates the garbage in bytes that the volume can free about as fast as it is
 	// written.
 	Reclaiming int64
@@ -85,6 +87,7 @@ func (st *Store) Stats() Stats {
 		Room: d.room - d.margin() - max(st.admission.waiting.Load(), d.Write), Waiting: st.admission.waiting.Load(),
 	}
 	s.Quota = d.Quota
+	s.AwaitsRoom = st.admission.awaitsRoom()
 	s.FreeingOverdue, s.CompactionPaused = st.freeing.overdue(), st.freeing.paused()
 	if d.low() {
 		s.Freeable = st.reclaimable(noSpaceDeadRatio) + st.compaction.copiesInFlight()

@@ -1,6 +1,7 @@
 package spaceplan
 
 import (
+	"math"
 	"slices"
 
 	"minikv/coordinator/meta"
@@ -45,7 +46,8 @@ func roomsOf(room map[uint32]int64, shards ...*metapb.ShardRow) (rooms []int64) 
 }
 
 // ReplicaRoom returns the room for replicated blobs, which is the most that a write quorum of any
-// one shard has.
+// one shard has. That quorum includes a second zone or node, because writes do not go on without
+// one that is full.
 func ReplicaRoom(l *metapb.Layout, room map[uint32]int64) int64 {
 	var shards []int64
 	for _, s := range l.GetShards() {
@@ -53,7 +55,35 @@ func ReplicaRoom(l *metapb.Layout, room map[uint32]int64) int64 {
 			shards = append(shards, nthLargest(rooms, quorum))
 		}
 	}
-	return nthLargest(shards, 1)
+	return spanningRoom(l, room, nthLargest(shards, 1))
+}
+
+// spanningRoom lowers the room of a majority to that of the second zone or node. Volumes without
+// shards do not count, because no delete frees space on them.
+func spanningRoom(l *metapb.Layout, room map[uint32]int64, least int64) int64 {
+	members := map[uint32]int64{}
+	for _, s := range l.GetShards() {
+		for _, v := range s.Members {
+			if r, up := room[v]; up {
+				members[v] = r
+			}
+		}
+	}
+	down := func(v uint32) bool {
+		_, up := members[v]
+		return !up
+	}
+	fillsFirst := func(v uint32) bool { return members[v] < least }
+	for {
+		zone := layout.FullZoneOf(l, fillsFirst, down)
+		if zone == nil {
+			return least
+		}
+		least = math.MinInt64
+		for _, v := range zone.Volumes {
+			least = max(least, members[v])
+		}
+	}
 }
 
 // StripeRoom returns the room that at least object.GroupsWritableMin groups of a pool have on each

@@ -26,6 +26,28 @@ func TestReplicaRoomUsesBestWriteQuorum(t *testing.T) {
 	}
 }
 
+func TestReplicaRoomNeedsTheSecondZone(t *testing.T) {
+	l := &metapb.Layout{
+		Pools:  []*metapb.PoolRow{{Replication: 3}},
+		Shards: []*metapb.ShardRow{{Members: []uint32{1, 2, 3}}, {Members: []uint32{1, 2, 4}}},
+	}
+	for i, zone := range "aabbc" {
+		l.Volumes = append(l.Volumes, &metapb.VolumeRow{Number: uint32(i + 1), Zone: string(zone)})
+	}
+	for name, c := range map[string]struct {
+		room map[uint32]int64
+		want int64
+	}{
+		"one of its volumes is full": {map[uint32]int64{1: 9, 2: 9, 3: -1, 4: 7}, 7},
+		"it is full":                 {map[uint32]int64{1: 9, 2: 9, 3: -1, 4: -2, 5: 9}, -1},
+		"one full and one down":      {map[uint32]int64{1: 9, 2: 9, 4: -2}, -2},
+		"it is down":                 {map[uint32]int64{1: 9, 2: 8}, 8},
+		"a full zone without shards": {map[uint32]int64{1: 9, 2: 8, 5: -1}, 8},
+	} {
+		require.Equal(t, c.want, ReplicaRoom(l, c.room), name)
+	}
+}
+
 func TestStripeRoomNeedsEnoughWritableGroups(t *testing.T) {
 	code, err := object.ParseCode("2+2")
 	require.NoError(t, err)
