@@ -82,3 +82,21 @@ func TestFullDiskLimitsGrowthOfPolicies(t *testing.T) {
 	require.NoError(t, policy(1, 0))
 	require.NoError(t, policy(full+1, 1000), "removing gives the allowance back")
 }
+
+// A document that is rewritten periodically must not use up the allowance for revoking access.
+func TestFullDiskChargesOnlyTheGrowthOfAStoreDocument(t *testing.T) {
+	cfg := testConfig(t, vfs.NewMem(), "/c")
+	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
+	var free atomic.Uint64
+	free.Store(1 << 40)
+	cfg.Clock = ck
+	cfg.Space = func() (uint64, uint64, error) { return free.Load(), 1 << 40, nil }
+	m := connect(t, open(t, cfg))
+	free.Store(1)
+	ck.move(2 * time.Second)
+	for i := range byte(20) {
+		op := &metapb.SetStoreDocument{Name: "rewritten", Document: bytes.Repeat([]byte{i}, object.DocumentBytesMax)}
+		_, err := m.Do(t.Context(), &metapb.Command{Op: &metapb.Command_SetStoreDocument{SetStoreDocument: op}})
+		require.NoError(t, err)
+	}
+}

@@ -25,7 +25,7 @@ const (
 	promotionRate = "1MiB"
 )
 
-// measurePromotions prints how long minikv replicate promote --consistent takes for buckets with
+// measurePromotions prints how long minikv replicate promote takes for buckets with
 // the given numbers of objects, of which lateKeys must go back.
 func measurePromotions(ctx context.Context, of spec, dir, counts string) error {
 	printHeader(os.Stdout, "Consistent promotion", "Objects", "Keys that go back", "Dry run", "Whole command")
@@ -57,11 +57,11 @@ func measurePromotion(ctx context.Context, of spec, dir string, count int) error
 	primary.stop(os.Kill)
 
 	began := time.Now()
-	if err := standby.command(ctx, "replicate", "promote", promotedBucket, "--consistent", "--dry-run"); err != nil {
+	if err := standby.command(ctx, "replicate", "promote", promotedBucket, "--dry-run"); err != nil {
 		return err
 	}
 	dryRun, began := time.Since(began), time.Now()
-	out, err := standby.output(ctx, "replicate", "promote", promotedBucket, "--consistent", "--json")
+	out, err := standby.output(ctx, "replicate", "promote", promotedBucket, "--yes", "--json")
 	if err != nil {
 		return err
 	}

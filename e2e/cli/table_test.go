@@ -337,7 +337,7 @@ func TestTableRollbackAfterAPromotion(t *testing.T) {
 	require.Contains(t, standby.run(8, "table rollback lake --yes --to", at1).Err, "AccessDenied")
 	primary.Kill()
 
-	promoted := standby.run(0, "replicate promote lake").Out
+	promoted := standby.run(0, "replicate promote lake --consistent=false").Out
 	require.Regexp(t, complete, promoted)
 	require.Contains(t, standby.run(8, "table ls lake").Err, "sales/orders: the manifest list")
 	standby.run(0, "table rollback lake --yes --to", complete.FindStringSubmatch(promoted)[1])

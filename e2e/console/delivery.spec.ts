@@ -133,7 +133,7 @@ fullTest("a bucket shows its role in a pair, and the command that switches it", 
   await expect(button(page, "Verify")).toBeHidden();
   await button(page, "Failover commands").click();
   await expect(dialog(page)).toContainText(/promote photos(?! --consistent)/);
-  await expect(dialog(page)).toContainText("minikv replicate promote photos --consistent");
+  await expect(dialog(page)).toContainText("minikv replicate promote photos --consistent=false");
   await page.keyboard.press("Escape");
   await page.getByRole("link", { name: "Deliveries" }).click();
   await expect(page.getByRole("table", { name: "Workers" })).toContainText("Standby");

@@ -42,7 +42,7 @@ var cutBuckets = []string{batchBucket, idleBucket, lockedBucket}
 
 // cutVariant is what happens in a cutSim, beyond the writes.
 type cutVariant struct {
-	plain       bool // promote without --consistent
+	plain       bool // promote with --consistent=false
 	trimsFeed   bool
 	killsCut    bool
 	restartsOld bool // the primary restarts shortly before it fails
@@ -142,7 +142,7 @@ func (s *cutSim) run() {
 	before := s.versionsAway()
 
 	if s.plain {
-		s.minikv(0, "replicate", "promote", "--all")
+		s.minikv(0, "replicate", "promote", "--all", "--consistent=false")
 		current := s.current(s.away)
 		require.False(t, slices.ContainsFunc(s.moments, func(m moment) bool { return maps.Equal(m.objects(), current) }), "the standby is not torn")
 		return
@@ -194,7 +194,7 @@ func (s *cutSim) writeAroundAStuckObject() (index uint64) {
 // promote runs the command, and returns the index that it prints, and the keys that it names as
 // gone.
 func (s *cutSim) promote() (index uint64, gone []place) {
-	args := []string{"replicate", "promote", "--all", "--consistent", "--json"}
+	args := []string{"replicate", "promote", "--all", "--consistent", "--yes", "--json"}
 	if s.trimsFeed {
 		// The import has ended after the index, and the feed no longer says so.
 		require.Contains(s.t, s.minikv(command.ExitDegraded, append(args, "--dry-run")...), "has lost the changes")

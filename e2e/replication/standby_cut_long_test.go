@@ -31,6 +31,6 @@ func TestConsistentPromotionOfAnUpgradedStandby(t *testing.T) {
 	a.put("key", "new")
 	b.awaitPlan("photos", "photos\trevert\tkey\n")
 	a.Kill()
-	b.replicate(0, "promote photos --consistent")
+	b.replicate(0, "promote photos")
 	require.Equal(t, map[string]string{"key": "old"}, b.contents())
 }

@@ -80,7 +80,7 @@ func TestConsistentPromotion(t *testing.T) {
 	}
 	a.wait()
 	b.awaitPlan("--all", "photos goes back", "secrets goes back")
-	require.Contains(t, b.replicate(8, "promote photos --consistent"), "left out: photos has a running primary")
+	require.Contains(t, b.replicate(8, "promote photos"), "left out: photos has a running primary")
 
 	a.putWithCustomerKey("secrets")
 	b.awaitPlan("--all", "left out: secrets is complete only up to")
@@ -93,18 +93,18 @@ func TestConsistentPromotion(t *testing.T) {
 	b.awaitPlan("--all", append(plan, "with their earlier object: 1, without an object: 1, deleted objects that reappear: 1")...)
 	a.Kill()
 
-	require.Contains(t, b.replicate(2, "promote --all --consistent"), "disable those rules, or add --yes")
+	require.Contains(t, b.replicate(8, "promote --all --dry-run"), "nothing was changed")
 	require.Equal(t, "new", b.contents()["changed"])
 	b.Restart()
-	out := b.replicate(8, "promote --all --consistent --yes")
+	out := b.replicate(8, "promote --all")
 	for _, text := range append(plan, "photos is the primary (term 1) and accepts writes", "secrets is left out") {
 		require.Contains(t, out, text)
 	}
 	require.Equal(t, then, b.contents())
 	require.Len(t, drVersions(t, b.Node, "photos"), 9, "the later writes stay")
 	b.put("same", "at the new primary")
-	require.Contains(t, b.replicate(0, "promote photos --consistent"), "with their earlier object: 1", "a second run changes nothing")
-	require.Contains(t, b.replicate(0, "promote secrets --consistent"), "the complete index has stopped at this moment")
+	require.Contains(t, b.replicate(0, "promote photos"), "with their earlier object: 1", "a second run changes nothing")
+	require.Contains(t, b.replicate(0, "promote secrets"), "the complete index has stopped at this moment")
 	require.Equal(t, "at the new primary", b.contents()["same"])
 
 	a.Run()

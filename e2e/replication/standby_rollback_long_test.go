@@ -39,7 +39,7 @@ func TestStandbyIsPromotedAfterARollback(t *testing.T) {
 	putBack()
 	b.Run()
 	var promoted ops.PairAnswer
-	require.NoError(t, json.Unmarshal([]byte(b.replicate(0, "promote photos --json")), &promoted))
+	require.NoError(t, json.Unmarshal([]byte(b.replicate(0, "promote photos --consistent=false --json")), &promoted))
 	require.WithinRange(t, time.UnixMilli(promoted.CompleteMs), began, archived)
 	a.Run()
 	a.replicate(0, "rejoin photos --save-in saved")
@@ -202,7 +202,7 @@ func TestStandbyOfAllBuckets(t *testing.T) {
 	unsent := a.write("unsent", 2)
 	a.Freeze()
 	b.Run()
-	out = b.replicate(0, "promote --all")
+	out = b.replicate(0, "promote --all --consistent=false")
 	require.Contains(t, out, all)
 	require.Equal(t, 50, strings.Count(out, "it is complete up to 20"), out)
 	a.Thaw()

@@ -107,7 +107,7 @@ func (b *bucket) roleAt(st *site) string {
 // accepts writes. Half of the promotions go back to an earlier moment.
 func (s *sim) failOver(rng *rand.Rand) {
 	b := s.pairedBucket()
-	promote := func() { s.away.mustRun("replicate", "promote", b.name) }
+	promote := func() { s.away.mustRun("replicate", "promote", b.name, "--consistent=false") }
 	if rng.IntN(2) == 0 {
 		promote = b.prepareCut()
 	}
@@ -167,7 +167,7 @@ func (st *site) repairPair(b *bucket) {
 	case ops.RoleDiverged:
 		st.count("recovery: rejoin")
 		if other := st.otherSite(st); b.roleAt(other) == ops.RoleStandby {
-			other.minikv("replicate", "promote", b.name, "--force")
+			other.minikv("replicate", "promote", b.name, "--consistent=false", "--force")
 		}
 		st.minikv("replicate", "rejoin", b.name)
 	}

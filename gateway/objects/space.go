@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"math"
 
 	"minikv/internal/errs"
 	"minikv/internal/space"
@@ -36,6 +37,15 @@ func (o *Objects) checkFit(ctx context.Context, size int64) error {
 // log, in tables and in snapshots for some time, also after it was moved.
 func (o *Objects) stagingFits() bool {
 	const roomMin, copies = 64 << 20, 8
+	return o.MetadataRoom() >= roomMin+copies*int64(o.staging.backlogBytes.Load())
+}
+
+// MetadataRoom returns by how many bytes the metadata can grow, or math.MaxInt64 if that is
+// unknown.
+func (o *Objects) MetadataRoom() int64 {
 	s := o.space.Load()
-	return s == nil || (*s).MetadataRoom() >= roomMin+copies*int64(o.staging.backlogBytes.Load())
+	if s == nil {
+		return math.MaxInt64
+	}
+	return (*s).MetadataRoom()
 }

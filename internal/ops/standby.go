@@ -25,7 +25,7 @@ var (
 	})
 	ReplicatePromote = newOp[PromoteRequest, PairAnswer](Spec{
 		Name: "replicate/promote", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
-		Description: "Makes this standby the primary without the other site.",
+		Description: "Makes this standby the primary with all writes that have arrived, in any order. The command line uses replicate/promote-consistent by default.",
 	})
 	ReplicateRejoin = newOp[RejoinRequest, RejoinAnswer](Spec{
 		Name: "replicate/rejoin", Kind: Job, Place: Gateway, Timeout: JobMax, Right: RightSetBucketTarget,
@@ -95,9 +95,9 @@ func (p *Pair) Note() string {
 	case p.Role == RoleDiverged && p.RolledBack:
 		return "read-only because this site was rolled back, and the other one has newer writes: promote that one, and run minikv replicate rejoin here"
 	case p.Role == RoleDiverged:
-		return "read-only: run minikv replicate rejoin, or promote if the other site is not the primary"
+		return "read-only: run minikv replicate rejoin, or promote --force if the other site is not the primary"
 	case p.Cutting:
-		return "unavailable until the cut of its promotion ends: follow it with minikv replicate promote --consistent"
+		return "unavailable until the cut of its promotion ends: follow it with minikv replicate promote " + p.Bucket
 	case p.Stuck():
 		return "read-only during a switch: if that was interrupted, run minikv replicate switch again"
 	case p.Waiting:

@@ -70,6 +70,9 @@ type BucketCut struct {
 	PairAnswer
 	Index         uint64   `json:"index"`                    // the index in the primary's log whose objects the bucket has
 	TimeMs        int64    `json:"time_ms"`                  // time of that index, in Unix milliseconds of the primary's clock
+	SetBy         string   `json:"set_by,omitempty"`         // in a dry run, the bucket whose complete index sets that moment
+	SetAsideMs    int64    `json:"set_aside_ms,omitempty"`   // in a dry run, the milliseconds from that moment to the last write that the cut sets aside
+	KeysHidden    bool     `json:"keys_hidden,omitempty"`    // whether the caller may not read the bucket, and so can neither see its keys nor name an index
 	Reverted      uint64   `json:"reverted"`                 // keys that have their earlier object again
 	Deleted       uint64   `json:"deleted"`                  // keys that had no object at that index
 	Undeleted     uint64   `json:"undeleted"`                // deleted objects that reappear
@@ -85,7 +88,19 @@ type BucketCut struct {
 type LeftOutPair struct {
 	Bucket string `json:"bucket"` // name of the bucket
 	Reason string `json:"reason"` // the rest of a sentence about the bucket
+	Remedy string `json:"remedy"` // what makes it the primary: alone, force, no-cut, force-no-cut, take-back, unpair or none
 }
+
+// The remedies of a LeftOutPair.
+const (
+	RemedyAlone      = "alone"        // a cut at its own moment
+	RemedyForce      = "force"        // a cut with force
+	RemedyNoCut      = "no-cut"       // replicate/promote
+	RemedyForceNoCut = "force-no-cut" // replicate/promote with force
+	RemedyTakeBack   = "take-back"    // replicate/promote, whose result is consistent for this bucket
+	RemedyUnpair     = "unpair"       // replicate/unpair
+	RemedyNone       = "none"         // it is the primary already
+)
 
 // PromoteConsistentAnswer is the result of replicate/promote-consistent.
 type PromoteConsistentAnswer struct {

@@ -48,6 +48,13 @@ func Precedes(a, b *metapb.CompletePoint) bool {
 	return a.Position.Timeline == b.GetPosition().GetTimeline() && a.Position.Index < b.GetPosition().GetIndex()
 }
 
+// Supersedes reports whether the point a, which has a position, tells more than b. The time also
+// counts, because it advances while the primary's log stands still.
+func Supersedes(a, b *metapb.CompletePoint) bool {
+	isLater := a.Position.Index > b.GetPosition().GetIndex() || a.TimeMs > b.GetTimeMs()
+	return !Precedes(a, b) && (isLater || a.Term > b.GetTerm())
+}
+
 // CatchesUp reports whether point is the first one since stored that covers all changes of the
 // primary's worker w. Such a point is stored at once, so that a cut keeps what minikv replicate
 // wait has seen arrive. Either point may be nil.

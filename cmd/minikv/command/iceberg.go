@@ -138,7 +138,7 @@ func newTableRollback(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rollback BUCKET[/NAMESPACE[/TABLE]] --to TIME", Short: "Return tables and views to their state at a time",
 		Long: "Give each table and view the metadata that it had at the beginning of that second. After minikv " +
-			"replicate promote, pass the time that it prints. Nothing is deleted, so another rollback can revert this " +
+			"replicate promote --consistent=false, pass the time that it prints. Nothing is deleted, so another rollback can revert this " +
 			"one. Stop the writers first, because the tables change one by one.\n\n" +
 			"Without --yes, the command prints a plan and changes nothing. Creations, drops and renames are not " +
 			"reverted, and a table that changes while the command runs keeps that change. Tables that are skipped are " +

@@ -32,9 +32,9 @@ type bucketCommand struct {
 	buckets func(context.Context, *client.Client) ([]string, error)
 	// run does the work for one bucket. With --all, it is called concurrently.
 	run func(context.Context, *bucketRun) error
-	// runTogether replaces run while together, if not nil, is true. It gets all buckets at once.
-	together    *bool
-	runTogether func(ctx context.Context, cl *client.Client, j *jobPrinter, buckets []string, all bool) error
+	// runTogether, if not nil, gets all buckets at once. It returns those that it leaves to run, also
+	// together with an error.
+	runTogether func(ctx context.Context, cl *client.Client, j *jobPrinter, buckets []string, all bool) ([]string, error)
 }
 
 // parallelBuckets is the number of buckets that --all processes concurrently. It is below a
@@ -65,16 +65,25 @@ func (b bucketCommand) add(e *env, c *cobra.Command) {
 		j := newJobPrinter(e)
 		defer j.end()
 		buckets, err := b.selected(cmd.Context(), cl, args, *all)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case b.together != nil && *b.together:
-			return b.runTogether(cmd.Context(), cl, j, buckets, *all)
-		case *all:
-			return b.runAll(cmd.Context(), cl, j, buckets)
 		}
-		return b.run(cmd.Context(), &bucketRun{client: cl, bucket: buckets[0], job: j, printing: new(sync.Mutex)})
+		if b.runTogether != nil {
+			buckets, err = b.runTogether(cmd.Context(), cl, j, buckets, *all)
+		}
+		eachErr := b.runEach(cmd.Context(), cl, j, buckets, *all)
+		return cmp.Or(err, eachErr)
 	}
+}
+
+func (b bucketCommand) runEach(ctx context.Context, cl *client.Client, j *jobPrinter, buckets []string, all bool) error {
+	switch {
+	case len(buckets) == 0:
+		return nil
+	case all:
+		return b.runAll(ctx, cl, j, buckets)
+	}
+	return b.run(ctx, &bucketRun{client: cl, bucket: buckets[0], job: j, printing: new(sync.Mutex)})
 }
 
 // selected returns the buckets that the command line selects, which are at least one.

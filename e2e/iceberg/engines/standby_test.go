@@ -67,7 +67,7 @@ func TestClientsSurviveAConsistentPromotion(t *testing.T) {
 	primary.Kill()
 	stop()
 
-	out := replicate(standby, "promote", "--all", "--consistent")
+	out := replicate(standby, "promote", "--all", "--yes")
 	require.Contains(t, out, "backups\tdelete\t")
 	require.Contains(t, out, bucket+"\trevert\t")
 	there.python("scan_events", "append_one_event", "scan_events")

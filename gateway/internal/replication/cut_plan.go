@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"minikv/internal/errs"
 	"minikv/internal/metaquery"
 	"minikv/internal/object"
@@ -42,6 +44,20 @@ type keyCut struct {
 	kind string // see ops.CutKey; empty if the key stays as it is
 	// had is the key's object before the cut, and want that after it. Either may be nil.
 	had, want *metapb.ObjectRow
+	newestMs  int64 // the time of the key's newest version or delete marker
+}
+
+// changes reports whether the cut writes a version of the key.
+func (c keyCut) changes() bool { return c.had != c.want }
+
+// size estimates the bytes of the rows that the cut writes for a key that it changes.
+func (c keyCut) size() uint64 {
+	const rows, rowBytes = 5, 32 // two versions, their stack, a change and the history
+	size := uint64(proto.Size(c.had) + proto.Size(c.want) + rows*(rowBytes+len(c.key)))
+	if c.want.GetInline() {
+		size += c.want.Size
+	}
+	return size
 }
 
 // newCutPlan finds the part of a bucket's feed with the late changes. It takes a few queries.
@@ -214,7 +230,7 @@ func (p *cutPlan) examine(ctx context.Context, key string, h *keyHistory) (keyCu
 	if err != nil {
 		return keyCut{}, err
 	}
-	c := keyCut{key: key, had: objectOrNil(top), want: objectOrNil(kept)}
+	c := keyCut{key: key, had: objectOrNil(top), want: objectOrNil(kept), newestMs: top.GetModifiedMs()}
 	if removed := h.newestRemoved(); removed != nil && string(removed.Version) > string(kept.GetVersion()) {
 		c.want = nil
 		if !removed.DeleteMarker {
@@ -223,7 +239,7 @@ func (p *cutPlan) examine(ctx context.Context, key string, h *keyHistory) (keyCu
 		}
 	}
 	switch {
-	case c.had == c.want:
+	case !c.changes():
 	case c.want == nil:
 		c.kind = ops.CutDelete
 	case c.had == nil:

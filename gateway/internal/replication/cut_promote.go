@@ -1,13 +1,15 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"minikv/gateway/iam"
 	"minikv/gateway/internal/sites"
 	"minikv/internal/errs"
 	"minikv/internal/lifecycle"
@@ -32,135 +34,230 @@ type promotion struct {
 // promotedBucket is one bucket of a promotion.
 type promotedBucket struct {
 	*site
+	wanted    ops.CutMoment
+	hidesKeys bool // the caller may not read the bucket
+
 	point   *metapb.CompletePoint
-	moment  ops.CutMoment
-	plan    *cutPlan // nil for a bucket that is promoted already
-	leftOut string   // why the bucket is not promoted
+	contact contact
+	moment  ops.CutMoment // its Bucket is the one that sets it
+	leftOut *ops.LeftOutPair
 	notes   []string
+
+	plan    *cutPlan       // nil for a bucket that is left out, or promoted already
+	preview *ops.BucketCut // what the plan would do
+	size    uint64         // of the rows that the plan would write; 0 if no key changes
 }
 
 // PromoteConsistent promotes standbys with the objects that their primary had at one log index, and
 // waits until they serve clients.
 func (s *Service) PromoteConsistent(ctx context.Context, q *ops.PromoteConsistentRequest, notify ops.Progress) (*ops.PromoteConsistentAnswer, error) {
 	p := &promotion{Service: s, request: q, notify: notify}
-	for _, wanted := range q.Buckets {
-		b, err := p.open(ctx, wanted)
-		if err != nil {
-			return nil, err
-		}
-		p.buckets = append(p.buckets, b)
-	}
-	if err := p.planCuts(ctx); err != nil {
-		return nil, err
-	}
+	steps := []func(context.Context) error{p.open, p.examineAll, p.chooseMoments, p.previewAll, p.checkRoom}
 	if !q.DryRun {
-		if err := p.startCuts(ctx); err != nil {
+		steps = append(steps, p.startCuts)
+	}
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
 			return nil, err
 		}
 	}
 	a := &ops.PromoteConsistentAnswer{Buckets: []ops.BucketCut{}, LeftOut: []ops.LeftOutPair{}}
 	for _, b := range p.buckets {
-		if b.leftOut != "" {
-			a.LeftOut = append(a.LeftOut, ops.LeftOutPair{Bucket: b.Row.Name, Reason: b.leftOut})
-			continue
+		switch {
+		case b.leftOut != nil:
+			a.LeftOut = append(a.LeftOut, *b.leftOut)
+		case q.DryRun && b.plan != nil:
+			a.Buckets = append(a.Buckets, *b.preview)
+		default:
+			cut, err := p.awaitCut(ctx, b)
+			if err != nil {
+				return nil, err
+			}
+			a.Buckets = append(a.Buckets, *cut)
 		}
-		describe := p.awaitCut
-		if q.DryRun && b.plan != nil {
-			describe = p.preview
-		}
-		cut, err := describe(ctx, b)
-		if err != nil {
-			return nil, err
-		}
-		a.Buckets = append(a.Buckets, *cut)
 	}
 	return a, nil
 }
 
-// open authorizes the caller for a bucket, and finds out whether the bucket can take part.
-func (p *promotion) open(ctx context.Context, wanted ops.CutMoment) (*promotedBucket, error) {
-	t, err := p.openSite(ctx, wanted.Bucket)
+// open authorizes the caller for each bucket. The right to promote is enough for a cut to the
+// complete index. To see its keys, or to uncover older versions, the caller must be able to read.
+func (p *promotion) open(ctx context.Context) error {
+	for _, wanted := range p.request.Buckets {
+		t, err := p.openSite(ctx, wanted.Bucket)
+		if err != nil {
+			return err
+		}
+		err = p.authorizeExports(ctx, t.Row, standbyRules.exports())
+		hidesKeys := errs.Is(err, errs.AccessDenied) && wanted.Index == 0
+		if err != nil && !hidesKeys {
+			return err
+		}
+		p.buckets = append(p.buckets, &promotedBucket{site: t, wanted: wanted, hidesKeys: hidesKeys})
+	}
+	return nil
+}
+
+// examineAll contacts the primaries concurrently, so that the complete points of idle pairs are
+// close together.
+func (p *promotion) examineAll(ctx context.Context) error {
+	group, shared := errgroup.WithContext(ctx)
+	group.SetLimit(statusConcurrency)
+	for _, b := range p.buckets {
+		group.Go(func() error { return b.readPoint(shared) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for _, b := range p.buckets {
+		if err := p.examine(ctx, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readPoint brings the bucket's complete point up to date, and reads it.
+func (b *promotedBucket) readPoint(ctx context.Context) error {
+	if !pairing.Unbound(b.State()) && !b.recentlyTimedOut() {
+		_ = b.meet(ctx) // The other site is expected to be down.
+	}
+	err := retryIfStale(func() error {
+		w, err := b.reloadWithWorker(ctx)
+		if err != nil {
+			return err
+		}
+		return b.storeHeardPoint(ctx, w)
+	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	// A cut lists keys, and writes and deletes objects.
-	if err := p.authorizeExports(ctx, t.Row, standbyRules.exports(), standbyEffects...); err != nil {
-		return nil, err
-	}
-	if !pairing.Unbound(t.State()) && !t.recentlyTimedOut() {
-		_ = t.meet(ctx) // The other site is expected to be down.
-	}
-	w, err := t.reloadWithWorker(ctx)
-	if err != nil {
-		return nil, err
-	}
-	b := &promotedBucket{site: t, point: w.Replication.GetComplete(), notes: leftOutNotes(w.Replication.GetLeftOutHere(), "this site")}
+	w, err := b.reloadWithWorker(ctx)
+	b.point = w.GetReplication().GetComplete()
+	b.notes = leftOutNotes(w.GetReplication().GetLeftOutHere(), "this site")
+	return err
+}
+
+// examine gives a bucket its own moment, or leaves it out.
+func (p *promotion) examine(ctx context.Context, b *promotedBucket) error {
 	if b.isPromoted() {
-		return b, nil
+		return nil
 	}
-	if b.leftOut = p.obstacle(b); b.leftOut != "" {
-		return b, nil
+	why := pairing.CutObstacle(b.Row.Pair, b.point)
+	if b.State().Role == pairing.Standby && !p.objects.HasLevel(object.LevelCut) {
+		why = fmt.Sprintf("has no complete index, which needs format level %d before the primary fails; see minikv format", object.LevelCut)
 	}
-	b.moment = ops.CutMoment{Bucket: wanted.Bucket, Index: b.point.Position.Index, TimeMs: b.point.TimeMs}
-	if wanted.Index > 0 && wanted.Index < b.moment.Index {
-		b.moment = wanted
+	if why != "" {
+		return b.leaveOutUncut(ctx, why)
 	}
-	if b.point.Obstacle != "" {
+	switch denial := b.authorizeCut(ctx); {
+	case errs.Is(denial, errs.AccessDenied):
+		b.leaveOut(b.remedyWithoutCut(), "cannot be changed by this user: %s", errs.Plain(denial))
+	case denial != nil:
+		return denial
+	case pairing.Sends(b.peerState) && !p.request.Force:
+		b.leaveOut(ops.RemedyForce, "has a running primary, %s; run minikv replicate switch there, which loses no write", b.remote.url())
+	case b.point.Obstacle != "" && !p.request.AcceptStopped:
+		b.leaveOut(ops.RemedyAlone, "is complete only up to %s. The cause: %s", timeText(b.point.TimeMs), b.point.Obstacle)
+	case b.point.Obstacle != "":
 		b.notes = append(b.notes, "the complete index has stopped at this moment: "+b.point.Obstacle)
 	}
-	return b, nil
+	b.moment = ops.CutMoment{Bucket: b.wanted.Bucket, Index: b.point.Position.Index, TimeMs: b.point.TimeMs}
+	if b.wanted.Index > 0 && b.wanted.Index < b.moment.Index {
+		b.moment = b.wanted
+	}
+	return nil
+}
+
+// authorizeCut returns an error if a policy denies the caller the writes and deletes of a cut.
+func (b *promotedBucket) authorizeCut(ctx context.Context) error {
+	bucket, _, err := b.accessRulesOf(ctx, b.Row)
+	if err != nil {
+		return err
+	}
+	return iam.RequesterOf(ctx).Authorize(iam.Work{Bucket: bucket, Effects: standbyEffects})
+}
+
+// leaveOutUncut leaves out a bucket that has no complete index to go back to.
+func (b *promotedBucket) leaveOutUncut(ctx context.Context, why string) error {
+	unchanged, err := b.isUnchangedSinceHandover(ctx)
+	switch own := b.State(); {
+	case pairing.Sends(own):
+		b.leaveOut(ops.RemedyNone, "%s", why)
+	case pairing.Unbound(own):
+		b.leaveOut(ops.RemedyUnpair, "has never had a primary")
+	case unchanged:
+		b.leaveOut(ops.RemedyTakeBack, "has received nothing since it handed its role over")
+	case own.Role == pairing.Diverged:
+		b.leaveOut(b.remedyWithoutCut(), "%s, so the other site may have newer objects; if that one is the primary, run minikv replicate rejoin here", why)
+	default:
+		b.leaveOut(b.remedyWithoutCut(), "%s", why)
+	}
+	return err
+}
+
+// isUnchangedSinceHandover reports whether the bucket still has the objects with which it stopped
+// being the primary, in a switch that the other site has not confirmed.
+func (b *promotedBucket) isUnchangedSinceHandover(ctx context.Context) (bool, error) {
+	if !b.State().Handover {
+		return false, nil
+	}
+	q := &metapb.ChangesQuery{BucketId: b.Row.Id}
+	a, err := b.read(ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: q}})
+	arrived := a.GetChanges().GetFeed().GetArrived()
+	return arrived != nil && max(arrived.Version, arrived.Change) < object.TermIndex(b.State().Term, 0), err
+}
+
+// remedyWithoutCut tells whether Promote needs force for the bucket.
+func (b *promotedBucket) remedyWithoutCut() string {
+	if own := b.State(); pairing.Sends(b.peerState) || own.Role == pairing.Diverged || len(own.Behind) > 0 {
+		return ops.RemedyForceNoCut
+	}
+	return ops.RemedyNoCut
+}
+
+func (b *promotedBucket) leaveOut(remedy, format string, args ...any) {
+	b.plan = nil
+	b.leftOut = &ops.LeftOutPair{Bucket: b.Row.Name, Reason: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
 // isPromoted reports whether the bucket is the primary since a promotion with a cut.
 func (b *promotedBucket) isPromoted() bool {
-	return b.Row.Pair.GetCut() != nil && pairing.Sends(b.State())
+	return b.Row.Pair.GetCut() != nil && b.State().Role == pairing.Primary
 }
 
-func (p *promotion) obstacle(b *promotedBucket) string {
-	switch why := pairing.CutObstacle(b.Row.Pair, b.point); {
-	case b.State().Role == pairing.Standby && !p.objects.HasLevel(object.LevelCut):
-		return fmt.Sprintf("has no complete index, which needs format level %d before the primary fails; see minikv format", object.LevelCut)
-	case why != "":
-		return why
-	case pairing.Sends(b.peerState) && !p.request.Force:
-		return "has a running primary, " + b.remote.url() + "; run minikv replicate switch there, which loses no write, or add --force"
-	case b.point.Obstacle != "" && !p.request.AcceptStopped:
-		return fmt.Sprintf("is complete only up to %s; to go back to then, promote it alone. The cause: %s", timeText(b.point.TimeMs), b.point.Obstacle)
-	}
-	return ""
-}
+// takesPart reports whether the promotion may still cut the bucket.
+func (b *promotedBucket) takesPart() bool { return b.leftOut == nil && !b.isPromoted() }
 
-func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
-
-// primary identifies the store of the bucket's primary.
-func (b *promotedBucket) primary() string { return cmp.Or(string(b.point.Store), b.remote.Endpoint) }
-
-// planCuts gives each bucket the lowest index among the buckets of its primary, and leaves out
-// those that cannot go back that far.
-func (p *promotion) planCuts(ctx context.Context) error {
-	standbys := slices.DeleteFunc(slices.Clone(p.buckets), func(b *promotedBucket) bool { return b.leftOut != "" || b.isPromoted() })
-	lowest := map[string]ops.CutMoment{}
-	for _, b := range standbys {
-		if m, found := lowest[b.primary()]; !found || b.moment.Index < m.Index {
-			lowest[b.primary()] = b.moment
+// checkRoom leaves out all buckets unless the metadata has room for their cuts. A bucket whose cut
+// is stuck serves no client, not even for the deletes that would free space (I11).
+func (p *promotion) checkRoom(ctx context.Context) error {
+	var size uint64
+	var changed *promotedBucket
+	for _, b := range p.buckets {
+		if b.size > 0 {
+			size, changed = size+b.size, b
 		}
 	}
-	for _, b := range standbys {
-		m := lowest[b.primary()]
-		b.moment.Index, b.moment.TimeMs = m.Index, m.TimeMs
-		if m.Index < b.point.FirstIndex {
-			b.leftOut = fmt.Sprintf("was not complete yet at %s, the moment of the bucket %s; promote it alone", timeText(m.TimeMs), m.Bucket)
-			continue
-		}
-		plan, err := newCutPlan(object.WithCaller(ctx, nil), p.read, b.Row, object.TermIndex(b.point.Term, m.Index))
-		switch {
-		case err != nil:
-			return err
-		case plan.unsure && !p.request.Force:
-			b.leftOut = "has lost the changes that tell which versions were removed or imported after " + timeText(m.TimeMs) +
-				"; with --force, an older version may stand in for such a version"
-		default:
-			b.plan = plan
+	if changed == nil {
+		return nil
+	}
+	// Until they are compacted, rows are in new tables, in older ones, and in a snapshot.
+	const copies = 3
+	var lack string
+	switch err, room := changed.tryCutStep(ctx), p.objects.MetadataRoom(); {
+	case errs.Is(err, errs.StorageFull):
+		lack = errs.Plain(err)
+	case err != nil:
+		return err
+	// Without any room, this node's coordinator is not the leader, which has just admitted a step.
+	case room >= 0 && uint64(room) < copies*size:
+		lack = fmt.Sprintf("the cut needs about %s for metadata, and %s are left", ops.BytesText(copies*size), ops.BytesText(uint64(room)))
+	default:
+		return nil
+	}
+	for _, b := range p.buckets {
+		if b.plan != nil {
+			b.leaveOut(b.remedyWithoutCut(), "has no room for its cut: %s. Free some space, and run the command again", lack)
 		}
 	}
 	return nil
@@ -193,20 +290,38 @@ func (p *promotion) startCuts(ctx context.Context) error {
 	return nil
 }
 
-// preview lists what the cut of a bucket would do.
-func (p *promotion) preview(ctx context.Context, b *promotedBucket) (*ops.BucketCut, error) {
-	ctx = object.WithCaller(ctx, nil)
+// previewAll finds out what the planned cuts would do.
+func (p *promotion) previewAll(ctx context.Context) error {
+	for _, b := range p.buckets {
+		if b.plan == nil {
+			continue
+		}
+		if err := p.previewCut(ctx, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// previewCut counts the keys that the cut of a bucket would change. A dry run also lists them.
+func (p *promotion) previewCut(ctx context.Context, b *promotedBucket) error {
 	rules, err := b.lifecycleRules(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	n := &metapb.CutProgress{Unsure: b.plan.unsure}
 	var expiring []string
 	var unlocked uint64
+	var setAsideMs int64
+	listsKeys := p.request.DryRun && !b.hidesKeys
 	err = b.plan.run(ctx, "", func(c keyCut) error {
 		c.count(n)
 		if c.kind == "" {
 			return p.showProgress(b, n)
+		}
+		if c.changes() {
+			b.size += c.size()
+			setAsideMs = max(setAsideMs, b.msAfterMoment(c.newestMs))
 		}
 		if isLocked(c.want.GetLock()) {
 			unlocked++
@@ -216,12 +331,27 @@ func (p *promotion) preview(ctx context.Context, b *promotedBucket) (*ops.Bucket
 				expiring = append(expiring, rule)
 			}
 		}
+		if !listsKeys {
+			return p.showProgress(b, n)
+		}
 		return p.send(ops.CutEvent{Bucket: b.Row.Name, Key: &ops.CutKey{Key: c.key, Kind: c.kind}})
 	})
 	cut := b.describe(n)
 	cut.Index, cut.TimeMs = b.moment.Index, b.moment.TimeMs
+	cut.SetBy, cut.SetAsideMs = b.moment.Bucket, setAsideMs
+	cut.CompleteMs = b.point.TimeMs
 	cut.ExpiringRules, cut.Unlocked = expiring, unlocked
-	return cut, err
+	b.preview = cut
+	return err
+}
+
+// msAfterMoment returns how long after the bucket's moment a key was changed, given the time of its
+// newest version. An import or a removal has no time of its own, so the last contact bounds it.
+func (b *promotedBucket) msAfterMoment(newestMs int64) int64 {
+	if newestMs < b.moment.TimeMs {
+		newestMs = b.contact.TimeMs
+	}
+	return newestMs - b.moment.TimeMs
 }
 
 // lifecycleRules returns nil if the bucket has none.
@@ -247,7 +377,7 @@ func (p *promotion) awaitCut(ctx context.Context, b *promotedBucket) (*ops.Bucke
 			return b.describe(n), nil
 		case n.GetError() != "":
 			return nil, errs.E(op, errs.Unavailable, "the cut of the bucket %s has stopped: %s. It continues once that is solved; "+
-				"minikv replicate promote --force abandons it", b.Row.Name, n.Error)
+				"minikv replicate promote %[1]s --force abandons it", b.Row.Name, n.Error)
 		default:
 			if err := p.showProgress(b, n); err != nil {
 				return nil, err
@@ -265,7 +395,10 @@ func (b *promotedBucket) describe(n *metapb.CutProgress) *ops.BucketCut {
 		Reverted: n.GetReverted(), Deleted: n.GetDeleted(), Undeleted: n.GetUndeleted(),
 		Gone: n.GetGone(), GoneKeys: n.GetGoneKeys(), Unsure: n.GetUnsure(), Abandoned: n.GetAbandoned(),
 	}
-	cut.Notes = b.notes
+	cut.Notes, cut.KeysHidden = b.notes, b.hidesKeys
+	if b.hidesKeys {
+		cut.GoneKeys = nil
+	}
 	return cut
 }
 

@@ -81,12 +81,9 @@ func (r *cutRun) startStep(stored *metapb.CutProgress) {
 
 func (r *cutRun) add(ctx context.Context, c keyCut) error {
 	c.count(r.step.Progress)
-	if c.had != c.want {
+	if c.changes() {
 		r.step.Versions = append(r.step.Versions, &metapb.VersionRef{Key: c.key, Version: c.want.GetVersion()})
-		r.size += uint64(proto.Size(c.had) + proto.Size(c.want))
-		if c.want.GetInline() {
-			r.size += c.want.Size
-		}
+		r.size += c.size()
 	}
 	if len(r.step.Versions) < pairing.CutKeysMax && r.size < cutStepBytes && time.Since(r.storedAt) < progressEvery {
 		return nil
@@ -117,6 +114,16 @@ func (r *cutRun) storeError(ctx context.Context, cause error) {
 func (t *site) proposeCutKeys(ctx context.Context, op *metapb.CutKeys) error {
 	op.Bucket = sites.Ref(t.Row)
 	_, err := t.propose(object.WithCaller(ctx, nil), &metapb.Command{Op: &metapb.Command_CutKeys{CutKeys: op}})
+	return err
+}
+
+// tryCutStep returns the error with which the leader would refuse to propose the steps of a cut. It
+// sends a step without a progress, which the state machine always refuses.
+func (t *site) tryCutStep(ctx context.Context) error {
+	err := t.proposeCutKeys(ctx, &metapb.CutKeys{Versions: []*metapb.VersionRef{{}}})
+	if errs.Is(err, errs.Conflict) || errs.Is(err, errs.StaleIAM) {
+		return nil
+	}
 	return err
 }
 

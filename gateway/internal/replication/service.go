@@ -70,6 +70,7 @@ type Service struct {
 	pairs      atomic.Int64 // the number of pairs whose workers this gateway runs
 	// anyPairActiveMs is when one of those pairs last had changes, in Unix milliseconds.
 	anyPairActiveMs atomic.Int64
+	contacts        contacts
 
 	mu          sync.Mutex
 	clients     map[string]*http.Client  // keyed by the CA certificates that the client trusts
@@ -84,6 +85,7 @@ func New(cfg Config) *Service {
 		root: cfg.Root, region: cfg.Region,
 		clients: map[string]*http.Client{}, statusCache: map[string]*bucketStatus{},
 	}
+	s.contacts.byBucket = map[string]heard{}
 	s.ring.Also(s.reencryptSecrets)
 	return s
 }

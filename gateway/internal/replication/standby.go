@@ -76,6 +76,7 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 			s.timedOutAt.Delete(s.remote.Endpoint)
 		}
 		if s3client.Code(err) == sites.CodeOtherPair {
+			s.contacts.noteDisowned(local, w)
 			return a, errLeftPair
 		}
 		if err != nil {
@@ -84,6 +85,7 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 		if err := local.Meet(ctx, a, w); err != nil {
 			return a, err
 		}
+		s.contacts.noteAnswer(local, a)
 		// If the other site holds a position of an earlier timeline, a second round reports that this
 		// site has checked it, so that the other site can drop it.
 		settled := round > 1 || pairing.Checked(a.GetReport().GetHeld(), report.Position)
@@ -107,7 +109,7 @@ func (s *standby) recentlyTimedOut() bool {
 
 // errDiverged blocks the worker of a diverged bucket. The worker's position must not advance,
 // because a rejoin uses it to determine which changes were delivered.
-var errDiverged = outageError{errors.New("this site has diverged: run minikv replicate rejoin here, or choose the primary with minikv replicate promote")}
+var errDiverged = outageError{errors.New("this site has diverged: run minikv replicate rejoin here, or choose this site as the primary with minikv replicate promote --force")}
 
 func diverged(w *metapb.WorkerRow) bool { return w.Pair.GetState().GetRole() == pairing.Diverged }
 

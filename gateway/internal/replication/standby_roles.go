@@ -503,7 +503,7 @@ func (t *site) abortSwitch(ctx context.Context, cause error) error {
 }
 
 // Promote makes a bucket the primary without the cooperation of the other site (an unplanned
-// failover).
+// failover), and without a cut.
 func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.PairAnswer, error) {
 	t, err := s.openSite(ctx, q.Bucket)
 	if err != nil {
@@ -524,7 +524,7 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 		a.Notes = []string{"the cut was abandoned, so only some keys have gone back"}
 		return a, err
 	case object.Cutting(t.Row):
-		return nil, invalid("the cut of the bucket %s is running; wait for it with --consistent, or abandon it with --force", q.Bucket)
+		return nil, invalid("the cut of the bucket %s is running; wait for it with minikv replicate promote %[1]s, or abandon it with --force", q.Bucket)
 	case pairing.Sends(own):
 		err := t.applyAction(ctx, metapb.PairAction_PAIR_STAY)
 		return t.answer(), err

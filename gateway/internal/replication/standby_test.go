@@ -140,3 +140,19 @@ func TestAPrimaryThatReturnsAfterAPromotionStopsAndKeepsItsWrites(t *testing.T) 
 		assert.EqualValues(t, 1, d.Pending, "a rejoin needs the position")
 	})
 }
+
+// A bucket that has only handed its role over has no complete index, but needs no cut either.
+func TestAnUnconfirmedHandoverIsTakenBackWithoutACut(t *testing.T) {
+	withSites(t, func(t *testing.T, a, b *site) {
+		pair(t, a, b)
+		a.put("key", "1")
+		a.sync()
+		b.stop()
+		b.fail(refuse(http.StatusServiceUnavailable, "ServiceUnavailable", func(*http.Request) bool { return a.row().Pair.State.Handover }))
+		_, err := a.Switch(t.Context(), &ops.SwitchRequest{Bucket: bucket, TimeoutMs: 5000})
+		require.ErrorContains(t, err, "take the bucket back")
+		answer, err := a.PromoteConsistent(t.Context(), &ops.PromoteConsistentRequest{Buckets: []ops.CutMoment{{Bucket: bucket}}}, noProgress)
+		require.NoError(t, err)
+		require.Equal(t, ops.RemedyTakeBack, answer.LeftOut[0].Remedy)
+	})
+}

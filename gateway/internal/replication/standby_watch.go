@@ -44,6 +44,7 @@ func (w *worker) watchPeer(ctx context.Context) error {
 	w.pairs.Add(1)
 	defer w.pairs.Add(-1)
 	p := &peerWatch{worker: w, activeAt: time.Now(), spread: 1 - rand.Float64()/3}
+	defer w.contacts.forget(w.delivery.Bucket().Row)
 	for pause := pollEvery; pace.Sleep(ctx, pause) == nil; {
 		s, paired := w.current.Load().destination.(*standby)
 		if !paired {
@@ -53,6 +54,10 @@ func (w *worker) watchPeer(ctx context.Context) error {
 		w.delivery.SetResting(resting)
 		if p.isDue(s.bucket.Pair, resting) {
 			p.meet(ctx, s)
+			_ = p.recordContacts(ctx, s.bucket) // A later exchange repeats it.
+		}
+		if p.completePointIsDue() {
+			p.delivery.Checkpoint()
 		}
 		pause = pollEvery
 		if resting {
@@ -109,7 +114,7 @@ func (p *peerWatch) completePointIsDue() bool {
 	if stored == nil || point.Term != stored.Term || point.Obstacle != stored.Obstacle {
 		return true
 	}
-	advanced := point.Position.GetIndex() > stored.Position.GetIndex()
+	advanced := point.Position != nil && pairing.Supersedes(point, stored)
 	return advanced && time.Since(time.UnixMilli(p.anyPairActiveMs.Load())) < restAfter
 }
 
@@ -118,9 +123,6 @@ func (p *peerWatch) completePointIsDue() bool {
 func (p *peerWatch) meet(ctx context.Context, s *standby) {
 	primary, err := s.exchangeAndRecord(ctx)
 	p.primary, p.metAt = primary, time.Now()
-	if p.completePointIsDue() {
-		p.delivery.Checkpoint()
-	}
 	stopped := errors.Is(err, errDiverged)
 	if err != nil {
 		err = fmt.Errorf("%s: %s", s.remote.url(), errorText(err))

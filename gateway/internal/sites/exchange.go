@@ -114,7 +114,12 @@ var errBelowTimelines = errs.E("sites.Meet", errs.InvalidBucketState,
 // worker and may be nil, as for pairing.Meet.
 func (l *Local) Meet(ctx context.Context, m Message, w *metapb.WorkerRow) error {
 	for try := 1; ; try++ {
+		wasIncomplete := pairing.Incomplete(l.Row.Pair)
 		err := l.meetOnce(ctx, m, w)
+		// The message that completes a standby also gives it its first complete point.
+		if err == nil && wasIncomplete && l.CompletePoint(m).GetPosition() != nil {
+			err = l.meetOnce(ctx, m, w)
+		}
 		if !errs.Is(err, errs.StaleIAM) || try == 5 {
 			return err
 		}

@@ -135,6 +135,9 @@ export type BucketCut = {
   notes?: Array<string>;
   index: number;
   time_ms: number;
+  set_by?: string;
+  set_aside_ms?: number;
+  keys_hidden?: boolean;
   reverted: number;
   deleted: number;
   undeleted: number;
@@ -539,6 +542,7 @@ export type JobStartRequest = {
 export type LeftOutPair = {
   bucket: string;
   reason: string;
+  remedy: string;
 };
 
 export type LogEvent = {

@@ -22,21 +22,27 @@ function commandsOf({ bucket, role, cutting }: Pair) {
     label,
     command: minikv(["replicate", verb, bucket], flags),
   });
-  const promote = command("Unplanned failover: make this site the primary", "promote");
-  const consistent = (label: string) => command(label, "promote", { consistent: true });
   if (cutting) {
-    return [consistent("Follow the promotion"), command("Abandon it, with mixed objects", "promote", { force: true })];
+    return [
+      command("Follow the promotion", "promote"),
+      command("Abandon it, with mixed objects", "promote", { force: true }),
+    ];
   }
+  const takeOver = command("Make this site the primary, if the other one is not", "promote", { force: true });
+  const promote = [
+    command("Unplanned failover to the last complete moment", "promote"),
+    command("Unplanned failover with all writes that have arrived, in any order", "promote", {
+      "consistent=false": true,
+    }),
+  ];
   const rejoin = [
     command("List the writes that the other site lacks", "rejoin", { "dry-run": true }),
     command("Save those writes, and become the standby", "rejoin"),
   ];
   return [
-    ...(role === "diverged" ? [...rejoin, promote] : [command("Planned switch, which loses no write", "switch")]),
+    ...(role === "diverged" ? [...rejoin, takeOver] : [command("Planned switch, which loses no write", "switch")]),
     ...(role === "leaving" ? [command("Cancel an interrupted switch", "switch", { cancel: true })] : []),
-    ...(role === "standby"
-      ? [promote, consistent("Unplanned failover to the last complete moment, without half-finished writes")]
-      : []),
+    ...(role === "standby" ? promote : []),
     command("End the pair at this site", "unpair"),
   ];
 }
