@@ -201,11 +201,10 @@ func (p *promotion) confirm(ctx context.Context, plan *ops.PromoteConsistentAnsw
 		return err
 	}
 	longest := slices.MaxFunc(plan.Buckets, func(x, y ops.BucketCut) int { return cmp.Compare(setAside(&x), setAside(&y)) })
-	span := setAside(&longest)
-	if p.yes || span <= unattendedCutMax {
+	if p.yes || setAside(&longest) <= unattendedCutMax {
 		return nil
 	}
-	what := fmt.Sprintf("sets aside %s of writes in the bucket %s", durationText(span.Seconds()), longest.Bucket)
+	what := fmt.Sprintf("sets aside %s of writes in the bucket %s", setAsideText(&longest), longest.Bucket)
 	if p.e.interactive() {
 		return p.e.confirm(ctx, "The cut "+what+". They stay as noncurrent versions.")
 	}
@@ -221,6 +220,8 @@ func setAside(b *ops.BucketCut) time.Duration {
 	}
 	return time.Duration(b.SetAsideMs) * time.Millisecond
 }
+
+func setAsideText(b *ops.BucketCut) string { return durationText(math.Ceil(setAside(b).Seconds())) }
 
 // finish prints the last lines, and returns an error unless every key of every bucket is as the
 // primary had it.
@@ -281,7 +282,7 @@ func momentLines(b *ops.BucketCut) (lines []string) {
 		lines = append(lines, fmt.Sprintf("the bucket %s sets this moment; %s itself is complete up to %s", b.SetBy, b.Bucket, utcText(b.CompleteMs)))
 	}
 	if b.SetAsideMs > 0 {
-		lines = append(lines, fmt.Sprintf("the cut sets aside the writes of %s", durationText(math.Ceil(setAside(b).Seconds()))))
+		lines = append(lines, fmt.Sprintf("the cut sets aside the writes of %s", setAsideText(b)))
 	}
 	return lines
 }
