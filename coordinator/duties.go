@@ -50,6 +50,9 @@ func (c *Coordinator) duties() []upkeep.Duty {
 		c.feedDuty(),
 		c.restoreDuty(),
 	}
+	if c.cfg.Raft.Transport != nil {
+		duties = append(duties, upkeep.Duty{Name: "forget reached goals", Next: upkeep.Every(watchEvery), Step: c.forgetReachedGoals})
+	}
 	if c.cfg.Measured != nil && c.cfg.StatusOf != nil {
 		duties = append(duties, c.bestLeaderDuty())
 	}

@@ -10,6 +10,7 @@ import (
 
 	"minikv/coordinator/consensus"
 	"minikv/coordinator/meta"
+	"minikv/coordinator/redundancy"
 	"minikv/coordinator/register"
 	"minikv/internal/errs"
 	"minikv/proto/coordpb"
@@ -109,10 +110,20 @@ func (c *Coordinator) registerVolume(ctx context.Context, l *metapb.Layout, r *c
 	if row.GetState() == meta.VolumeRemoved { // saves proposing a command each second that Apply would refuse
 		return 0, errs.E("coordinator.Join", errs.Conflict, "volume %d was removed; run minikv node add to bring it back", row.Number)
 	}
-	res, err := c.propose(ctx, "coordinator.Join", &metapb.Command{Op: &metapb.Command_RegisterVolume{RegisterVolume: &metapb.RegisterVolume{
+	registration := &metapb.Command{Op: &metapb.Command_RegisterVolume{RegisterVolume: &metapb.RegisterVolume{
 		Id: v.Incarnation, Node: r.Node, Zone: r.Zone, Address: v.Address, Capacity: v.DiskTotal, Weight: weightOf(row, v),
 		Format: formatOf(l, v),
-	}}})
+	}}}
+	var res *metapb.Result
+	err := c.withGoal(ctx, func(l *metapb.Layout, g redundancy.Goal) (err error) {
+		if row == nil {
+			if err := c.recordGrowth(ctx, l, g, r.Node, v); err != nil {
+				return err
+			}
+		}
+		res, err = c.propose(ctx, "coordinator.Join", registration)
+		return err
+	})
 	if err != nil {
 		return 0, err
 	}

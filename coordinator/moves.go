@@ -31,8 +31,7 @@ func (t *Topology) runMover(ctx context.Context) {
 	cfg := rebalance.Config{
 		Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.isUsable, Started: t.startedAt, Spread: t.cfg.Spread, Policy: t.cfg.Balance,
 		Report: t.lastHeartbeat, Probe: t.cfg.Probe, Upgraded: t.checkUpgraded, Replaced: t.replaced,
-		LoweredFrom: t.loweredFrom,
-		Idle:        t.idle, Applied: t.applied,
+		Goal: t.goal, Raise: t.RaiseReplication, Idle: t.idle, Applied: t.applied,
 	}
 	if t.cfg.Care != nil {
 		cfg.Digests = t.cfg.Care.Digests
@@ -238,6 +237,11 @@ func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (los
 	if !force && lost.Count > 0 {
 		return lost, errs.E(op, errs.Conflict, "%s has the only known good copy of %s: wait until they are repaired, or use --force and lose them", name, &lost)
 	}
+	if !force {
+		if err := t.checkKeptCopiesVerified(ctx, l, name, removing); err != nil {
+			return lost, errs.Wrap(op, err)
+		}
+	}
 	quorum := true
 	if force {
 		if quorum, err = t.leavesQuorum(l, removing); err != nil {
@@ -260,6 +264,25 @@ func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (los
 		}
 	}
 	return lost, nil
+}
+
+// checkKeptCopiesVerified returns errs.Conflict if a selected volume has the second copy of a shard
+// that an outage has left with one member, because nothing has read that member's copy (B12).
+func (t *Topology) checkKeptCopiesVerified(ctx context.Context, l *metapb.Layout, name string, removing func(uint32) bool) error {
+	g, err := t.goal(ctx, l)
+	if err != nil || len(g.Kept) == 0 {
+		return err
+	}
+	wasDropped := func(v uint32) bool {
+		return removing(v) && (!slices.Contains(g.Kept, v) || slices.Contains(g.Refusing, v))
+	}
+	for _, s := range l.Shards {
+		if len(s.Members) == 1 && slices.ContainsFunc(s.Leaving, wasDropped) {
+			return errs.E("", errs.Conflict, "%s has the second copy of the data from before the outage, and the remaining one may be damaged: "+
+				"check that with minikv verify --deep, and then add --force", name)
+		}
+	}
+	return nil
 }
 
 // leavesQuorum reports whether every shard keeps a quorum of live members if the selected volumes

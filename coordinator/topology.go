@@ -7,6 +7,7 @@ import (
 
 	"minikv/coordinator/rebalance"
 	"minikv/coordinator/register"
+	"minikv/internal/pace"
 	"minikv/proto/metapb"
 )
 
@@ -17,6 +18,8 @@ type Topology struct {
 	cfg        *Config
 	meta       topologyMeta
 	heartbeats *register.Volumes
+	nodes      *register.Nodes
+	goalMu     pace.Mutex // see withGoal
 	// startedAt returns when a volume's process started. It is nil if Config.Care is nil.
 	startedAt func(volume uint32) (time.Time, bool)
 	// checkUpgraded returns nil if all coordinators support the format level of automatic rebalancing.
@@ -33,5 +36,6 @@ type topologyMeta interface {
 	rebalance.Metadata
 	metadataAfterSearch() rebalance.Metadata
 	layout(ctx context.Context) (*metapb.Layout, error)
+	glance(ctx context.Context, q *metapb.Query) (*metapb.Answer, error)
 	propose(ctx context.Context, op string, cmd *metapb.Command) (*metapb.Result, error)
 }

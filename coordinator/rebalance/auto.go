@@ -108,12 +108,6 @@ func (m *Mover) startIfUneven(ctx context.Context, f *facts) (note string, err e
 	if first == nil {
 		return "", nil
 	}
-	// The only copies of new data must not move to a volume that has just failed.
-	if m.cfg.LoweredFrom != nil {
-		if from, err := m.cfg.LoweredFrom(ctx, l); err != nil || from > l.Pools[0].Replication {
-			return "automatic rebalancing waits until the replication factor is raised or accepted", err
-		}
-	}
 	if left > 0 {
 		return fmt.Sprintf("automatic rebalancing starts in %v, because %s", max(time.Second, left.Round(time.Second)), first.Reason.Detail), nil
 	}
@@ -237,7 +231,7 @@ func (m *Mover) facts(l *metapb.Layout) *facts {
 		}
 	}
 	f.sizes, f.pieces = m.measured.sizes, m.measured.pieces
-	f.missing = m.missing
+	f.missing, f.goal = m.missing, m.goal
 	f.measuring = f.sizes == nil && m.cfg.Digests != nil
 	for n, c := range f.volumes {
 		c.replaced = slices.Contains(replaced, n)
@@ -273,10 +267,11 @@ func (m *Mover) observe(ctx context.Context, l *metapb.Layout, missing missingBy
 	p := &m.progress
 	starting := running && p.started != l.GetRebalance().GetStartedMs()
 	idle := p.Planned+p.Moving+p.Blocked == 0
+	belowTarget := m.goal.Target > m.goal.Factor
 	m.mu.Unlock()
 
 	minAge := m.cfg.Policy.Delay / urgentDelayDivisor
-	wantsMoves := !idle || m.cfg.Spread
+	wantsMoves := !idle || m.cfg.Spread || belowTarget
 	switch {
 	case starting, idle && len(Plan(l, false, allUp)) > 0:
 		minAge = 0 // moves are about to begin, and their plan needs current sizes

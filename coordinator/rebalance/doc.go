@@ -57,9 +57,11 @@
 // "minikv pool set-replication" changes the factor in the pool's row, and shards with a different
 // number of members then move as above. When the factor is raised, all new replicas join together,
 // because a shard with two members would need both for every write. When it is lowered, no volume
-// joins. The members that stay are chosen by health and then by failure domain, and are verified
-// and repaired before the others leave. A join or flip is refused if it leads the number of members
-// away from the pool's current factor, so a second change cancels the moves that no longer fit.
+// joins. The members that stay are verified and repaired before the others leave. They are those
+// that the store has recorded for an outage, or else are chosen by health and then by failure domain
+// (lower.go). A join or flip is refused if it leads the number of members away from the pool's
+// current factor, so a second change cancels the moves that no longer fit. New nodes raise the
+// factor once the replicas fit (grow.go).
 //
 // Quorums are based on a shard's current members, not on the pool's factor. Otherwise a shard going
 // from three replicas to one would accept a write on one of three, and a shard going from one to
@@ -93,7 +95,7 @@
 //	    changed or a joining volume has restarted.
 //	B7  A shard drops replicas without replacing them only while its pool's factor is lower than its
 //	    number of members. The members that stay must be in and up, have acknowledged the epoch, and
-//	    have all blobs that B1 requires of joining volumes.
+//	    have all blobs that B1 requires of joining volumes. B12 is the only exception.
 //	B8  A slot gets the union of the lists of its group. Unless its member responds and lacks
 //	    nothing, k other slots must respond, or all that were not removed. Since m is at most k, one
 //	    of them lists each stripe that still has k pieces.
@@ -105,6 +107,11 @@
 //	    the lists are read, and for those that no source can supply (lost.go).
 //	B11 A move off a volume that is out or removed flips despite missing rows, and keeps them. One
 //	    log entry clears the rows, flips, and writes them again.
+//	B12 If a lowering in an outage keeps exactly half of a shard's members, one other member leaves
+//	    at once, and the missing rows stay as in B11. A majority of an even number, less one, is a
+//	    majority of the rest, so nothing has to be copied. If more are to leave, their move begins
+//	    immediately, and no leader releases a volume of a moving shard. If one member is left, the
+//	    volume that has left deletes a blob only after that member has read it and found it intact.
 //
 // # Why no blob is lost
 //

@@ -13,6 +13,7 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
+	"minikv/coordinator/redundancy"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -31,6 +32,7 @@ type world struct {
 	runs        int
 	volumes     map[uint32]*fakeVolume
 	bucket      *metapb.BucketRef
+	record      redundancy.Record
 	refuse      func(c *metapb.Command) error // if not nil, is called before each command and can reject it
 	copies      int
 	had         int            // blobs that Fetch found already intact on the target
@@ -54,7 +56,7 @@ func newWorld(t testing.TB, shards, replication uint32, volumes int) *world {
 	t.Cleanup(func() { require.NoError(t, db.Close()) })
 	m, err := meta.New(db)
 	require.NoError(t, err)
-	w := &world{t: t, db: db, m: m, volumes: map[uint32]*fakeVolume{}, listedEpoch: 1}
+	w := &world{t: t, db: db, m: m, volumes: map[uint32]*fakeVolume{}, listedEpoch: 1, record: redundancy.Record{Chosen: replication}}
 	var rows []*metapb.VolumeRow
 	for n := 1; n <= volumes; n++ {
 		w.volumes[uint32(n)] = &fakeVolume{blobs: map[object.BlobID]bool{}, bad: map[object.BlobID]bool{}, fenced: map[uint32]uint64{}}

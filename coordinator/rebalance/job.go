@@ -120,7 +120,8 @@ func (j *job) run(ctx context.Context) (err error) {
 	if err := j.checkNoRestart(); err != nil {
 		return err
 	}
-	return j.flip(ctx)
+	_, err = j.flip(ctx, j.replacesLost())
+	return err
 }
 
 // targets returns the volumes that must have all blobs before the move ends. These are the joining

@@ -112,16 +112,17 @@ func (j *job) reportMissing(ctx context.Context, blobs []object.BlobID, volumes 
 	return err
 }
 
-// flip ends the move by making the next members the members. The state machine refuses that while
-// one of them has a missing row. A rebuild must not wait for rows that may never be repaired, so it
-// clears the rows, flips, and writes them again in one log entry (B11).
-func (j *job) flip(ctx context.Context) error {
+// flip ends the move by making the next members the members, and returns the shard's new row. The
+// state machine refuses that while one of them has a missing row. An urgent move must not wait for
+// rows that may never be repaired, so it clears the rows, flips, and writes them again in one log
+// entry (B11).
+func (j *job) flip(ctx context.Context, urgent bool) (*metapb.ShardRow, error) {
 	const op = "rebalance.flip"
 	flip := &metapb.Command{Op: &metapb.Command_FlipShard{FlipShard: &metapb.FlipShard{Shard: j.row.Shard, Epoch: j.row.Epoch}}}
-	_, refusal := j.m.propose(ctx, flip)
+	flipped, refusal := j.m.propose(ctx, flip)
 	proposer, ok := j.m.metadata.(Metadata)
-	if !ok || !errs.Is(refusal, errs.Unavailable) || !j.replacesLost() {
-		return refusal
+	if !ok || !errs.Is(refusal, errs.Unavailable) || !urgent {
+		return flipped.GetShard(), refusal
 	}
 	cleared, written := new(metapb.ClearMissing), new(metapb.ReportMissing)
 	err := j.eachMissing(ctx, meta.Next(j.row), func(_ object.BlobID, row *metapb.MissingRow) error {
@@ -137,15 +138,15 @@ func (j *job) flip(ctx context.Context) error {
 		return nil
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	results, err := proposer.ProposeTogether(ctx, &metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: cleared}}, flip,
 		&metapb.Command{Op: &metapb.Command_ReportMissing{ReportMissing: written}})
 	if err != nil {
-		return errs.Wrap(op, err)
+		return nil, errs.Wrap(op, err)
 	}
 	if i := slices.IndexFunc(results, (*metapb.Result).GetFailed); i >= 0 {
-		return errs.E(op, errs.Kind(results[i].Kind), "%s", results[i].Message)
+		return nil, errs.E(op, errs.Kind(results[i].Kind), "%s", results[i].Message)
 	}
-	return nil
+	return results[1].GetShard(), nil
 }

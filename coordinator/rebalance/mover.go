@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/coordinator/meta"
+	"minikv/coordinator/redundancy"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
@@ -69,9 +70,10 @@ type Config struct {
 	// Upgraded returns nil if all coordinators run a release that has this planner. If Upgraded is
 	// nil, they are assumed to.
 	Upgraded func(context.Context) error
-	// LoweredFrom, if not nil, returns the replication factor from before an outage that has made an
-	// operator lower it, or 0.
-	LoweredFrom func(context.Context, *metapb.Layout) (uint32, error)
+	// Goal, if not nil, returns the goal of a store whose layout has just been read. Raise is then
+	// required, and raises the replication factor.
+	Goal  func(context.Context, *metapb.Layout) (redundancy.Goal, error)
+	Raise func(ctx context.Context, to uint32) error
 	// Replaced, if not nil, returns the volumes for which an operator has added a replacement.
 	Replaced func() []uint32
 	// Idle, if not nil, reports whether clients are idle, so that upkeep.IdleRate replaces
@@ -128,6 +130,7 @@ type Mover struct {
 	claimedAt    time.Duration // when claimed was last replaced
 	rows         []*metapb.VolumeRow
 	missing      missingByShard
+	goal         redundancy.Goal
 	notes        []string
 	pending      bool // an automatic rebalancing is about to start
 	limit        int64
@@ -199,10 +202,16 @@ func (m *Mover) Step(ctx context.Context) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
+	if err := m.readGoal(ctx, l); err != nil {
+		return errs.Wrap(op, err)
+	}
 	m.applySettings(l.GetRebalance())
 	m.countUnderReplicated(l, counts)
 	m.observe(ctx, l, counts)
 	f := m.facts(l)
+	if err := m.resumeWrites(ctx, f); err != nil {
+		return errs.Wrap(op, err)
+	}
 	if err := m.cancelHopeless(ctx, f); err != nil {
 		return errs.Wrap(op, err)
 	}
@@ -226,7 +235,10 @@ func (m *Mover) Step(ctx context.Context) error {
 	if err := m.release(ctx, f); err != nil {
 		return errs.Wrap(op, err)
 	}
-	return errs.Wrap(op, m.clearObsoleteRows(ctx, l, counts))
+	if err := m.clearObsoleteRows(ctx, l, counts); err != nil {
+		return errs.Wrap(op, err)
+	}
+	return errs.Wrap(op, m.grow(ctx, f))
 }
 
 func limitOf(r *metapb.RebalanceRow) int64 {
@@ -275,25 +287,34 @@ func (m *Mover) cancelHopeless(ctx context.Context, f *facts) error {
 		if wanted && !m.stuck(row, usable) && !slices.ContainsFunc(must, func(v uint32) bool { return !usable[v] }) {
 			continue
 		}
-		cancel := &metapb.CancelJoin{Shard: row.Shard, Epoch: row.Epoch}
-		r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_CancelJoin{CancelJoin: cancel}})
+		canceled, err := m.cancel(ctx, row)
 		if err != nil {
 			return err
 		}
-		m.cfg.Log.Info("a shard move was canceled",
-			zap.Uint32("shard", row.Shard), zap.Uint32s("joining", row.Joining), zap.Uint32s("leaving", row.Leaving))
-		layout.Set(l, r.GetShard())
-		m.mu.Lock()
-		if j := m.jobs[row.Shard]; j != nil {
-			j.cancel()
-		}
-		if failed := m.failed[row.Shard]; failed.blocked() {
-			failed.retryAt = m.cfg.Clock.Now().Add(retryCanceled)
-			m.failed[row.Shard] = failed
-		}
-		m.mu.Unlock()
+		layout.Set(l, canceled)
 	}
 	return nil
+}
+
+// cancel cancels the move of a shard, and returns the shard's new row.
+func (m *Mover) cancel(ctx context.Context, row *metapb.ShardRow) (*metapb.ShardRow, error) {
+	cancel := &metapb.CancelJoin{Shard: row.Shard, Epoch: row.Epoch}
+	r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_CancelJoin{CancelJoin: cancel}})
+	if err != nil {
+		return nil, err
+	}
+	m.cfg.Log.Info("a shard move was canceled",
+		zap.Uint32("shard", row.Shard), zap.Uint32s("joining", row.Joining), zap.Uint32s("leaving", row.Leaving))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if j := m.jobs[row.Shard]; j != nil {
+		j.cancel()
+	}
+	if failed := m.failed[row.Shard]; failed.blocked() {
+		failed.retryAt = m.cfg.Clock.Now().Add(retryCanceled)
+		m.failed[row.Shard] = failed
+	}
+	return r.GetShard(), nil
 }
 
 // stuck reports whether a blocked move has been failing for cancelAfter. A move that has copied
@@ -352,9 +373,7 @@ func (m *Mover) startMoves(ctx context.Context, f *facts) error {
 
 // join records a planned move in the shard's row, and starts its job.
 func (m *Mover) join(ctx context.Context, l *metapb.Layout, move Move) error {
-	r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_JoinShard{JoinShard: &metapb.JoinShard{
-		Shard: move.Shard, Epoch: move.Epoch, Joining: move.Joining, Leaving: move.Leaving,
-	}}})
+	row, err := m.proposeJoin(ctx, move)
 	if errs.Is(err, errs.Conflict) { // The layout has changed since the move was planned.
 		return nil
 	}
@@ -363,8 +382,15 @@ func (m *Mover) join(ctx context.Context, l *metapb.Layout, move Move) error {
 	}
 	m.cfg.Log.Debug("a shard move has started", zap.Uint32("shard", move.Shard), zap.Uint32s("joining", move.Joining),
 		zap.Uint32s("leaving", move.Leaving), zap.String("reason", move.Reason.Detail))
-	m.startJob(ctx, l, r.GetShard())
+	m.startJob(ctx, l, row)
 	return nil
+}
+
+func (m *Mover) proposeJoin(ctx context.Context, move Move) (*metapb.ShardRow, error) {
+	r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_JoinShard{JoinShard: &metapb.JoinShard{
+		Shard: move.Shard, Epoch: move.Epoch, Joining: move.Joining, Leaving: move.Leaving,
+	}}})
+	return r.GetShard(), err
 }
 
 // startJob starts a job for a moving shard. It does nothing if moves are paused, too many jobs run,

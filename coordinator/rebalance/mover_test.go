@@ -19,7 +19,7 @@ import (
 // runMover runs a new Mover for the duration d, like one term of a leader, and returns it.
 func runMover(w *world, d time.Duration) *Mover {
 	w.t.Helper()
-	m := New(w, w, Config{Up: w.up})
+	m := New(w, w, Config{Up: w.up, Goal: w.goal})
 	ctx, cancel := context.WithTimeout(w.t.Context(), d)
 	defer cancel()
 	m.Run(ctx)

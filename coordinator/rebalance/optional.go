@@ -89,6 +89,9 @@ func (p *planner) movable(shard uint32, from *volume) bool {
 	if layout.IsSlot(shard) { // A slot flips despite missing rows.
 		return !slices.ContainsFunc(members, notIn)
 	}
+	if p.goal.HoldsReplicas() {
+		return false
+	}
 	return len(members) == p.replication && !slices.ContainsFunc(members, func(v *volume) bool {
 		mustBeComplete := v != from && !v.slow
 		return !v.in() || (mustBeComplete && p.missing[shard][v.row.Number] > 0)

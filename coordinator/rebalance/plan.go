@@ -5,6 +5,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
+	"minikv/coordinator/redundancy"
 	"minikv/coordinator/register"
 	"minikv/internal/layout"
 	"minikv/internal/object"
@@ -73,6 +74,7 @@ type facts struct {
 	pieces  map[uint32]int64 // by group, the bytes of each of its slots
 	missing missingByShard
 	failing map[uint32]failedMove // the moves that keep failing
+	goal    redundancy.Goal
 	// measuring means that the sizes are not known yet. Only required moves are planned.
 	measuring bool
 }
@@ -155,7 +157,7 @@ func (f *facts) plan(even bool) *plan {
 	}
 	// The rebalancing is not finished if there would be moves without the obstacle. Plan again without
 	// it, and count those moves as blocked.
-	ideal := &facts{layout: f.layout, sizes: f.sizes, pieces: f.pieces, volumes: map[uint32]condition{}}
+	ideal := &facts{layout: f.layout, sizes: f.sizes, pieces: f.pieces, goal: f.goal, volumes: map[uint32]condition{}}
 	for n, c := range f.volumes {
 		downAndEmpty := c.down && p.byNumber[n].held == 0
 		ideal.volumes[n] = condition{slow: c.slow || downAndEmpty, disk: c.disk}

@@ -38,6 +38,7 @@ type Progress struct {
 	Notes           []string      // messages for operators
 	Volumes         []VolumeProgress
 	Auto, Load      bool // copies of Config.Spread and Policy.Load
+	NoRoomForTarget bool // the replicas of the target factor would not fit
 
 	plan       *plan
 	movedBytes int64 // the total size of the completed moves
@@ -257,7 +258,7 @@ func (m *Mover) notesOf(p *plan) (notes []string) {
 	for _, b := range p.blocks {
 		notes = append(notes, b.String())
 	}
-	return append(notes, m.notes...)
+	return slices.Concat(notes, heldNotes(&m.goal), m.notes)
 }
 
 // recordPlan saves a step's plan for Progress, with the start time of the rebalancing that it

@@ -49,6 +49,8 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 			continue
 		}
 		whole := !slices.ContainsFunc(row.Members, func(v uint32) bool { return missing[row.Shard][v] > 0 })
+		// The move that verifies the kept members of a lowered shard is still to come (B12).
+		whole = whole && len(row.Members) <= int(replicationOf(l, row))
 		early := false
 		if l.GetCluster().GetHorizon() <= row.FlippedEpoch || !whole {
 			short := func(v uint32) bool { return f.volumes[v].disk.Short() }

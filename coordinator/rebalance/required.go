@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"minikv/coordinator/meta"
-	"minikv/coordinator/placement"
 	"minikv/internal/layout"
 )
 
@@ -99,38 +98,6 @@ func (p *planner) resize(shard uint32) (joining, leaving []*volume) {
 	return joining, nil
 }
 
-// lowerReplication chooses the surplus members that leave a shard: first those that are down or not
-// in the state VolumeIn, then those that placement ranks last. All members that stay must be in and
-// up, because each matters more when there are fewer. If there are not enough such members, it
-// returns no change.
-func (p *planner) lowerReplication(shard uint32) (joining, leaving []*volume) {
-	var healthy []placement.Volume
-	for _, v := range p.staying(shard) {
-		if !v.down {
-			healthy = append(healthy, VolumeOf(v.row))
-		}
-	}
-	numbers := placement.Shard(shard, uint32(p.replication), healthy)
-	// placement.Shard skips volumes of weight 0, so add them if they are needed.
-	for _, v := range healthy {
-		if len(numbers) < p.replication && !slices.Contains(numbers, v.Number) {
-			numbers = append(numbers, v.Number)
-		}
-	}
-	if len(numbers) < p.replication {
-		return nil, nil
-	}
-	stay, apart := p.lookup(numbers), gain(&volume{}, nil, nil)
-	// The remaining members would share a failure domain. If possible, first replace a member that
-	// must leave anyway with a volume in another domain.
-	if diversity(stay) < apart*len(stay) {
-		if joining, leaving = p.replace(shard); len(joining) > 0 && gain(joining[0], p.staying(shard), nil) == apart {
-			return joining, leaving
-		}
-	}
-	return nil, replaced(p.members[shard], nil, stay)
-}
-
 // replace chooses new volumes for members that are not in the state VolumeIn. Members that are both
 // lost and down are replaced together, as far as there are volumes for them. Other members are
 // replaced one at a time.
@@ -178,6 +145,7 @@ func (p *planner) target(shard uint32, stay []*volume, from *volume) (best *volu
 		}
 		if best == nil || cmp.Or(
 			cmp.Compare(p.gainFor(shard, best, stay, nil), p.gainFor(shard, v, stay, nil)),
+			cmp.Compare(p.distanceFromKept(v), p.distanceFromKept(best)),
 			cmp.Compare(slow(v), slow(best)),
 			cmp.Compare(v.fill(extra), best.fill(extra)),
 		) < 0 {

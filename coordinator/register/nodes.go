@@ -31,6 +31,9 @@ const (
 	roleGateway   = "gateway"
 )
 
+// NodeUp is the maximum age of a node's last heartbeat for the node to be shown as up.
+const NodeUp = 5 * time.Second
+
 // These constants limit the size of a heartbeat.
 const (
 	infoTextMax     = 256 // in bytes

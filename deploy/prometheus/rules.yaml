@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: The Raft leader gets no heartbeats from a node.
           remedy: >-
-            "minikv node list" shows the node. Start it, or remove it with "minikv node remove".
+            "minikv status" names the node, and what to run if it returns or is lost.
       - alert: MinikvNoLeader
         expr: max by (job) (minikv_raft_leader{job=~".*minikv.*"}) == 0
         for: 30s
@@ -150,6 +150,16 @@ groups:
           summary: Shards need to move and cannot, because volumes are down, full or too few.
           remedy: >-
             "minikv rebalance status" gives the reason. Start the volumes, or add a node.
+      - alert: MinikvBelowRedundancyTarget
+        expr: >-
+          max by (job, of) (minikv_store_redundancy_target{job=~".*minikv.*"}
+          - minikv_store_redundancy{job=~".*minikv.*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The store has fewer replicas or voters than its nodes allow.
+          remedy: >-
+            "minikv status" has the commands that add them, or accept fewer.
       - alert: MinikvPoolDegraded
         expr: minikv_pool_degraded_groups{job=~".*minikv.*"} > 0
         for: 6h

@@ -49,7 +49,7 @@ tests:
             exp_annotations:
               summary: The Raft leader gets no heartbeats from a node.
               remedy: >-
-                "minikv node list" shows the node. Start it, or remove it with "minikv node remove".
+                "minikv status" names the node, and what to run if it returns or is lost.
   - name: MinikvNoLeader
     interval: 1m
     input_series:
@@ -292,6 +292,26 @@ tests:
               summary: Shards need to move and cannot, because volumes are down, full or too few.
               remedy: >-
                 "minikv rebalance status" gives the reason. Start the volumes, or add a node.
+  - name: MinikvBelowRedundancyTarget
+    interval: 1m
+    input_series:
+      - series: 'minikv_store_redundancy{job="minikv",instance="n1",of="replicas"}'
+        values: 1x60
+      - series: 'minikv_store_redundancy_target{job="minikv",instance="n1",of="replicas"}'
+        values: 3x60
+      - series: 'minikv_store_redundancy{job="minikv",instance="n1",of="voters"}'
+        values: 5x60
+      - series: 'minikv_store_redundancy_target{job="minikv",instance="n1",of="voters"}'
+        values: 3x60
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: MinikvBelowRedundancyTarget
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, of: replicas}
+            exp_annotations:
+              summary: The store has fewer replicas or voters than its nodes allow.
+              remedy: >-
+                "minikv status" has the commands that add them, or accept fewer.
   - name: MinikvPoolDegraded
     interval: 1m
     input_series:

@@ -68,6 +68,8 @@ func (x *adminSuite) raft(t *testing.T) {
 	require.NoError(t, n.Stop())
 	require.NoError(t, n.Open())
 	require.Len(t, site.Do(t, x.Site, ops.RaftList, nil).Members, 2, "a restart does not undo the removal")
+	site.Do(t, x.Site, ops.RaftAccept, nil)
+	require.Equal(t, 2, site.Do(t, x.Site, ops.Status, nil).Redundancy.VotersWanted)
 	site.Do(t, x.Site, ops.RaftAdd, &ops.RaftAddRequest{Address: n.Host.Address(inproc.RPCPort)})
 	site.Await(t, x.Site, ops.RaftList, nil, func(a *ops.RaftMembers) bool { return slices.Contains(voters(a), n.Name) })
 

@@ -98,7 +98,7 @@ var adminRows = map[string][]adminRow{
 	"repo/init": {{}}, "repo/backup": {{}}, "repo/status": {{}}, "repo/list": {{}}, "repo/adopt": {{}}, "repo/load": {{}}, "repo/loaded": {{}},
 	"convert/plan": {{request: victimBucket}}, "convert/start": {{request: `{"no_backup":true}`}}, "convert/pause": {{}}, "convert/resume": {{}},
 	"convert/status": {{}},
-	"raft/list":      {{}}, "raft/add": {{}}, "raft/remove": {{}}, "raft/transfer": {{}},
+	"raft/list":      {{}}, "raft/add": {{}}, "raft/remove": {{}}, "raft/transfer": {{}}, "raft/accept": {{}},
 	"verify": {{}}, "verify/contents": {{}}, "repair": {{}}, "compact": {{}}, "clock/show": {{}}, "clock/accept": {{}},
 	"job/start": {{request: `{"operation":"verify"}`}}, "job/list": {{}}, "job/cancel": {{}},
 	"origin/list": {{}}, "origin/set": {{request: `{"bucket":"empty",` + outsideKeys + `}`}}, "origin/copy": {{request: victimBucket}},

@@ -452,7 +452,7 @@ func (st *site) auditPools() {
 }
 
 func (st *site) degradedPools() []ops.Pool {
-	return filter(mustCall(st, ops.PoolList, nil).Pools, func(p ops.Pool) bool { return p.Present != p.Whole })
+	return filter(mustCall(st, ops.PoolList, nil).Pools, func(p ops.Pool) bool { return p.Present != p.Whole || p.Degraded > 0 })
 }
 
 func (st *site) hasLateReplicas() bool {

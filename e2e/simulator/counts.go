@@ -100,6 +100,7 @@ func expectedCounts(realTime bool) (names []string) {
 	names = append(names, workInStorms+workPunched, countCutWhileFreeing, countSlowDownload, countCrowdedOverwrite)
 	if !realTime {
 		names = append(names, countProgressAudit, countBulkUpload, countLateErasure, countSpooledUpload)
+		names = append(names, procedureCounts...)
 		for _, f := range sharedDiskFaults {
 			names = append(names, "fault: "+f.name)
 		}

@@ -37,11 +37,11 @@ var disasters = []disaster{
 }
 
 // claimedTolerance returns how many lost disks, nodes and zones all objects survive, according to
-// minikv pool list.
+// minikv pool list. For disks and nodes, that may need a restore from the last coordinator.
 func (s *sim) claimedTolerance() ops.PoolSurvival {
 	least := ops.PoolSurvival{Disks: len(s.inUse), Nodes: nodesMax, Zones: nodesMax}
 	for _, p := range mustCall(s.home, ops.PoolList, nil).Pools {
-		least.Disks, least.Nodes = min(least.Disks, p.Present.Disks), min(least.Nodes, p.Present.Nodes)
+		least.Disks, least.Nodes = min(least.Disks, p.Recoverable.Disks), min(least.Nodes, p.Recoverable.Nodes)
 		least.Zones = min(least.Zones, p.Present.Zones)
 	}
 	return least

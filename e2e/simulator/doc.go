@@ -9,6 +9,8 @@
 //  3. An audit compares the store and its reports with the model (model.go, audit.go).
 //  4. Sometimes a disaster (disasters.go), followed by steps 2 and 3.
 //
+// In half of the runs, the operator also grows the store, lowers and raises its replication factor
+// and replaces nodes (procedures.go), and the status must be true at each step (claims.go).
 // Some runs also make backups (backups.go), and restore them into new stores (restores.go).
 // Their repository may be damaged or full after a round (incidents.go).
 // Half of all runs age their store with overwrites, also on nearly full disks (churn.go).

@@ -170,7 +170,7 @@ var clusterSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { re
 // secret would take most of the CPU time of a start. It gives the home site MinIO's folder.
 func (p *process) adjustGateway(o *gateway.Options) {
 	p.metrics = o.Metrics
-	if p.machine.site.clustered() {
+	if p.machine.site.usesClusterKey() {
 		o.RingSlots = clusterSlots
 	}
 	if m := p.machine; m.site == m.home {

@@ -61,6 +61,7 @@ func (st *site) recover(untilLoss bool) {
 			}
 			continue
 		}
+		st.checkAdvice(a)
 		if untilLoss && reportsLoss(a) {
 			lossPolls++
 		}
@@ -126,14 +127,9 @@ func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 	case ops.ProblemDiskFailed.Code, ops.ProblemDiskMissing.Code:
 		return st.repairDisk(a, p)
 	case ops.ProblemVolumeUnreachable.Code:
-		if slices.ContainsFunc(st.all(), func(m *machine) bool { return strings.HasSuffix(p.Remedy, " "+m.name) }) {
-			// The remedy would remove a node that is going to start again.
-			return false
-		}
-		if advice := giveUpAdvice.FindStringSubmatch(p.Message); advice != nil && st.isRetired(advice[1]) && !isSearchingForData(a) {
-			// A restored backup still lists a node that has been retired since, so remove that node by
-			// force.
-			p.Remedy = advice[2]
+		if p.InOutage && st.isRetired(p.Node) && !isSearchingForData(a) {
+			// A restored backup still lists a node that has been retired since.
+			p.Remedy = "minikv node remove " + p.Node + " --force"
 		}
 	case ops.ProblemNoLeader.Code:
 		st.markLostCoordinators(a)
@@ -255,7 +251,6 @@ var (
 	lostDisksAdvice   = regexp.MustCompile(`(?:start once with|add) --disks\.lost ([0-9a-f,]+)`)
 	pausedAdvice      = regexp.MustCompile(`of bucket (\S+) fails.*minikv replicate resume`)
 	emptyVolumeAdvice = regexp.MustCompile(`node of a cluster, move (\S+) aside`)
-	giveUpAdvice      = regexp.MustCompile(`on (\S+) is unreachable.*permanently lost, run (minikv .* --force)`)
 	touchAdvice       = regexp.MustCompile(`run touch (\S+),`)
 	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused`)
 	copiedObject      = regexp.MustCompile(`copied: "(.*)"`)

@@ -63,6 +63,9 @@ const (
 	slow         feature = "slow"
 	onlySlow     feature = "only slow"
 	slowClients  feature = "slow clients"
+	procedures   feature = "procedures"
+	growth       feature = "growth"
+	mirrored     feature = "mirrored"
 )
 
 var features = []feature{
@@ -146,6 +149,7 @@ func newPlan(seed uint64, rng *rand.Rand, realTime bool) plan {
 	p.drawSpeeds(seed)
 	p.drawSlowClients(seed)
 	p.drawSharedDiskFaults(seed)
+	p.drawProcedures(seed)
 	return p
 }
 

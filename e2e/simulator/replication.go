@@ -110,6 +110,8 @@ func (s *sim) failOver(rng *rand.Rand) {
 	promote := func() { s.away.mustRun("replicate", "promote", b.name, "--consistent=false") }
 	if rng.IntN(2) == 0 {
 		promote = b.prepareCut()
+	} else if s.plan.has(procedures) {
+		promote = b.prepareUnattendedFailover(rng)
 	}
 	defer s.cutTargets()()
 	arrived, first := maps.Clone(b.keys), len(b.contents)+1
@@ -124,6 +126,18 @@ func (s *sim) failOver(rng *rand.Rand) {
 	promote()
 	b.burst()
 	s.excused.sitesDiverged = true
+}
+
+// prepareUnattendedFailover lets the pair become idle. promote runs the plain command after some
+// faults, and that must neither ask nor set a write aside.
+func (b *bucket) prepareUnattendedFailover(rng *rand.Rand) (promote func()) {
+	b.awaitInSync()
+	time.Sleep(settleTime)
+	return func() {
+		b.interlude(rng)
+		b.away.mustRun("replicate", "promote", b.name)
+		b.count(countPromoted)
+	}
 }
 
 // prepareCut notes the standby's complete index, and then lets it receive further writes. promote

@@ -96,7 +96,7 @@ func (p *process) adjustBackups(o *backups.Options) {
 		o.Wrap = func(t target.Target) target.Target { return &connection{Target: t, repository: r, process: p} }
 	}
 	// A backup can begin before the gateway, which has the key of adjustGateway, has started.
-	if p.machine.site.clustered() {
+	if p.machine.site.usesClusterKey() {
 		ring := keyring.New(nil, clusterSlots...)
 		o.Ring = func() *keyring.Ring { return ring }
 	}

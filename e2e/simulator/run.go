@@ -97,7 +97,14 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 	if s.plan.has(slow) {
 		s.auditProgress()
 	}
+	if s.plan.has(growth) {
+		s.storm()
+		s.suffer(growthToThree)
+	}
 	for round := range s.plan.rounds {
+		if s.plan.has(procedures) && s.home.clustered() {
+			s.suffer(longOutage)
+		}
 		if round == s.plan.zoneLossRound && zoneLoss.applies(s) {
 			s.suffer(zoneLoss)
 		}

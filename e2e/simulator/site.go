@@ -48,6 +48,8 @@ type site struct {
 	unlimit         []func() // undoes limitLinks
 }
 
+const clusterSecret = "MINIKV_CLUSTER_SECRET=the-secret-of-a-simulated-cluster"
+
 // newSite creates the machines of a store with layout l. launchAll starts them.
 func (s *sim) newSite(name string, l layout, env ...string) *site {
 	st := &site{sim: s, name: name, env: env}
@@ -58,7 +60,7 @@ func (s *sim) newSite(name string, l layout, env ...string) *site {
 		}
 	}
 	if l.nodes > 1 {
-		st.env = append(st.env, "MINIKV_CLUSTER_SECRET=the-secret-of-a-simulated-cluster")
+		st.env = append(st.env, clusterSecret)
 	}
 	return st
 }
@@ -79,6 +81,9 @@ func (st *site) newMachine(disks int, args ...string) *machine {
 	if st.name == homeName && st.plan.has(zones) {
 		m.joinZone(st.machinesCreated - 1)
 	}
+	if setting := st.plan.replicationSetting(); st.name == homeName && setting != "" {
+		m.args = append(m.args, "--replication="+setting)
+	}
 	for i := range disks {
 		m.mountNew(fmt.Sprint("/d", i+1))
 	}
@@ -93,10 +98,22 @@ func (st *site) newMachine(disks int, args ...string) *machine {
 // launch starts the service manager of a machine. clusterArgs apply only in a cluster.
 func (st *site) launch(m *machine, clusterArgs ...string) {
 	if st.clustered() {
-		m.args = slices.Concat(m.args, clusterArgs,
-			[]string{"--node", m.name, "--rpc", m.address(inproc.RPCPort), "--cluster", strings.Join(st.founders, ","), "--roles=auto"})
+		st.configureNode(m, clusterArgs...)
 	}
 	go m.supervise()
+}
+
+// configureNode makes a machine that runs no process a node of the site's cluster.
+func (st *site) configureNode(m *machine, args ...string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.args = slices.Concat(m.args, args,
+		[]string{"--node", m.name, "--rpc", m.address(inproc.RPCPort), "--cluster", strings.Join(st.founders, ","), "--roles=auto"})
+}
+
+// usesClusterKey reports whether the site is a cluster, or will grow into one.
+func (st *site) usesClusterKey() bool {
+	return st.clustered() || st.name == homeName && st.plan.has(growth)
 }
 
 func (st *site) clustered() bool { return len(st.founders) > 0 }

@@ -78,7 +78,7 @@ var clusterSettings = []*setting{
 		usage: "directory with ca.crt, NODE.crt and NODE.key for mutual TLS between nodes (see minikv cert); auto enables TLS without certificate files, authenticated by cluster-secret",
 		set:   fieldSetter(func(c *Config) *string { return &c.ClusterTLS }, anyText)},
 	{key: "replication", typ: "int", def: "3", group: groupCluster, allowed: "a number from 1 to 7",
-		usage: "replication factor of a new cluster: the number of volumes that store each blob; change it later with minikv pool set-replication",
+		usage: "number of volumes that should store each blob, as far as there are nodes or disks; minikv pool set-replication overrides it",
 		set:   fieldSetter(func(c *Config) *int { return &c.Replication }, intIn(1, 7))},
 	{key: "volume-weight", typ: "size", def: "auto", group: groupCluster, allowed: "auto (its capacity), a number, or a size such as 4TiB, up to 2^60",
 		usage: "initial weight of the volume, which sets its share of the shards; 0 means no shards; change it later with minikv node set-weight",

@@ -63,3 +63,6 @@ func withoutURLSecrets(value string) string {
 	}
 	return scheme + "://" + rest
 }
+
+// IsSet reports whether a flag, the environment or the file gives a setting its value.
+func (c *Config) IsSet(key string) bool { return c.sources[key] != "" }

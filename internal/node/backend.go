@@ -328,6 +328,9 @@ func (b *backend) heartbeatInfo() *coordpb.NodeInfo {
 	if b.coord != nil {
 		i.Coordinator = b.coord.ID()
 	}
+	if b.cfg.IsSet("replication") {
+		i.Replication = uint32(b.cfg.Replication)
+	}
 	i.Idle = b.info.monitor.Requests.Idle()
 	i.Unresolved, i.Unread = uint64(b.unresolved()), b.hints.unread(b.cfg.Has(config.RoleGateway))
 	i.Reads = b.hints.openReads()

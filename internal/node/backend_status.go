@@ -77,6 +77,11 @@ func (b *backend) Stats(ctx context.Context) (*metapb.StatsAnswer, error) {
 	return metaquery.Stats(ctx, b.leader.Read)
 }
 
+// Read answers q at the leader.
+func (b *backend) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
+	return b.leader.Read(ctx, q)
+}
+
 // status returns the state of the cluster as this node sees it, for /admin/status.
 func (b *backend) status(ctx context.Context) (map[string]any, error) {
 	counts, err := b.Stats(ctx)
@@ -150,14 +155,22 @@ func (b *backend) Coordinators(ctx context.Context) []*coordpb.StatusReply {
 }
 
 func (b *backend) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
-	if b.alone() { // a single process need not wait for its own heartbeat
-		self := &coordpb.KnownNode{Node: admin.Alone, Info: b.heartbeatInfo()}
-		if !b.oneDisk() { // with one disk, the volume has no zone, so none is shown
-			self.Zone = b.cfg.Zone
-		}
+	if self := b.onlyNode(); self != nil { // a single process need not wait for its own heartbeat
 		return &coordpb.NodesReply{Nodes: []*coordpb.KnownNode{self}}, nil
 	}
 	return b.leader.Nodes(ctx)
+}
+
+// onlyNode describes a single process. It returns nil in a cluster.
+func (b *backend) onlyNode() *coordpb.KnownNode {
+	if !b.alone() {
+		return nil
+	}
+	self := &coordpb.KnownNode{Node: admin.Alone, Info: b.heartbeatInfo()}
+	if !b.oneDisk() { // with one disk, the volume has no zone, so none is shown
+		self.Zone = b.cfg.Zone
+	}
+	return self
 }
 
 func (b *backend) unresolved() int {
@@ -175,6 +188,7 @@ func (b *backend) samples() []telemetry.Sample {
 	}
 	if b.coord != nil {
 		out = append(append(out, collectors.Coordinator(b.coord)...), b.backups.Samples()...)
+		out = append(out, collectors.Redundancy(b.ctx, b.coord, b.onlyNode())...)
 	}
 	// These metrics come from heartbeats, which a single process with one disk does not send.
 	if !b.oneDisk() {

@@ -12,7 +12,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/coordinator"
 	"minikv/coordinator/meta"
 	"minikv/internal/disks"
 	"minikv/internal/errs"
@@ -221,7 +220,7 @@ func (b *backend) addReplica(l *metapb.Layout) error {
 	if have := int(l.Pools[0].Replication); have != settled || have >= b.cfg.Replication {
 		return nil
 	}
-	if _, err := b.coord.SetReplication(b.ctx, coordinator.ReplicationChange{Replication: uint32(settled + 1), Crowded: true}); err != nil {
+	if err := b.coord.RaiseReplication(b.ctx, uint32(settled+1)); err != nil {
 		return err
 	}
 	return b.Refresh(b.ctx)
@@ -263,7 +262,7 @@ func (b *backend) raiseReplication(from, to uint32) {
 		if l := b.coord.LastLayout(); l != nil && l.Pools[0].Replication != from {
 			return
 		}
-		if _, err := b.coord.SetReplication(b.ctx, coordinator.ReplicationChange{Replication: to, Crowded: true}); err == nil {
+		if b.coord.RaiseReplication(b.ctx, to) == nil {
 			return
 		}
 	}

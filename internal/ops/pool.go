@@ -32,7 +32,7 @@ type PoolReplicationRequest struct {
 	Yes         bool   `json:"yes,omitempty"`   // required to lower the replication factor
 	Force       bool   `json:"force,omitempty"` // allow more replicas than nodes
 
-	Accept bool `json:"accept,omitempty"` // keep a factor that is or was lowered during an outage, so that the status stops reporting it
+	Accept bool `json:"accept,omitempty"` // keep a factor that is below the target or was lowered during an outage, so that the status stops reporting it
 }
 
 // Check refuses a request without a replication factor.
@@ -76,6 +76,16 @@ type PoolListAnswer struct {
 	Warnings  []string `json:"warnings,omitempty"`  // warnings about the change
 	Notes     []string `json:"notes,omitempty"`     // other limits on the failures that the store survives
 	Suggested string   `json:"suggested,omitempty"` // the erasure code that suits the current disks; absent if replicas suit them better
+
+	Redundancy *Redundancy `json:"redundancy,omitempty"` // what the whole store survives, as in the status
+}
+
+// Redundancy says what a store survives, and what it needs to be healthy.
+type Redundancy struct {
+	Survives     PoolSurvival `json:"survives"`           // failures that the store survives at present, with all its objects
+	Target       uint32       `json:"target_replication"` // the replication factor that the store should have
+	Voters       int          `json:"voters"`             // number of voters
+	VotersWanted int          `json:"voters_wanted"`      // number of voters that the store should have at least
 }
 
 // Pool describes a pool, and how far its shards are from the configured redundancy.
@@ -103,10 +113,11 @@ type Pool struct {
 	Present     PoolSurvival `json:"present"`           // failures that the pool's objects survive at present
 
 	Acknowledged PoolSurvival `json:"acknowledged"` // like whole, for a write that was just acknowledged, and that only a quorum has
+	Recoverable  PoolSurvival `json:"recoverable"`  // like present, if the store may stop and be restored from its last coordinator
 }
 
-// PoolSurvival is the number of disks, nodes or zones that can fail, in the worst case, without
-// making a pool's objects unreadable.
+// PoolSurvival is the number of disks, nodes or zones that can fail, in the worst case, while
+// the store goes on serving the objects.
 type PoolSurvival struct {
 	Disks int    `json:"disks"` // number of disks that may fail; negative if some data already cannot be read
 	Nodes int    `json:"nodes"` // number of nodes that may fail

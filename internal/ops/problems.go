@@ -5,7 +5,31 @@ type Problem struct {
 	Code    ProblemCode `json:"code"`             // stable name of the kind of problem; see the status codes reference
 	Health  Health      `json:"health"`           // degraded or unavailable
 	Message string      `json:"message"`          // the same text as in reasons
-	Remedy  string      `json:"remedy,omitempty"` // shell command that resolves the problem; absent if no command does
+	Remedy  string      `json:"remedy,omitempty"` // shell command that resolves the problem; absent if no command does, or only if a node is lost
+
+	Node     string `json:"node,omitempty"`      // the node that does not respond, or has lost a volume
+	InOutage bool   `json:"in_outage,omitempty"` // whether the outage of the status explains the problem
+	Steps    []Step `json:"steps,omitempty"`     // the alternatives among which an operator chooses
+}
+
+// Outage describes as one event the nodes that are down or have lost their data.
+type Outage struct {
+	Nodes []string `json:"nodes"` // node names
+	Text  string   `json:"text"`  // what has happened, and its effect
+	Steps []Step   `json:"steps"` // what to do if the nodes return, and if they are lost
+}
+
+// Step is one thing that an operator can do.
+type Step struct {
+	Text    string `json:"text"`              // when and how to do it
+	Command string `json:"command,omitempty"` // the complete shell command, if there is one
+}
+
+func (s Step) String() string {
+	if s.Command == "" {
+		return s.Text
+	}
+	return s.Text + " " + s.Command
 }
 
 // AddProblem adds a problem to a status, whose health is that of its worst problem.
@@ -62,7 +86,10 @@ var (
 		"The leader's disk is full, so writes are refused.",
 		"Free space, or lower `volume.reserve`. In a cluster in which another voter has space, the remedy is `minikv raft transfer`.")
 	ProblemCoordinatorUnreachable = newProblem("coordinator-unreachable", Degraded,
-		"A coordinator does not answer.", "Start its node.")
+		"A coordinator does not answer.", "Start its node, or [replace it](../guides/cluster.md#replace-a-node).")
+	ProblemTooFewVoters = newProblem("too-few-voters", Degraded,
+		"The cluster has three nodes or more, but fewer than three voters.",
+		"[Add coordinators](../guides/cluster.md#manage-coordinators). To stay with fewer, run `minikv raft accept`.")
 	ProblemCoordinatorDamaged = newProblem("coordinator-damaged", Degraded,
 		"A node runs, but neither votes nor serves its volumes, because it has no intact copy of the metadata.",
 		"It recovers once the others have a leader. If they cannot elect one, use `minikv restore --from-coordinator`.")
@@ -135,11 +162,11 @@ var (
 		"A disk of a node with several disks is full.", "Free space, delete objects, or add a disk.")
 	ProblemVolumeGone = newProblem("volume-gone", Degraded,
 		"A running node no longer has a volume that still has shards, usually because it has restarted with another data directory.",
-		"The remedy, `minikv node remove --force`, rebuilds them at once.")
+		"Restart the node with the volume. If that is lost, the remedy, `minikv node replace`, rebuilds the shards at once.")
 	ProblemVolumeLost = newProblem("volume-lost", Degraded,
 		"A volume was declared lost, and still has shards or the only copy of some blobs.", "The message says whether the rebuild runs, or what it needs.")
 	ProblemVolumeUnreachable = newProblem("volume-unreachable", Degraded,
-		"A volume does not answer.", "Start its node. If it is permanently lost, run `minikv node remove --force`. If no data depends on the volume, the remedy is `minikv node remove`.")
+		"A volume does not answer.", "Start its node, or [replace it](../guides/cluster.md#replace-a-node).")
 	ProblemVolumeFull = newProblem("volume-full", Degraded,
 		"A volume accepts no new blobs, because its disk is full.", "Free space, lower `volume.reserve`, delete objects, or add a node. If the message names a disk quota, raise it.")
 	ProblemVolumeNotFreeing = newProblem("volume-not-freeing", Degraded,
@@ -155,17 +182,26 @@ var (
 		"A disk is full, and deleted data is about to be removed from it.", "The message says when the space is free.")
 
 	ProblemShardsUnreadable = newProblem("shards-unreadable", Unavailable,
-		"Some shards have no reachable volume, so their objects cannot be read.", "Start the volumes that are down.")
+		"Some shards have no member that is up, so their objects cannot be read.",
+		"Start the volumes that are down, or [recover without them](../guides/recovery.md#recover-without-lost-volumes).")
 	ProblemShardsUnderReplicated = newProblem("shards-under-replicated", Degraded,
 		"Some shards have fewer volumes than the replication factor.", "`minikv rebalance status` shows the progress, or what blocks it.")
 	ProblemReplicationLowered = newProblem("replication-lowered", Degraded,
 		"The replication factor was lowered while a volume was down.",
 		"Once the volumes are back, the remedy, `minikv pool set-replication`, raises it again. To keep the lower factor, add `--accept`.")
+	ProblemReplicationBelowTarget = newProblem("replication-below-target", Degraded,
+		"The replication factor is lower than the `replication` setting and the nodes allow.",
+		"The remedy, `minikv pool set-replication`, raises it. There is none while the copies would not fit. To keep the lower factor, add `--accept`.")
+	ProblemRedundancyUnknown = newProblem("redundancy-unknown", Degraded,
+		"The leader has not answered all questions in time, so the status does not know what the store survives.", "Ask again.")
 	ProblemShardsReadOnly = newProblem("shards-read-only", Degraded,
 		"Some shards have no write quorum. New data goes to the others.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
 	ProblemNoWritableShard = newProblem("no-writable-shard", Unavailable,
 		"No shard has a write quorum.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full. "+
 			"A [mirrored cluster](../guides/mirrored-cluster.md#lose-a-side) can resume writes with a lower replication factor.")
+	ProblemZoneFull = newProblem("zone-full", Unavailable,
+		"Full volumes leave no shard that spans two zones, or otherwise two nodes, so large writes get 507.",
+		"Delete objects, or add or free space in that [zone](../guides/cluster.md#zones-and-weights). To do without the zone, drain its volumes.")
 	ProblemPoolUnreadable = newProblem("pool-unreadable", Unavailable,
 		"Some groups of an erasure-coded pool have too few reachable volumes to be read.", "Start the volumes that are down.")
 	ProblemPoolDegraded = newProblem("pool-degraded", Degraded,
@@ -176,8 +212,8 @@ var (
 		"Moves that would restore redundancy are paused.", "The remedy is `minikv rebalance resume`.")
 	ProblemRebuildBlocked = newProblem("rebuild-blocked", Degraded,
 		"Moves that would restore redundancy cannot start or finish.",
-		"Resolve the [cause](../guides/cluster.md#blocked-moves) in the message. If they wait for a volume that is permanently lost, the remedy is `minikv node remove --force`. "+
-			"If they lack a target while a removed volume is running, it is `minikv node add`.")
+		"Resolve the [cause](../guides/cluster.md#blocked-moves) in the message. "+
+			"If they lack a target while a removed volume is running, the remedy is `minikv node add`.")
 	ProblemFailureDomainShared = newProblem("failure-domain-shared", Degraded,
 		"Replicas or pieces share a zone or node, although there are enough others.", "Rebalancing spreads them. The remedy, `minikv rebalance start`, does that at once.")
 	ProblemDataInOneZone = newProblem("data-in-one-zone", Degraded,

@@ -17,6 +17,10 @@ var (
 		Name: "raft/remove", Kind: Do,
 		Description: "Removes a coordinator from the Raft group.",
 	})
+	RaftAccept = newOp[None, RaftMembers](Spec{
+		Name: "raft/accept", Kind: Do,
+		Description: "Accepts that the cluster has fewer than three voters, so that the status stops reporting it.",
+	})
 	RaftTransfer = newOp[RaftTransferRequest, RaftTransferAnswer](Spec{
 		Name: "raft/transfer", Kind: Do,
 		Description: "Transfers Raft leadership to another voter.",

@@ -69,6 +69,8 @@ type RebalanceAnswer struct {
 	Blocks   []RebalanceBlock  `json:"blocks,omitempty"`  // the blocked moves, counted by cause
 	Notes    []string          `json:"notes,omitempty"`   // what rebalancing waits for, and which volumes are slow or overloaded
 	Volumes  []RebalanceVolume `json:"volumes,omitempty"` // fill and load of the volumes
+
+	NoRoomForTarget bool `json:"no_room_for_target,omitempty"` // whether the replicas of the target replication factor would not fit
 }
 
 // RebalanceReason counts the moves that have the same reason.

@@ -15,6 +15,7 @@ type Health string
 
 // The values of Health, from best to worst.
 const (
+	// Healthy means that the store has all the redundancy that it is meant to have.
 	Healthy Health = "healthy"
 	// Degraded means that all requests are served, but something is down, missing or nearly full.
 	Degraded    Health = "degraded"
@@ -28,6 +29,9 @@ type StatusAnswer struct {
 	Notes   []string `json:"notes,omitempty"` // information that needs no action
 
 	Problems []Problem `json:"problems"` // the reasons, each with a stable code and a remedy; absent if the node runs an older version
+
+	Outage     *Outage     `json:"outage,omitempty"`     // the nodes that are down or have lost their data, with what to do; absent if there are none
+	Redundancy *Redundancy `json:"redundancy,omitempty"` // what the store survives; absent if there is no leader
 
 	Node      string `json:"node"`              // name of the node that responded
 	Version   string `json:"version"`           // minikv version

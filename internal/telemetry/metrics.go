@@ -321,6 +321,18 @@ var (
 		"Bytes copied by shard moves since this coordinator became the leader."+leaderOnly)
 )
 
+// Metrics of what the store survives.
+var (
+	redundancyMetrics = newGroup("Redundancy", "Exported by the leader. `minikv status` shows the same.")
+
+	StoreSurvives = redundancyMetrics.add(Gauge, "minikv_store_survives_losses",
+		"Losses that the store survives at present; negative if some data is already unreadable. `of` is `disk`, `node` or `zone`.", "of")
+	StoreRedundancy = redundancyMetrics.add(Gauge, "minikv_store_redundancy",
+		"The replication factor and the number of voters. `of` is `replicas` or `voters`.", "of")
+	StoreRedundancyTarget = redundancyMetrics.add(Gauge, "minikv_store_redundancy_target",
+		"The lowest value of `minikv_store_redundancy` at which the store is healthy.", "of")
+)
+
 // Metrics of erasure-coded pools.
 var (
 	poolMetrics = newGroup("Erasure-coded pools",

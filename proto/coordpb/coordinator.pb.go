@@ -2127,7 +2127,8 @@ type NodeInfo struct {
 	// The bytes that the best disk lacks for a further copy of the metadata, or 0.
 	MetadataCopyLacking uint64 `protobuf:"varint,275,opt,name=metadata_copy_lacking,json=metadataCopyLacking,proto3" json:"metadata_copy_lacking,omitempty"`
 	// The node serves hardly any requests of clients. Older releases never set it.
-	Idle          bool `protobuf:"varint,272,opt,name=idle,proto3" json:"idle,omitempty"`
+	Idle          bool   `protobuf:"varint,272,opt,name=idle,proto3" json:"idle,omitempty"`
+	Replication   uint32 `protobuf:"varint,410,opt,name=replication,proto3" json:"replication,omitempty"` // the node's setting replication, or 0 if it is not set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2314,6 +2315,13 @@ func (x *NodeInfo) GetIdle() bool {
 		return x.Idle
 	}
 	return false
+}
+
+func (x *NodeInfo) GetReplication() uint32 {
+	if x != nil {
+		return x.Replication
+	}
+	return 0
 }
 
 // NodeDisk is a data directory of a node.
@@ -3832,7 +3840,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\avolumes\x18\a \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12\x14\n" +
 	"\x05fsync\x18\b \x01(\tR\x05fsync\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x123\n" +
-	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xf7\x05\n" +
+	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\x9a\x06\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x18\n" +
@@ -3859,7 +3867,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x05disks\x18\x8e\x02 \x03(\v2\x1f.minikv.coordinator.v1.NodeDiskR\x05disks\x125\n" +
 	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\x123\n" +
 	"\x15metadata_copy_lacking\x18\x93\x02 \x01(\x04R\x13metadataCopyLacking\x12\x13\n" +
-	"\x04idle\x18\x90\x02 \x01(\bR\x04idle\"\xa2\x02\n" +
+	"\x04idle\x18\x90\x02 \x01(\bR\x04idle\x12!\n" +
+	"\vreplication\x18\x9a\x03 \x01(\rR\vreplication\"\xa2\x02\n" +
 	"\bNodeDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +

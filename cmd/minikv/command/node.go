@@ -14,7 +14,7 @@ import (
 
 func newNode(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "node", Short: "List, drain, remove and reweight nodes",
+		Use: "node", Short: "List, drain, replace, remove and reweight nodes",
 		Long: "Manage the nodes of a cluster and their volumes. A volume registers itself when its node " +
 			"starts with --cluster or --join.\n\n" +
 			"NODE is a node name, which selects all of its volumes, or the number of one volume. These " +
@@ -49,6 +49,7 @@ func newNode(e *env) *cobra.Command {
 				"the volumes lost, and they are removed once their shards have been rebuilt from the last replica. "+
 				"Even --force is refused if no replica or too few pieces would be left, or if a volume that works "+
 				"is needed for a quorum.", removeNode(e)),
+		nodeCommand(e, "replace NODE", "Rebuild a dead node that was started again on an empty disk", replaceHelp, replaceNode(e)),
 		newNodeWeight(e),
 	)
 	return c
@@ -89,8 +90,12 @@ func nodeChange(op ops.Op[ops.NodeRequest, ops.NodeListAnswer]) func(context.Con
 
 var nodeExamples = map[string]string{
 	"drain":      "  minikv node drain n4 --wait && minikv node remove n4",
+	"replace":    "  minikv node replace n3 --wait",
 	"set-weight": "  minikv node set-weight n4 8TiB\n  minikv node set-weight n4 auto",
 }
+
+// nodeActivities labels the progress of the subcommands that can wait for their moves.
+var nodeActivities = map[string]string{"drain": "draining", "replace": "rebuilding"}
 
 // nodeCommand returns a subcommand of minikv node that calls do and prints the resulting list of
 // nodes. The usage line use determines its argument and its extra flags.
@@ -105,7 +110,8 @@ func nodeCommand(e *env, use, short, long string, do func(context.Context, *clie
 	if strings.HasPrefix(use, "remove") {
 		c.Flags().BoolVar(&r.Force, "force", false, "remove the node even if it still holds shards")
 	}
-	if strings.HasPrefix(use, "drain") {
+	activity, canWait := nodeActivities[strings.Fields(use)[0]]
+	if canWait {
 		c.Flags().BoolVar(&wait, "wait", false, waitHelp)
 	}
 	conn.add(c, e)
@@ -119,7 +125,10 @@ func nodeCommand(e *env, use, short, long string, do func(context.Context, *clie
 		}
 		a, err := do(cmd.Context(), cl, &r)
 		if err == nil && wait {
-			a, err = callAfterMoves(cmd.Context(), e, cl, "draining "+r.Node, ops.NodeList)
+			lost := a.Lost
+			if a, err = callAfterMoves(cmd.Context(), e, cl, activity+" "+r.Node, ops.NodeList); err == nil {
+				a.Lost = lost
+			}
 		}
 		if err != nil {
 			return err

@@ -45,13 +45,15 @@ func newPool(e *env) *cobra.Command {
 			"serving, subject to minikv rebalance limit and minikv rebalance pause. Existing data keeps " +
 			"its old number of replicas until its shard is done. Follow the progress with minikv pool " +
 			"list or minikv rebalance status.\n\n" +
+			"A factor other than the target, which the setting replication and the nodes determine, is stored as " +
+			"your choice: new nodes and disks no longer raise it.\n\n" +
 			"Lowering the factor requires --yes. The remaining replicas are read and verified before " +
-			"the others are released, and the space is freed a few epochs later. If a volume is down meanwhile, " +
-			"the status stays degraded until you raise the factor again, or repeat the command with --accept.",
+			"the others are deleted, a few epochs later. If a volume is down or accepts no writes, the data stays on the " +
+			"others, and the status stays degraded until you raise the factor again, or repeat the command with --accept.",
 	}
 	set.Flags().BoolVar(&q.Yes, "yes", false, "confirm lowering the replication factor, which deletes replicas of all data")
 	set.Flags().BoolVar(&q.Force, "force", false, "allow more replicas than a cluster has nodes, so that some replicas share a node")
-	set.Flags().BoolVar(&q.Accept, "accept", false, "keep a factor that is or was lowered during an outage, so that the status stops reporting it")
+	set.Flags().BoolVar(&q.Accept, "accept", false, "keep a factor that is below the target or was lowered during an outage, so that the status stops reporting it")
 	wait := set.Flags().Bool("wait", false, waitHelp)
 	set.Flags().Uint32Var(&q.Pool, "pool", 0, "pool number")
 	poolRun(e, set, func(ctx context.Context, cl *client.Client, args []string) (*ops.PoolListAnswer, error) {
@@ -134,6 +136,9 @@ func poolRun(e *env, c *cobra.Command, do func(ctx context.Context, cl *client.C
 }
 
 func printPools(e *env, a *ops.PoolListAnswer) error {
+	if r := a.Redundancy; r != nil {
+		fmt.Fprintf(e.out, "The store %s. Its target is %s.\n\n", r.Survives.Text, ops.CountText(r.Target, "replica"))
+	}
 	var rows, coded [][]string
 	for _, p := range a.Pools {
 		if p.Pool != 0 {

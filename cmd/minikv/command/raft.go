@@ -20,7 +20,19 @@ func newRaft(e *env) *cobra.Command {
 			"(the first 8 digits are enough).",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	c.AddCommand(newRaftList(e), newRaftAdd(e), newRaftRemove(e), newRaftTransfer(e))
+	c.AddCommand(newRaftList(e), newRaftAdd(e), newRaftRemove(e), newRaftTransfer(e), newRaftAccept(e))
+	return c
+}
+
+func newRaftAccept(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "accept", Short: "Accept fewer than three voters", Args: noArgs,
+		Long: "Accept the present number of voters in a cluster of three nodes or more, although the loss of one stops " +
+			"the cluster. The status reports them again if they become fewer, or after there have been three.",
+	}
+	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (*ops.RaftMembers, error) {
+		return ops.Call(ctx, cl, ops.RaftAccept, &ops.None{}, nil)
+	}, func(m *ops.RaftMembers) error { return printMembers(e, m) })
 	return c
 }
 

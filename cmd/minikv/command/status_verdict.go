@@ -45,22 +45,50 @@ func refusesForSpace(st *ops.StatusAnswer) bool {
 		return slices.ContainsFunc(st.Problems, func(p ops.Problem) bool { return p.Code == kind.Code })
 	}
 	volumesFull := has(ops.ProblemVolumeFull) && has(ops.ProblemNoWritableShard)
-	return volumesFull || has(ops.ProblemLeaderFull)
+	return volumesFull || has(ops.ProblemZoneFull) || has(ops.ProblemLeaderFull)
 }
 
-// printVerdict prints the health with its reasons, the usable space, and what to do.
+// printVerdict prints the health with its reasons, what the store survives, the usable space, and
+// what to do.
 func printVerdict(w io.Writer, st *ops.StatusAnswer, space string) {
-	fmt.Fprintf(w, "health   %s\n", st.Health)
-	for _, r := range st.Reasons {
-		fmt.Fprintf(w, "         %s\n", r)
+	const indent = "\n         "
+	fmt.Fprintf(w, "health   %s\n", strings.Join(append([]string{string(st.Health)}, reasonsOf(st)...), indent))
+	if st.Redundancy != nil {
+		fmt.Fprintf(w, "safety   %s\n", st.Redundancy.Survives.Text)
 	}
-	fmt.Fprintf(w, "space    %s\nto do    %s\n", space, strings.Join(nextSteps(st), "\n         "))
+	fmt.Fprintf(w, "space    %s\nto do    %s\n", space, strings.Join(nextSteps(st), indent))
 	if st.Backup != nil {
 		fmt.Fprintf(w, "backup   %s\n", backupStatusText(st.Backup))
 	}
 	for _, n := range st.Notes {
 		fmt.Fprintf(w, "note     %s\n", n)
 	}
+}
+
+// reasonsOf returns the outage, and the problems that it does not explain.
+func reasonsOf(st *ops.StatusAnswer) []string {
+	if st.Outage == nil {
+		return st.Reasons
+	}
+	reasons := []string{st.Outage.Text}
+	for _, p := range st.Problems {
+		if !p.InOutage {
+			reasons = append(reasons, p.Message)
+		}
+	}
+	return reasons
+}
+
+// stepLines returns the text of each step, with its command on a line of its own.
+func stepLines(steps []ops.Step) (lines []string) {
+	for _, s := range steps {
+		if s.Command == "" {
+			lines = append(lines, s.Text)
+		} else {
+			lines = append(lines, s.Text+":", "  "+s.Command)
+		}
+	}
+	return lines
 }
 
 // manualLink matches a Markdown link from the reference to another page of the manual.
@@ -72,8 +100,8 @@ func plainLinks(markdown string) string {
 	return strings.ReplaceAll(text, "reference/../", "")
 }
 
-// nextSteps returns the advice for each kind of problem in st. A remedy never stands alone, because
-// the advice says what must be done before it is run.
+// nextSteps returns the advice for the outage, and for each other kind of problem in st. A remedy
+// never stands alone, because the advice says what must be done before it is run.
 func nextSteps(st *ops.StatusAnswer) (steps []string) {
 	switch {
 	case st.Health == ops.Healthy:
@@ -81,10 +109,17 @@ func nextSteps(st *ops.StatusAnswer) (steps []string) {
 	case st.Searching: // the usual advice could give up a volume that has the data
 		return []string{"follow the messages above, and remove no volume until the search after the restore has ended"}
 	}
+	if st.Outage != nil {
+		steps = stepLines(st.Outage.Steps)
+	}
 	for _, kind := range ops.ProblemKinds() {
 		advice := string(kind.Code) + ": " + plainLinks(kind.Action)
 		for _, p := range st.Problems {
-			if p.Code != kind.Code {
+			if p.Code != kind.Code || p.InOutage {
+				continue
+			}
+			if p.Steps != nil {
+				steps = append(steps, stepLines(p.Steps)...)
 				continue
 			}
 			if !slices.Contains(steps, advice) {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"minikv/coordinator/meta"
+	"minikv/coordinator/register"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/internal/space"
@@ -57,7 +58,7 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 				ID: d.Id, Node: k.Node, Path: d.Path, Metadata: d.Metadata, Unlisted: d.Unlisted,
 				Health: d.State, Cause: d.Cause, DeclaredLost: d.DeclaredLost, ReadOnly: d.ReadOnly, Warning: d.Warning,
 			}
-			if k.SilentMs >= NodeUp.Milliseconds() {
+			if k.SilentMs >= register.NodeUp.Milliseconds() {
 				disk.Health = ""
 			}
 			add(disk, row)

@@ -37,6 +37,15 @@ func (r *report) addWithRemedy(kind ops.ProblemKind, remedy, format string, args
 	r.problems = append(r.problems, ops.Problem{Code: kind.Code, Health: kind.Health, Message: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
+// addAbout reports a problem of a node that does not respond, or has lost a volume.
+func (r *report) addAbout(node string, kind ops.ProblemKind, format string, args ...any) {
+	r.add(kind, format, args...)
+	r.last().Node = node
+}
+
+// last returns the problem that was added last.
+func (r *report) last() *ops.Problem { return &r.problems[len(r.problems)-1] }
+
 // conclude stores the problems in a status, copies their messages to its Reasons, and sets its
 // Health to that of the worst problem.
 func (r *report) conclude(a *ops.StatusAnswer) {
@@ -48,8 +57,8 @@ func (r *report) conclude(a *ops.StatusAnswer) {
 	}
 }
 
-// judge finds the problems of a status, and sets its health.
-func judge(a *ops.StatusAnswer, l *metapb.Layout) {
+// judge finds the problems of a status, and sets its health. See describeOutage for ownData.
+func judge(a *ops.StatusAnswer, l *metapb.Layout, ownData string) {
 	r := new(report)
 	for _, lack := range a.Waiting {
 		r.add(ops.ProblemClusterWaiting, "waiting for the cluster: %s", lack)
@@ -66,6 +75,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 		r.add(ops.ProblemRestoreUnfinished, "the restore of a backup is not finished: nothing can be read or written")
 	}
 	judgeCoordinators(a, r)
+	judgeVoters(a, r)
 	judgeLinks(a, r)
 	judgeSnapshotRoom(a, r)
 	judgeMetadataConsistency(a, r)
@@ -76,7 +86,8 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgeDisks(a, r)
 	judgeVolumes(a, l, r)
 	judgeShards(a, l, r)
-	judgeLowering(a, l, r)
+	judgeFullZone(a, l, r)
+	judgeFactor(a, l, r)
 	judgePools(a, l, r)
 	judgeMoves(a, l, r)
 	judgeFailureDomains(a, l, r)
@@ -88,6 +99,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	if a.Searching {
 		r.withholdRemedies()
 	}
+	describeOutage(a, l, r, ownData)
 	r.conclude(a)
 }
 
@@ -100,7 +112,7 @@ func (r *report) withholdRemedies() {
 		ops.ProblemNoWritableShard, ops.ProblemPoolUnreadable, ops.ProblemPoolDegraded,
 	}
 	for i := range r.problems {
-		if p := &r.problems[i]; slices.ContainsFunc(kinds, func(k ops.ProblemKind) bool { return k.Code == p.Code }) {
+		if p := &r.problems[i]; isOf(p, kinds...) {
 			p.Remedy, p.Message = "", p.Message+". The backup may be outdated here: remove no volume, and declare none lost, until the search has ended"
 		}
 	}
@@ -172,7 +184,7 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 		case !c.Up && rpc.IsDamaged(c.Cause):
 			r.add(ops.ProblemCoordinatorDamaged, "coordinator %s at %s is waiting: %s", c.Node, c.Address, c.Cause)
 		case !c.Up:
-			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, causeSuffix(c.Cause))
+			r.addAbout(c.Node, ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, causeSuffix(c.Cause))
 		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // the coordinator was removed, but its node still runs
 			a.Notes = append(a.Notes, removedCoordinatorNote(a, c.Node))
 		case c.SnapshotRefused: // judgeSnapshotRoom names the cause
@@ -320,7 +332,7 @@ func successorVolume(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) 
 // been declared lost or replaced.
 func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume, r *report) {
 	name := fmt.Sprintf("volume %d on %s", v.Number, v.Node)
-	giveUp := giveUpCommand(a, l, v.Number)
+	canGiveUp := canGiveUpVolumes(a, l)
 	unneeded := v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0
 	next := successorVolume(a, v)
 	switch lost := declaredLost(l, v.Number); {
@@ -334,31 +346,31 @@ func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume
 		r.add(ops.ProblemCoordinatorDamaged, "%s is waiting: %s", name, v.Cause)
 	case unneeded && slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == v.Node && n.Up }): // the volume may have just joined
 		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
-	case unneeded && slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return !w.Up && w.Shards > 0 }): // a rebuild may need the volume as its target
-		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
-	case unneeded && a.LoweredFrom > 0:
-		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node, or replace it", name, causeSuffix(v.Cause))
-	case unneeded:
-		remedy := removeCommand(a, v.Number)
-		if !slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return w.Node == v.Node && w.Shards > 0 }) {
-			remedy = "minikv node remove " + errs.ShellWord(v.Node)
-		}
-		r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "%s is unreachable%s; no data depends on it: remove it with %s",
-			name, causeSuffix(v.Cause), remedy)
 	case next > 0 && a.Leader != "" && (next > v.Number || hasSeveralDisks(a.Disks, v.Node)): // only the leader knows the disks of a node
-		why, advice := fmt.Sprintf("restarted with a different data directory, which has volume %d", next), "Bring it back: other volumes cannot replace it"
-		if hasSeveralDisks(a.Disks, v.Node) {
-			why = "no longer has its disk"
-		}
-		if giveUp != "" {
-			advice = "To rebuild its data from the other volumes now, run " + giveUp
-		}
-		r.addWithRemedy(ops.ProblemVolumeGone, giveUp, "volume %d is gone: %s %s. %s", v.Number, v.Node, why, advice)
-	case giveUp != "":
-		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node; if it is permanently lost, run %s", name, causeSuffix(v.Cause), giveUp)
+		judgeGone(a, v, next, canGiveUp, r)
+	case canGiveUp && isSilent(a, v.Node):
+		r.addAbout(v.Node, ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node; %s", name, causeSuffix(v.Cause), stepIfLost(a, l, v.Node))
+	case canGiveUp:
+		r.addAbout(v.Node, ops.ProblemVolumeUnreachable, "%s is unreachable%s. If it is permanently lost, run %s --force",
+			name, causeSuffix(v.Cause), removeCommand(a, v.Number))
 	default:
-		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
+		r.addAbout(v.Node, ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, causeSuffix(v.Cause))
 	}
+}
+
+// judgeGone reports a volume whose node runs with the volume next instead.
+func judgeGone(a *ops.StatusAnswer, v *ops.StatusVolume, next uint32, canGiveUp bool, r *report) {
+	why := fmt.Sprintf("restarted with a different data directory, which has volume %d", next)
+	if hasSeveralDisks(a.Disks, v.Node) {
+		why = "no longer has its disk"
+	}
+	remedy, advice := "", "Bring it back: other volumes cannot replace it"
+	if canGiveUp {
+		remedy = replaceCommand(v.Node)
+		advice = "To rebuild its data from the other volumes now, run " + remedy
+	}
+	r.addAbout(v.Node, ops.ProblemVolumeGone, "volume %d is gone: %s %s. %s", v.Number, v.Node, why, advice)
+	r.last().Remedy = remedy
 }
 
 func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
@@ -384,80 +396,6 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 				"run minikv verify --deep --repair to find out what they held", v.Damaged, v.Number, v.Node)
 		}
 	}
-}
-
-// judgeShards reports the shards that cannot be read, cannot be written, or have too few replicas.
-func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
-	up, accepting := map[uint32]bool{}, map[uint32]bool{}
-	for _, v := range a.Volumes {
-		up[v.Number] = v.Up
-		accepting[v.Number] = v.Up && !v.Full && v.WriteError == ""
-	}
-	var unreadable, unwritable, noQuorum, underReplicated int
-	awaited := 0 // shards without a quorum that have a member which may still return
-	fewestResponding := meta.ReplicationMax
-	for _, s := range l.GetShards() {
-		if len(s.Members) < int(a.Replicas) {
-			underReplicated++
-		}
-		readable := false
-		var writable, responding int
-		for _, m := range s.Members {
-			readable = readable || up[m]
-			if up[m] {
-				responding++
-			}
-			if accepting[m] {
-				writable++
-			}
-		}
-		for _, m := range s.Leaving {
-			readable = readable || up[m]
-		}
-		if !readable {
-			unreadable++
-		}
-		if writable < len(s.Members)/2+1 {
-			unwritable++
-		}
-		if responding < len(s.Members)/2+1 {
-			noQuorum++
-			fewestResponding = min(fewestResponding, responding)
-			if slices.ContainsFunc(s.Members, func(m uint32) bool { return !up[m] && !declaredLost(l, m) }) {
-				awaited++
-			}
-		}
-	}
-	if unreadable > 0 {
-		r.add(ops.ProblemShardsUnreadable, "%d of %d shards have no reachable volume: their objects cannot be read. "+
-			"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes", unreadable, len(l.GetShards()))
-	}
-	if underReplicated > 0 {
-		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas%s",
-			underReplicated, len(l.GetShards()), a.Replicas, movesOutlook(a.Rebalance))
-	}
-	if unwritable == 0 {
-		return
-	}
-	kind := ops.ProblemShardsReadOnly // writes use the other shards
-	if unwritable == len(l.GetShards()) {
-		kind = ops.ProblemNoWritableShard
-	}
-	advice := ""
-	switch {
-	case noQuorum <= unreadable:
-	case awaited > 0 && a.Counts == nil: // the other remedies need a leader
-		advice = ". Bring those volumes back"
-	case awaited > 0:
-		advice = ". Bring those volumes back. " + loweringAdvice(a, fewestResponding) + "If they are permanently lost, replace their disks with minikv disk add --replace, or remove them with " +
-			"minikv node remove --force: the shards are then rebuilt from their last replicas"
-	default:
-		advice = ". They accept writes again once they are rebuilt" + movesOutlook(a.Rebalance)
-	}
-	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.WriteError != "" }) {
-		advice = ", or fail to write" + advice
-	}
-	r.add(kind, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritable, len(l.GetShards()), advice)
 }
 
 // judgeMetadataConsistency reports coordinators whose metadata differs from the others', and

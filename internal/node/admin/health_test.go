@@ -14,20 +14,20 @@ import (
 // A lost volume whose node has a new one degrades the health only until all its shards are rebuilt.
 func TestHealthAfterALostDisk(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{{Number: 3, Node: "n3", Shards: 7}, {Number: 4, Node: "n3", Up: true}}}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Equal(t, ops.Degraded, a.Health)
-	require.Contains(t, a.Reasons[0], "minikv node remove 3")
+	require.Contains(t, a.Reasons[0], "minikv node replace n3")
 	a.Reasons, a.Volumes[0].Shards = nil, 0
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Equal(t, ops.Healthy, a.Health, a.Reasons)
 }
 
 func TestHealthExplainsLostMajority(t *testing.T) {
 	a := &ops.StatusAnswer{Coordinators: []ops.StatusCoordinator{{Voter: true, Up: true}, {Voter: true}, {Voter: true}}}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Contains(t, strings.Join(a.Reasons, "\n"), "1 of 3 coordinators are reachable, but a quorum needs a majority")
 	a.Coordinators[1].Up, a.Reasons = true, nil
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.NotContains(t, strings.Join(a.Reasons, "\n"), "majority")
 }
 
@@ -37,10 +37,10 @@ func TestCoordinatorWithoutLeaderContactIsReported(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
 		{Node: "n1", State: "leader", Up: true, Voter: true, CommitIndex: 9, AppliedIndex: 9}, {Node: "n2", State: "follower", Up: true, Voter: true, AppliedIndex: 8},
 	}}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Equal(t, []string{"coordinator n2 has no contact with the leader n1 yet"}, a.Reasons)
 	a.Reasons, a.Coordinators[1].CommitIndex = nil, 8
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Equal(t, ops.Healthy, a.Health, a.Reasons)
 }
 
@@ -50,7 +50,7 @@ func TestUnfinishedRestoreHidesNoOtherProblem(t *testing.T) {
 		{Node: "n2", Cluster: "old", State: "candidate", Up: true, AppliedIndex: 8},
 		{Node: "n3", State: "down", Voter: true},
 	}}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	var codes []ops.ProblemCode
 	for _, p := range a.Problems {
 		codes = append(codes, p.Code)
@@ -62,7 +62,7 @@ func TestStatusNamesARemovedCoordinatorThatRuns(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
 		{Node: "n1", State: "leader", Up: true, Voter: true}, {Node: "n3", State: "follower", Up: true, AppliedIndex: 8},
 	}, Nodes: []ops.StatusNode{{Node: "n3", Address: "host3:5001", Up: true}}}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Equal(t, ops.Healthy, a.Health, a.Reasons)
 	require.Equal(t, []string{"coordinator n3 is running, but was removed and does not vote: to use it again, run minikv raft add host3:5001"}, a.Notes)
 }
@@ -74,7 +74,7 @@ func TestAnOutdatedCoordinatorIsNamed(t *testing.T) {
 		{Node: "n3", Incarnation: "new", Address: "host3:5001", State: "down", Voter: true},
 		{Node: "n3", Incarnation: "old", State: "candidate", Up: true, LastIndex: 7},
 	}, Nodes: []ops.StatusNode{{Node: "n3", Address: "host3:5001", Up: true}}}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Len(t, a.Problems, 1)
 	require.Equal(t, ops.ProblemCoordinatorOutdated.Code, a.Problems[0].Code)
 }
@@ -86,7 +86,7 @@ func TestALostVolumeThatIsBackIsNamed(t *testing.T) {
 		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{{Number: 4, Node: "n4", Up: true, Shards: 256}},
 		Rebalance: &ops.RebalanceAnswer{Blocks: []ops.RebalanceBlock{{Cause: "no-target", Moves: 256, Rebuilds: 256}}},
 	}
-	judge(a, &metapb.Layout{Volumes: []*metapb.VolumeRow{{Number: 4, State: meta.VolumeOut}}})
+	judge(a, &metapb.Layout{Volumes: []*metapb.VolumeRow{{Number: 4, State: meta.VolumeOut}}}, "")
 	require.Len(t, a.Problems, 1)
 	require.Equal(t, "minikv node add 4", a.Problems[0].Remedy)
 }
@@ -97,7 +97,7 @@ func TestRemedyKeepsVolumeThatRebuildMayNeed(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{
 		{Number: 3, Node: "n3", Shards: 256}, {Number: 6, Node: "n3"},
 	}}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Len(t, a.Problems, 2)
 	require.Empty(t, a.Problems[1].Remedy)
 }
@@ -106,7 +106,7 @@ func TestRemedyKeepsVolumeThatRebuildMayNeed(t *testing.T) {
 // then.
 func TestHealthBeforeTheClusterIsFounded(t *testing.T) {
 	a := &ops.StatusAnswer{Leader: "n1", Counts: &ops.StatusCounts{}}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Equal(t, ops.Unavailable, a.Health)
 	require.Contains(t, a.Reasons[0], "not initialized yet")
 }
@@ -120,7 +120,7 @@ func TestProblemsHaveCodesAndRemedies(t *testing.T) {
 		Disks:         []ops.Disk{{Number: 2, ID: "d", Node: "n1", Path: "/mnt/my disk", Health: ops.DiskFailed, Shards: 3, Advice: "it has failed"}},
 		BucketWorkers: []ops.BucketWorker{{Bucket: "b", Worker: "w", Error: "refused"}},
 	}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Equal(t, ops.Unavailable, a.Health)
 	require.Equal(t, []ops.Problem{
 		{Code: "leader-full", Health: ops.Unavailable, Message: a.Reasons[0], Remedy: "minikv raft transfer n2"},
@@ -145,11 +145,12 @@ func TestRemedyKeepsNewlyJoinedVolume(t *testing.T) {
 		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Nodes: []ops.StatusNode{{Node: "n4", Up: true}},
 		Volumes: []ops.StatusVolume{{Number: 5, Node: "n4"}},
 	}
-	judge(a, &metapb.Layout{})
+	judge(a, &metapb.Layout{}, "")
 	require.Equal(t, []ops.Problem{{Code: "volume-unreachable", Health: ops.Degraded, Message: "volume 5 on n4 is unreachable"}}, a.Problems)
 	a.Nodes[0].Up = false
-	judge(a, &metapb.Layout{})
-	require.Equal(t, "minikv node remove n4", a.Problems[0].Remedy)
+	judge(a, &metapb.Layout{}, "")
+	require.Empty(t, a.Problems[0].Remedy)
+	require.Equal(t, "minikv node remove n4 --force", a.Outage.Steps[1].Command)
 }
 
 // Until a restored store has searched its volumes, its shard table is the backup's and may be
@@ -159,7 +160,7 @@ func TestHealthGivesUpNoVolumeDuringTheSearch(t *testing.T) {
 	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Searching: true, Volumes: []ops.StatusVolume{
 		{Number: 1, Node: "n1", Shards: 1}, {Number: 2, Node: "n1", Up: true}, {Number: 3, Node: "n2"},
 	}}
-	judge(a, l)
+	judge(a, l, "")
 	require.Equal(t, ops.Unavailable, a.Health)
 	require.Greater(t, len(a.Problems), 3)
 	for _, p := range a.Problems[1:] {

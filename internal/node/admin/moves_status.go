@@ -87,15 +87,10 @@ func volumeArgument(a *ops.StatusAnswer, volume uint32) string {
 	return errs.ShellWord(name)
 }
 
-// giveUpCommand returns the command that declares an unreachable volume lost, or "" if it would be
-// refused: without a leader, or because some data is on none of the reachable volumes.
-func giveUpCommand(a *ops.StatusAnswer, l *metapb.Layout, volume uint32) string {
-	up := reachable(a, l)
-	unreadable := func(p *metapb.PoolRow) bool { return layout.HealthOf(l, p.Pool, up, nil).Unreadable > 0 }
-	if a.Leader == "" || a.Counts == nil || slices.ContainsFunc(l.GetPools(), unreadable) {
-		return ""
-	}
-	return removeCommand(a, volume) + " --force"
+// canGiveUpVolumes reports whether the unreachable volumes can be declared lost. That is refused
+// without a leader, and if some data is on none of the reachable volumes.
+func canGiveUpVolumes(a *ops.StatusAnswer, l *metapb.Layout) bool {
+	return a.Leader != "" && a.Counts != nil && !hasUnreadableShards(a, l)
 }
 
 // judgeMoves reports rebuilds of lost redundancy that are paused or blocked. Other waiting moves do
@@ -117,18 +112,12 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		r.addWithRemedy(ops.ProblemRebuildPaused, resumeRemedy, "%d shard moves would restore redundancy, but %s",
 			moves.Rebuilds, movesObstacle(moves))
 	}
-	awaited := func(v ops.StatusVolume) bool {
-		return !v.Up && v.Shards > 0 && !declaredLost(l, v.Number) && !reportedByDisk(a, v.Number)
-	}
 	returned := func(v ops.StatusVolume) bool { return v.Up && v.Shards > 0 && declaredLost(l, v.Number) }
 	for _, b := range moves.Blocks {
 		if b.Rebuilds == 0 || b.Cause == rebalance.CauseMeasuring {
 			continue
 		}
 		remedy := ""
-		if i := slices.IndexFunc(a.Volumes, awaited); i >= 0 && b.Cause == rebalance.CauseUnconfirmed {
-			remedy = giveUpCommand(a, l, a.Volumes[i].Number)
-		}
 		// The block becomes a problem, so a note with the same text would repeat it.
 		text := rebalance.Block{Cause: rebalance.Cause{Detail: b.Detail}, Moves: b.Moves}.String()
 		a.Notes = slices.DeleteFunc(a.Notes, func(note string) bool { return note == text })

@@ -12,43 +12,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-// survivalText describes in plain words which failures the data survives.
-func survivalText(s layout.Survival, l *metapb.Layout) string {
-	switch {
-	case s.Volumes < 0:
-		return "some data cannot be read, because too many disks are unavailable"
-	case s.Volumes == 0:
-		return "does not survive the loss of a disk"
-	}
-	nodes, zones := map[string]bool{}, map[string]bool{}
-	for _, v := range l.GetVolumes() {
-		if v.State != meta.VolumeRemoved {
-			nodes[v.Node], zones[v.Zone] = true, true
-		}
-	}
-	text := "survives the loss of any " + ops.CountText(s.Volumes, "disk")
-	if len(nodes) == 1 {
-		return text + ", but not of the whole machine"
-	}
-	alternatives := false
-	if s.Nodes > 0 {
-		text, alternatives = text+" or any "+ops.CountText(s.Nodes, "node"), s.Nodes < s.Volumes
-	}
-	if s.Zones > 0 && len(zones) > 1 {
-		text, alternatives = text+" or any "+ops.CountText(s.Zones, "zone"), alternatives || s.Zones < s.Volumes
-	}
-	if alternatives {
-		text += " (not at the same time)"
-	}
-	switch {
-	case s.Nodes == 0:
-		text += ", but not of a whole node"
-	case s.Zones == 0:
-		text += ", but not of a whole zone"
-	}
-	return text
-}
-
 // hasSpare reports whether more volumes can hold pieces than the code needs, so that the pool can
 // be rebuilt after the loss of one.
 func hasSpare(l *metapb.Layout, code object.Code) bool {
@@ -111,8 +74,8 @@ func rebuildAdvice(a *ops.StatusAnswer, l *metapb.Layout, pool uint32, up func(u
 		case up(v.Number) && meta.TakesSlots(v):
 			usable++
 		case !up(v.Number) && v.State == meta.VolumeIn && slices.ContainsFunc(l.Slots, holds):
-			if waiting = append(waiting, fmt.Sprint(v.Number)); len(waiting) == 1 {
-				giveUp = giveUpCommand(a, l, v.Number)
+			if waiting = append(waiting, fmt.Sprint(v.Number)); len(waiting) == 1 && canGiveUpVolumes(a, l) {
+				giveUp = removeCommand(a, v.Number) + " --force"
 			}
 		}
 	}
@@ -125,37 +88,4 @@ func rebuildAdvice(a *ops.StatusAnswer, l *metapb.Layout, pool uint32, up func(u
 		return fmt.Sprintf("Bring volume %s back; otherwise its pieces are rebuilt after out-after, or at once after %s", strings.Join(waiting, ", "), giveUp)
 	}
 	return "The pieces are to be rebuilt on other disks" + movesOutlook(a.Rebalance)
-}
-
-// loweringAdvice returns sentences on how to resume writes while every shard has at least the given
-// number of responding volumes, or "" if a lower replication factor cannot do that.
-func loweringAdvice(a *ops.StatusAnswer, responding int) string {
-	switch {
-	case responding == 0:
-		return ""
-	case responding >= int(a.Replicas):
-		return "The lowered replication factor resumes writes once the shards have moved" + movesOutlook(a.Rebalance) + ". "
-	}
-	return fmt.Sprintf("To resume large writes until then, run minikv pool set-replication %d --yes. All data then depends on the volumes that are up, "+
-		"and is lost with them, until you have raised the factor to %d again. ", responding, max(a.Replicas, a.LoweredFrom))
-}
-
-// judgeLowering reports a replication factor that was lowered during an outage.
-func judgeLowering(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
-	if a.LoweredFrom == 0 {
-		return
-	}
-	raise := fmt.Sprintf("minikv pool set-replication %d", a.LoweredFrom)
-	remedy, when := raise, ""
-	up, usable := reachable(a, l), uint32(0)
-	for _, v := range l.GetVolumes() {
-		if up(v.Number) && meta.TakesShards(v) {
-			usable++
-		}
-	}
-	if usable < a.LoweredFrom {
-		remedy, when = "", fmt.Sprintf(" once %d volumes are up", a.LoweredFrom)
-	}
-	r.addWithRemedy(ops.ProblemReplicationLowered, remedy, "the replication factor was lowered from %d to %d during an outage: run %s%s, "+
-		"or keep it with minikv pool set-replication %d --accept", a.LoweredFrom, a.Replicas, raise, when, a.Replicas)
 }

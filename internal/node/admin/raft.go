@@ -43,6 +43,12 @@ func (g raftGroup) handlers() []ops.Handler {
 		ops.Handle(ops.RaftRemove, func(ctx context.Context, q *ops.RaftRemoveRequest, _ ops.Progress) (*ops.RaftMembers, error) {
 			return g.listAfter(ctx, g.remove(ctx, q.Member))
 		}),
+		ops.Handle(ops.RaftAccept, func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.RaftMembers, error) {
+			if g.statusOf == nil {
+				return nil, errAlone
+			}
+			return g.listAfter(ctx, g.coord.AcceptVoters(ctx))
+		}),
 		ops.Handle(ops.RaftTransfer, func(ctx context.Context, q *ops.RaftTransferRequest, _ ops.Progress) (*ops.RaftTransferAnswer, error) {
 			a, err := g.transfer(ctx, q.Member)
 			return a, retryAtLeader(err)

@@ -28,6 +28,7 @@ func (n nodeOperator) rebalance(ctx context.Context, change *metapb.SetRebalance
 		RemainingBytes: p.RemainingBytes, BytesPerSecond: p.BytesPerSecond, Percent: p.Percent,
 		ETASeconds: p.ETA.Round(time.Second).Seconds(), Shards: []ops.RebalanceShard{},
 		Auto: p.Auto, Load: p.Load, Rebuilds: p.Rebuilds, Notes: p.Notes, Volumes: rebalanceVolumes(p.Volumes),
+		NoRoomForTarget: p.NoRoomForTarget,
 	}
 	for i := range a.Volumes {
 		a.Volumes[i].LastCopies = n.coord.LastCopies(a.Volumes[i].Volume)

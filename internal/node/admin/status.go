@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/buildinfo"
 	"minikv/internal/config"
+	"minikv/internal/errs"
 	"minikv/internal/layout"
 	"minikv/internal/links"
 	"minikv/internal/ops"
@@ -26,6 +28,7 @@ import (
 type View interface {
 	Self() (node string, roles []string)
 	Stats(ctx context.Context) (*metapb.StatsAnswer, error)
+	Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error)
 	CurrentLayout(ctx context.Context) *metapb.Layout
 	Coordinators(ctx context.Context) []*coordpb.StatusReply
 	VolumeStats(ctx context.Context, number uint32) (*volumepb.StatsReply, error)
@@ -111,20 +114,13 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 			a.WithoutStandby = withoutStandby(ctx, v, a.BucketWorkers)
 		}
 	})
-	var replies []*coordpb.StatusReply
-	wg.Go(func() {
-		replies = v.Coordinators(ctx)
-		a.Coordinators = statusCoordinators(replies, cfg)
-	})
-	wg.Go(func() { a.Volumes = statusVolumes(ctx, v, layout) })
+	probed := startProbe(ctx, &wg, v, cfg, layout)
 	var picture *links.Picture
 	wg.Go(func() { picture = survey(ctx, v, cfg.ElectionTimeout) })
 	var ldapRound ldapResult
 	wg.Go(func() { ldapRound = lastLDAPRound(ctx, v, layout) })
 	var moves *ops.RebalanceAnswer
 	wg.Go(func() { moves = askMoves(ctx) })
-	var known *coordpb.NodesReply
-	wg.Go(func() { known, _ = v.Nodes(ctx) })
 	// The local key ring is checked directly, because the leader learns of a failure only with the
 	// next heartbeat.
 	ownRing := ""
@@ -132,12 +128,15 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 		wg.Go(func() { ownRing = r.RingTrouble(ctx) })
 	}
 	wg.Wait()
+	replies, known := probed.replies, probed.known
+	a.Coordinators, a.Volumes = probed.coordinators, probed.volumes
 	for _, c := range a.Coordinators {
 		if c.State == "leader" && c.Term >= a.Term {
 			a.Leader, a.Term = c.Node, c.Term
 		}
 	}
 	describeLinks(a, picture)
+	nameCoordinators(a)
 	a.Nodes = statusNodes(a, v, known)
 	if i := slices.IndexFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == a.Node }); i >= 0 && ownRing != "" {
 		a.Nodes[i].Keyring = ownRing
@@ -177,10 +176,37 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 	describeDiskUse(request, a, v, cfg, layout, stats) // a hung node may have used up ctx
 	noteWeakReplicas(a, layout)
 	noteSlowLeader(a)
-	judge(a, layout)
+	unchecked := describeRedundancy(a, probed, stats)
+	judge(a, layout, coordinatorData(cfg))
+	if kind := ops.ProblemRedundancyUnknown; unchecked != nil {
+		a.AddProblem(ops.Problem{Code: kind.Code, Health: kind.Health, Message: "what the store survives could not be checked: " + errs.Plain(unchecked)})
+	}
 	describeACME(a, v)
 	describeLDAP(a, ldapRound, cfg.LDAP.Enabled())
 	return a
+}
+
+// nameCoordinators names the coordinators that are known only by their address after the volumes
+// at that address.
+func nameCoordinators(a *ops.StatusAnswer) {
+	for i := range a.Coordinators {
+		for _, v := range a.Volumes {
+			if c := &a.Coordinators[i]; c.Node == v.Address {
+				c.Node = v.Node
+			}
+		}
+	}
+}
+
+// coordinatorData returns the absolute path of this node's data directory, or "" if it has several
+// or no coordinator.
+func coordinatorData(cfg *config.Config) string {
+	paths := cfg.DataPaths()
+	if len(paths) != 1 || !cfg.Has(config.RoleCoordinator) {
+		return ""
+	}
+	dir, _ := filepath.Abs(paths[0]) // it is empty after an error
+	return dir
 }
 
 func describeLayout(a *ops.StatusAnswer, l *metapb.Layout) {

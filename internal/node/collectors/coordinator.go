@@ -8,10 +8,9 @@ import (
 	"time"
 
 	"minikv/coordinator"
+	"minikv/coordinator/register"
 	"minikv/internal/config"
 	"minikv/internal/leadership"
-	"minikv/internal/node/admin"
-	"minikv/internal/object"
 	"minikv/internal/telemetry"
 	"minikv/proto/metapb"
 )
@@ -58,23 +57,10 @@ func Coordinator(c *coordinator.Coordinator) []telemetry.Sample {
 	return append(append(out, repairSamples(c)...), usageSamples(c)...)
 }
 
-// Cluster returns the metrics of the cluster's nodes, volumes, pools and moves. It returns none
-// unless c is the leader.
+// Cluster returns the metrics of the cluster's nodes, volumes and moves. It returns none unless c
+// is the leader.
 func Cluster(c *coordinator.Coordinator) []telemetry.Sample {
-	return slices.Concat(moveSamples(c), nodeSamples(c), poolSamples(c))
-}
-
-func poolSamples(c *coordinator.Coordinator) (out []telemetry.Sample) {
-	for _, p := range c.CodedPools() {
-		code := object.Code(p.Row.Pool).String()
-		out = append(out,
-			telemetry.PoolStripes.Sample(float64(p.Stats.GetStripes()), code),
-			telemetry.PoolBytes.Sample(float64(p.Stats.GetBytes()), code),
-			telemetry.PoolUsableBytes.Sample(float64(p.Usable), code),
-			telemetry.PoolDegradedGroups.Sample(float64(p.Present.Degraded), code),
-			telemetry.PoolToleratedFailures.Sample(float64(p.Present.Volumes), code))
-	}
-	return out
+	return slices.Concat(moveSamples(c), nodeSamples(c))
 }
 
 // nodeSamples returns the number of nodes by role and state, and the settings that differ between
@@ -87,7 +73,7 @@ func nodeSamples(c *coordinator.Coordinator) (out []telemetry.Sample) {
 	up, down := map[string]int{}, map[string]int{}
 	for _, k := range known.Nodes {
 		for _, role := range k.Info.GetRoles() {
-			if k.SilentMs < admin.NodeUp.Milliseconds() {
+			if k.SilentMs < register.NodeUp.Milliseconds() {
 				up[role]++
 			} else {
 				down[role]++

@@ -42,6 +42,7 @@ export interface Operations {
   "pool/list": { request: None; response: PoolListAnswer };
   "pool/remove": { request: PoolRemoveRequest; response: PoolListAnswer };
   "pool/set-replication": { request: PoolReplicationRequest; response: PoolListAnswer };
+  "raft/accept": { request: None; response: RaftMembers };
   "raft/add": { request: RaftAddRequest; response: RaftMembers };
   "raft/list": { request: None; response: RaftMembers };
   "raft/remove": { request: RaftRemoveRequest; response: RaftMembers };
@@ -765,6 +766,12 @@ export type OriginUpdated = {
   accepted: boolean;
 };
 
+export type Outage = {
+  nodes: Array<string>;
+  text: string;
+  steps: Array<Step>;
+};
+
 export type Pair = {
   bucket: string;
   role: string;
@@ -836,6 +843,7 @@ export type Pool = {
   whole: PoolSurvival;
   present: PoolSurvival;
   acknowledged: PoolSurvival;
+  recoverable: PoolSurvival;
 };
 
 export type PoolAddRequest = {
@@ -849,6 +857,7 @@ export type PoolListAnswer = {
   warnings?: Array<string>;
   notes?: Array<string>;
   suggested?: string;
+  redundancy?: Redundancy;
 };
 
 export type PoolRemoveRequest = {
@@ -891,6 +900,9 @@ export type Problem = {
   health: string;
   message: string;
   remedy?: string;
+  node?: string;
+  in_outage?: boolean;
+  steps?: Array<Step>;
 };
 
 export type PromoteConsistentAnswer = {
@@ -966,6 +978,7 @@ export type RebalanceAnswer = {
   blocks?: Array<RebalanceBlock>;
   notes?: Array<string>;
   volumes?: Array<RebalanceVolume>;
+  no_room_for_target?: boolean;
 };
 
 export type RebalanceBlock = {
@@ -1027,6 +1040,13 @@ export type RebalanceVolume = {
   overloaded: boolean;
   share_percent: number;
   last_copies?: number;
+};
+
+export type Redundancy = {
+  survives: PoolSurvival;
+  target_replication: number;
+  voters: number;
+  voters_wanted: number;
 };
 
 export type RejoinAnswer = {
@@ -1540,6 +1560,8 @@ export type StatusAnswer = {
   reasons: Array<string>;
   notes?: Array<string>;
   problems: Array<Problem>;
+  outage?: Outage;
+  redundancy?: Redundancy;
   node: string;
   version: string;
   cluster?: string;
@@ -1782,6 +1804,11 @@ export type StatusWorker = {
   name: string;
   node: string;
   error: string;
+};
+
+export type Step = {
+  text: string;
+  command?: string;
 };
 
 export type StorageAnswer = {

@@ -1,6 +1,7 @@
 // Why the store is not healthy, and what to do about it.
-import type { StatusAnswer } from "../../lib/ops.gen";
+import type { StatusAnswer, Step } from "../../lib/ops.gen";
 import { href, route } from "../../lib/router";
+import { CodeBlock } from "../../ui/Command";
 import { Notice } from "../../ui/States";
 
 export const sentence = (text: string): string => {
@@ -10,8 +11,8 @@ export const sentence = (text: string): string => {
 };
 
 /** General advice for the conditions whose reasons name no remedy themselves. */
-function remedies({ nodes, volumes, coordinators, counts, differences }: StatusAnswer): string[] {
-  const down = nodes.filter((n) => !n.up).map((n) => n.node);
+function remedies({ nodes, volumes, coordinators, counts, differences, outage }: StatusAnswer): string[] {
+  const down = nodes.filter((n) => !n.up && !outage?.nodes.includes(n.node)).map((n) => n.node);
   const full = volumes.some((v) => v.full) || coordinators.some((c) => c.storage_full);
   return [
     down.length > 0 &&
@@ -21,7 +22,7 @@ function remedies({ nodes, volumes, coordinators, counts, differences }: StatusA
     volumes.some((v) => v.damaged > 0) &&
       "Run a deep verification with repair on the Maintenance page, and check the disk.",
     !!counts?.under_replicated &&
-      down.length === 0 &&
+      nodes.every((n) => n.up) &&
       "Missing replicas are repaired automatically. Start a repair on the Maintenance page to do it at once.",
     !!differences?.length && "Compare the nodes on the Settings page, correct the value, and restart the node.",
     nodes.some((n) => n.keyring) && "Unlock the key ring on the Encryption page.",
@@ -32,7 +33,7 @@ function remedies({ nodes, volumes, coordinators, counts, differences }: StatusA
 const pages: [codes: RegExp, path: string, label: string][] = [
   [/^(backup-|restore-unfinished)/, "backups", "Backups"],
   [/^(metadata-damaged|volume-damaged|replicas-|data-(lost|unreadable)|objects-|space-)/, "maintenance", "Maintenance"],
-  [/^(rebuild-|failure-domain|shards-under)/, "rebalance", "Rebalancing"],
+  [/^(rebuild-|failure-domain|shards-under|replication-(lowered|below))/, "rebalance", "Rebalancing"],
   [/^(disk-|pool-|volume-(?!unreachable)|metadata-copies)|-full$/, "disks", "Disks and pools"],
   [/^(keyring-|ring-key)/, "encryption", "Encryption"],
   [/^settings-/, "settings", "Settings"],
@@ -77,11 +78,23 @@ function Linked(warning: Warning) {
   );
 }
 
+function StepItem({ text, command }: Step) {
+  if (!command) return <li>{sentence(text)}</li>;
+  return (
+    <li>
+      {sentence(text).replace(/\.$/, ":")}
+      <CodeBlock text={command} label="Copy command" />
+    </li>
+  );
+}
+
 export function Health({ status }: { status: StatusAnswer }) {
   const unavailable = status.health === "unavailable";
-  // During an upgrade, a gateway that knows no codes may answer.
-  const problems = status.problems ?? status.reasons.map((message) => ({ message }));
+  const { outage } = status;
+  const problems = status.problems.filter((problem) => !problem.in_outage);
+  const steps = [...(outage?.steps ?? []), ...problems.flatMap((problem) => problem.steps ?? [])];
   const advice = remedies(status);
+  const hasAdvice = steps.length + advice.length > 0;
   return (
     <>
       {status.health !== "healthy" && (
@@ -96,15 +109,19 @@ export function Health({ status }: { status: StatusAnswer }) {
           }
         >
           <ul>
+            {outage && <li>{sentence(outage.text)}</li>}
             {problems.map((problem) => (
               <li key={problem.message}>
                 <Linked {...problem} />
               </li>
             ))}
           </ul>
-          {advice.length > 0 && <strong>What to do</strong>}
-          {advice.length > 0 && (
+          {hasAdvice && <strong>What to do</strong>}
+          {hasAdvice && (
             <ul>
+              {steps.map((step) => (
+                <StepItem key={step.text} {...step} />
+              ))}
               {advice.map((line) => (
                 <li key={line}>{line}</li>
               ))}

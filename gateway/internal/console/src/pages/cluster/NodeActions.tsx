@@ -20,7 +20,7 @@ export function AddNode({ status }: { status: StatusAnswer }) {
     "--node",
     name,
     "--roles",
-    "gateway,volume",
+    members.length < 3 ? "gateway,coordinator,volume" : "gateway,volume",
     ...(zone ? ["--zone", zone] : []),
     "--rpc",
     address || "HOST:5001",

@@ -36,7 +36,8 @@ function secondsUntilFull({ times, total, incomplete }: HistoryAnswer): number |
   return (last.free * (last.time - first.time)) / (last.used - first.used);
 }
 
-function Totals({ status: { counts, volumes, nodes, leader, replication, pools, backup } }: { status: StatusAnswer }) {
+function Totals({ status }: { status: StatusAnswer }) {
+  const { counts, volumes, nodes, leader, replication, pools, backup, redundancy } = status;
   const day = useQuery((signal) => op("metrics/history", { seconds: 86400, points: 288 }, signal), []);
   const left = day.data && secondsUntilFull(day.data);
   const up = volumes.filter((v) => v.up);
@@ -61,6 +62,7 @@ function Totals({ status: { counts, volumes, nodes, leader, replication, pools, 
       </Stat>
       <Stat label="Nodes up" icon={Server} value={`${nodes.filter((n) => n.up).length} of ${nodes.length}`}>
         {nodes.length === 1 ? "One process" : leader ? `${leader} is the leader` : "No leader"}
+        {redundancy && <div>The store {redundancy.survives.text}</div>}
       </Stat>
       {backup?.repository && (
         <Stat label="Last good backup" icon={Archive} value={<LastGood repo={backup} />}>

@@ -152,6 +152,7 @@ export function Pools() {
           )}
         </Loaded>
       </Card>
+      {query.data?.redundancy && <Notice>The store {query.data.redundancy.survives.text}.</Notice>}
       {query.data?.notes?.map((note) => (
         <Notice key={note}>{sentence(note)}</Notice>
       ))}
