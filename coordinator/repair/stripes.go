@@ -44,43 +44,53 @@ func (v *Verifier) paritySampler() func(context.Context, *topology, object.BlobI
 		if seen++; seen > 1 && (seen+offset)%paritySample != 0 {
 			return nil
 		}
-		return v.checkParity(ctx, t, id, length)
+		code := id.Code()
+		bytes := int64(code.Parity()) * int64(code.Data()) * int64(length)
+		if err := v.pace.Wait(ctx, bytes, nil); err != nil {
+			return err
+		}
+		return v.checks.Go(bytes, func(ctx context.Context) func() error {
+			piece, wrong := v.findWrongParity(ctx, t, id, length)
+			return func() error {
+				if !wrong {
+					return nil
+				}
+				v.result.WrongSums++
+				text := fmt.Sprintf("the parity piece %s does not belong to the data of its stripe: write the object again", piece)
+				return v.problem(Problem{Kind: "checksum", Text: text})
+			}
+		})
 	}
 }
 
-// checkParity makes the volume of each parity piece recompute that piece from the data pieces, and
-// compare the result with the writer's checksums. Unreadable pieces are ignored here, because the
-// walk reports them.
-func (v *Verifier) checkParity(ctx context.Context, t *topology, id object.BlobID, length uint32) error {
+// findWrongParity makes the volume of each parity piece recompute that piece from the data pieces,
+// and compare the result with the writer's checksums. Unreadable pieces are ignored here, because
+// the walk reports them.
+func (v *Verifier) findWrongParity(ctx context.Context, t *topology, id object.BlobID, length uint32) (_ object.BlobID, found bool) {
 	code := id.Code()
 	for slot := code.Data(); slot < code.Pieces(); slot++ {
 		piece := id.Sibling(slot)
 		siblings, _, _ := t.siblings(piece, anyVolume)
 		if len(siblings) == 0 {
-			return nil
+			return id, false
 		}
 		clear(siblings[code.Data():])
 		var sources []*metapb.VolumeRow
 		for _, n := range siblings[:code.Data()] {
 			if n == 0 {
-				return nil
+				return id, false
 			}
 			sources = append(sources, t.volumes[n])
-		}
-		if err := v.pace.Wait(ctx, int64(code.Data())*int64(length), nil); err != nil {
-			return err
 		}
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		want := object.Want{ID: piece, Length: int64(length), Siblings: siblings, DryRun: true}
 		got, err := v.Volumes.Fetch(call, t.volumes[t.shard(piece).Members[0]], []object.Want{want}, sources)
 		cancel()
 		if err == nil && len(got) == 1 && errs.Is(got[0].Err, errs.Corrupt) && len(got[0].Away)+len(got[0].LackingSlots) == 0 {
-			v.result.WrongSums++
-			text := fmt.Sprintf("the parity piece %s does not belong to the data of its stripe: write the object again", piece)
-			return v.problem(Problem{Kind: "checksum", Text: text})
+			return piece, true
 		}
 	}
-	return ctx.Err()
+	return id, false
 }
 
 // nameObjects reports a problem for each object that uses one of the runs.

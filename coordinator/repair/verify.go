@@ -22,6 +22,10 @@ const (
 	auditRows   = 500
 	strayPage   = 4096
 	problemText = 200 // the most bytes of a row's name that a Problem includes
+
+	// These limit the checksums and parity pieces that the volumes compute at once.
+	windowChecks = 64
+	windowBytes  = 32 << 20
 )
 
 // VerifyOptions configures a verification.
@@ -80,6 +84,7 @@ type Verifier struct {
 	problem  func(Problem) error
 	progress func(Verified) error
 	pace     *pace.Pace
+	checks   *pace.Ordered
 	result   Verified
 	answered map[uint32]bool // the volumes that have listed their blobs
 }
@@ -92,6 +97,8 @@ func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Pro
 	v.problem, v.progress = problem, progress
 	v.result = Verified{}
 	v.pace, v.answered = pace.New(v.Clock, o.Rate), map[uint32]bool{}
+	v.checks = pace.NewOrdered(ctx, windowChecks, windowBytes)
+	defer v.checks.Close()
 	for _, phase := range []struct {
 		name string
 		run  func(context.Context) error
@@ -158,10 +165,8 @@ func (v *Verifier) checkReferences(ctx context.Context) error {
 				return err
 			}
 		}
-		for _, s := range page.GetSums() {
-			if err := v.checkWholeSum(ctx, s); err != nil {
-				return err
-			}
+		if err := v.checkWholeSums(ctx, page.GetSums()); err != nil {
+			return err
 		}
 		if err := v.progress(v.result); err != nil {
 			return err
@@ -174,41 +179,97 @@ func (v *Verifier) checkReferences(ctx context.Context) error {
 
 func truncateName(s string) string { return s[:min(len(s), problemText)] }
 
-// checkWholeSum compares an object's stored checksum with the checksum of its data. Each blob is
-// read on the first replica that has it intact.
-func (v *Verifier) checkWholeSum(ctx context.Context, s *metapb.WholeSum) error {
-	algorithm := digest.Algorithm(s.Checksum.GetAlgorithm())
-	want, err := digest.New(algorithm, s.Checksum.GetValue())
-	if err != nil {
-		return v.wrongSum(s, err.Error())
+// checkWholeSums compares the stored checksums of a page of objects with those of their data.
+func (v *Verifier) checkWholeSums(ctx context.Context, sums []*metapb.WholeSum) error {
+	if len(sums) == 0 {
+		return nil
 	}
 	t, err := readTopology(ctx, v.Metadata)
 	if err != nil {
 		return err
 	}
+	for _, s := range sums {
+		if err := v.startWholeSum(ctx, t, s); err != nil {
+			return err
+		}
+	}
+	if err := v.checks.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+// wholeSum joins the checksums of an object's blobs, in their order.
+type wholeSum struct {
+	stored *metapb.WholeSum
+	want   digest.Checksum
+	joiner *digest.Joiner
+	unread bool // no replica has given the checksum of some blob
+}
+
+// startWholeSum starts a check for each blob of an object, and a last one that compares the result.
+func (v *Verifier) startWholeSum(ctx context.Context, t *topology, s *metapb.WholeSum) error {
+	algorithm := digest.Algorithm(s.Checksum.GetAlgorithm())
+	want, err := digest.New(algorithm, s.Checksum.GetValue())
+	if err != nil {
+		return v.wrongSum(s, err.Error())
+	}
 	j, err := digest.NewJoiner(algorithm, digest.FullObject)
 	if err != nil {
 		return v.wrongSum(s, err.Error())
 	}
+	whole := &wholeSum{stored: s, want: want, joiner: j}
 	for id, length := range layout.Stored(s.Run) {
+		if whole.unread {
+			break
+		}
 		if err := v.pace.Wait(ctx, int64(length), nil); err != nil {
 			return err
 		}
-		sum, ok := v.blobSum(ctx, t, id, length, algorithm)
-		if !ok {
-			v.result.SumsUnread++
-			return ctx.Err()
-		}
-		v.result.Bytes += int64(length)
-		if err := j.Add(sum, uint64(length)); err != nil {
+		err := v.checks.Go(int64(length), func(ctx context.Context) func() error {
+			sum, ok := v.currentBlobSum(ctx, t, id, length, algorithm)
+			return func() error { return v.addBlobSum(whole, sum, length, ok) }
+		})
+		if err != nil {
 			return err
 		}
 	}
+	return v.checks.Go(0, func(context.Context) func() error {
+		return func() error { return v.compareWholeSum(whole) }
+	})
+}
+
+func (v *Verifier) addBlobSum(whole *wholeSum, sum digest.Checksum, length uint32, ok bool) error {
+	if !ok {
+		whole.unread = true
+		return nil
+	}
+	v.result.Bytes += int64(length)
+	return whole.joiner.Add(sum, uint64(length))
+}
+
+func (v *Verifier) compareWholeSum(whole *wholeSum) error {
+	if whole.unread {
+		v.result.SumsUnread++
+		return nil
+	}
 	v.result.Sums++
-	if got := j.Checksum(); got != want {
-		return v.wrongSum(s, fmt.Sprintf("its data has %s %s, not %s", algorithm, got, want))
+	if got := whole.joiner.Checksum(); got != whole.want {
+		return v.wrongSum(whole.stored, fmt.Sprintf("its data has %s %s, not %s", got.Algorithm, got, whole.want))
 	}
 	return nil
+}
+
+// currentBlobSum is blobSum, but also finds a blob whose shard has moved since t was read.
+func (v *Verifier) currentBlobSum(ctx context.Context, t *topology, id object.BlobID, length uint32, a digest.Algorithm) (digest.Checksum, bool) {
+	if sum, ok := v.blobSum(ctx, t, id, length, a); ok {
+		return sum, true
+	}
+	now, err := readTopology(ctx, v.Metadata)
+	if err != nil || now.shard(id).GetEpoch() == t.shard(id).GetEpoch() {
+		return digest.Checksum{}, false
+	}
+	return v.blobSum(ctx, now, id, length, a)
 }
 
 func (v *Verifier) wrongSum(s *metapb.WholeSum, text string) error {
@@ -216,6 +277,7 @@ func (v *Verifier) wrongSum(s *metapb.WholeSum, text string) error {
 	return v.problem(Problem{Kind: "checksum", Text: truncateName(s.Row) + ": " + text})
 }
 
+// blobSum returns the checksum of a blob, from the first replica that has it intact.
 func (v *Verifier) blobSum(ctx context.Context, t *topology, id object.BlobID, length uint32, a digest.Algorithm) (digest.Checksum, bool) {
 	for _, number := range t.sources(id, 0, anyVolume) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
@@ -248,6 +310,9 @@ func (v *Verifier) checkReplicas(ctx context.Context) error {
 		return v.progress(v.result)
 	})
 	if err != nil {
+		return err
+	}
+	if err := v.checks.Wait(); err != nil {
 		return err
 	}
 	if err := v.nameObjects(ctx, w.lostRuns, "lost", "too few replicas or pieces are left"); err != nil {

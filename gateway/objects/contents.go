@@ -5,24 +5,32 @@ import (
 	"fmt"
 	"io"
 
-	"minikv/gateway/iam"
 	"minikv/gateway/payload"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/proto/metapb"
 )
 
 // These constants limit the memory use of VerifyContents.
 const (
-	contentsPage   = 500       // entries in one page of a listing
-	contentsBuffer = 256 << 10 // bytes in one read; the reader has two more buffers of up to 1 MiB
+	contentsPage     = 500       // entries in one page of a listing
+	contentsBuffer   = 256 << 10 // bytes in one read; the reader has two more buffers of up to 1 MiB
+	contentsListings = 8         // buckets whose first pages are read at once
+
+	// The window of objects that are read at once has a limit on their number and on their size. An
+	// object counts at most as much as its reader holds.
+	contentsWindow      = 64
+	contentsWindowBytes = 16 << 20
+	contentsReaderBytes = 4 << 20
+	contentsFirstRead   = 1 << 20 // the most that opening an object reads
 )
 
 // ContentsOptions configures VerifyContents.
 type ContentsOptions struct {
 	Bucket string // the bucket to verify, or "" for all buckets
-	// Pace, if not nil, blocks until n more bytes may be read.
+	// Pace, if not nil, blocks until n more bytes may be read. It is called concurrently.
 	Pace func(ctx context.Context, n int64) error
 }
 
@@ -42,54 +50,56 @@ type Contents struct {
 	Sealed                  int64 // SSE-C objects, which cannot be read without the client's key
 }
 
+func (c *Contents) add(more Contents) {
+	c.Objects += more.Objects
+	c.Bytes += more.Bytes
+	c.Wrong += more.Wrong
+	c.Unread += more.Unread
+	c.Changed += more.Changed
+	c.Sealed += more.Sealed
+}
+
 // VerifyContents reads every object version as a GET does, from any intact replica, and compares
-// its data with the ETags and checksums of the object and its parts. It reads one object at a time.
-// It calls found for each problem and progress after each object, and stops if either returns an
-// error.
+// its data with the ETags and checksums of the object and its parts. It reads a window of objects
+// at once. It calls found for each problem and progress after each object, in the order of the
+// listing and on the caller's goroutine, and stops if either returns an error.
 func (o *Objects) VerifyContents(ctx context.Context, opt ContentsOptions, found func(WrongContent) error, progress func(Contents) error) (Contents, error) {
 	const op = "objects.VerifyContents"
-	v := &contentsVerifier{o: o, opt: opt, found: found, progress: progress, buf: make([]byte, contentsBuffer)}
-	q := &metapb.ListBucketsQuery{Limit: contentsPage}
-	if opt.Bucket != "" {
-		err := v.bucket(ctx, opt.Bucket)
-		return v.totals, errs.Wrap(op, err)
+	w := &contentsWalk{o: o, opt: opt, found: found, progress: progress, reads: pace.NewOrdered(ctx, contentsWindow, contentsWindowBytes)}
+	defer w.reads.Close()
+	if err := w.startAll(ctx); err != nil {
+		return w.totals, errs.Wrap(op, err)
 	}
-	for {
-		page, err := o.ListBuckets(ctx, iam.Service, q)
-		if err != nil {
-			return v.totals, errs.Wrap(op, err)
-		}
-		for _, b := range page.Buckets {
-			if err := v.bucket(ctx, b.Name); err != nil && !errs.Is(err, errs.NoSuchBucket) {
-				return v.totals, errs.Wrap(op, err)
-			}
-			q.After = b.Name
-		}
-		if !page.Truncated || len(page.Buckets) == 0 {
-			return v.totals, nil
-		}
-	}
+	err := w.reads.Wait()
+	return w.totals, errs.Wrap(op, err)
 }
 
-// contentsVerifier holds the state of one call of VerifyContents.
+// contentsVerifier holds the state and the result of the verification of one object version.
 type contentsVerifier struct {
-	o        *Objects
-	opt      ContentsOptions
-	found    func(WrongContent) error
-	progress func(Contents) error
-	buf      []byte
-	totals   Contents
-	bad      bool // the current object has a mismatch
+	o    *Objects
+	pace func(ctx context.Context, n int64) error // see ContentsOptions.Pace
+	paid int64                                    // the bytes that pace has admitted
+	buf  []byte
+
+	counts   Contents
+	findings []WrongContent // a few for each part at most
 }
 
-func (v *contentsVerifier) finding(obj *Object, key, kind, text string) WrongContent {
-	return WrongContent{Bucket: obj.Bucket.GetName(), Key: key, Version: object.VersionID(obj.Row), Kind: kind, Text: text}
+// report records a finding.
+func (v *contentsVerifier) report(obj *Object, key, kind, format string, args ...any) {
+	v.findings = append(v.findings, WrongContent{
+		Bucket: obj.Bucket.GetName(), Key: key, Version: object.VersionID(obj.Row), Kind: kind, Text: fmt.Sprintf(format, args...),
+	})
 }
 
-// reportMismatch marks the current object as wrong and passes the mismatch to the found callback.
-func (v *contentsVerifier) reportMismatch(obj *Object, key, kind, format string, args ...any) error {
-	v.bad = true
-	return v.found(v.finding(obj, key, kind, fmt.Sprintf(format, args...)))
+// pay blocks until the object may be read up to the offset end.
+func (v *contentsVerifier) pay(ctx context.Context, end int64) error {
+	if v.pace == nil || end <= v.paid {
+		return nil
+	}
+	due := end - v.paid
+	v.paid = end
+	return v.pace(ctx, due)
 }
 
 // body reads an object's data, part by part if it is a multipart object, and compares it with the
@@ -125,9 +135,7 @@ func (v *contentsVerifier) body(ctx context.Context, obj *Object, key string, bo
 		got = etag.ETag()
 	}
 	if got != is && object.HasMD5ETag(obj.Row) {
-		if err := v.reportMismatch(obj, key, "etag", "its data has the ETag %s, not %s", got, is); err != nil {
-			return err
-		}
+		v.report(obj, key, "etag", "its data has the ETag %s, not %s", got, is)
 	}
 	importedWithoutParts := composite && want.Parts > 1 && obj.Row.Parts == 0
 	if want.IsZero() || importedWithoutParts {
@@ -138,7 +146,7 @@ func (v *contentsVerifier) body(ctx context.Context, obj *Object, key string, bo
 		sum = join.Checksum()
 	}
 	if sum != want {
-		return v.reportMismatch(obj, key, "checksum", "its data has %s %s, not %s", want.Algorithm, sum, want)
+		v.report(obj, key, "checksum", "its data has %s %s, not %s", want.Algorithm, sum, want)
 	}
 	return nil
 }
@@ -158,7 +166,8 @@ func (v *contentsVerifier) parts(ctx context.Context, obj *Object, key string, b
 		}
 		for _, p := range page.Parts {
 			if p.Offset != read || p.Size > obj.Size-read {
-				return v.reportMismatch(obj, key, "size", "part %d lies at %d, %d bytes long, and %d bytes are before it", p.Number, p.Offset, p.Size, read)
+				v.report(obj, key, "size", "part %d lies at %d, %d bytes long, and %d bytes are before it", p.Number, p.Offset, p.Size, read)
+				return nil
 			}
 			if err := v.part(ctx, obj, key, body, p, a, whole, etag, join); err != nil {
 				return err
@@ -170,7 +179,7 @@ func (v *contentsVerifier) parts(ctx context.Context, obj *Object, key string, b
 		}
 	}
 	if read != obj.Size {
-		return v.reportMismatch(obj, key, "size", "its parts have %d bytes, not %d", read, obj.Size)
+		v.report(obj, key, "size", "its parts have %d bytes, not %d", read, obj.Size)
 	}
 	return nil
 }
@@ -195,16 +204,12 @@ func (v *contentsVerifier) part(ctx context.Context, obj *Object, key string, bo
 	sums := h.Sums()
 	etag.Add(sums.MD5)
 	if len(p.Etag) > 0 && !object.HidesMD5(obj.Row.Seal) && string(p.Etag) != string(sums.MD5[:]) {
-		if err := v.reportMismatch(obj, key, "part etag", "part %d has the ETag %x, not %x", p.Number, sums.MD5, p.Etag); err != nil {
-			return err
-		}
+		v.report(obj, key, "part etag", "part %d has the ETag %x, not %x", p.Number, sums.MD5, p.Etag)
 	}
 	for _, c := range p.Checksums {
 		is := DigestChecksum(c)
 		if got := sums.Checksum(is.Algorithm); !is.IsZero() && got != is {
-			if err := v.reportMismatch(obj, key, "part checksum", "part %d has %s %s, not %s", p.Number, is.Algorithm, got, is); err != nil {
-				return err
-			}
+			v.report(obj, key, "part checksum", "part %d has %s %s, not %s", p.Number, is.Algorithm, got, is)
 		}
 	}
 	if join == nil {
@@ -217,16 +222,14 @@ func (v *contentsVerifier) part(ctx context.Context, obj *Object, key string, bo
 func (v *contentsVerifier) read(ctx context.Context, body *payload.Reader, n uint64, w io.Writer) error {
 	for n > 0 {
 		p := v.buf[:min(n, uint64(len(v.buf)))]
-		if v.opt.Pace != nil {
-			if err := v.opt.Pace(ctx, int64(len(p))); err != nil {
-				return err
-			}
+		if err := v.pay(ctx, v.counts.Bytes+int64(len(p))); err != nil {
+			return err
 		}
 		if _, err := io.ReadFull(body, p); err != nil {
 			return err
 		}
 		w.Write(p) // w is a hasher, which never returns an error
-		v.totals.Bytes += int64(len(p))
+		v.counts.Bytes += int64(len(p))
 		n -= uint64(len(p))
 	}
 	return ctx.Err()

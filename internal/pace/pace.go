@@ -1,7 +1,8 @@
 // Package pace provides throttling and waiting for background work. [Pace] limits copies and reads
 // to a number of bytes per second, [Backoff] computes the pauses between retries, and [Sleep] is a
 // sleep that a context can interrupt. [Mutex] is a lock that may be held during such waits.
-// [Latency] decides whether batches may overlap. Begin with [Pace.Wait].
+// [Latency] decides whether batches may overlap, and [Ordered] overlaps the round trips of a loop.
+// Begin with [Pace.Wait].
 //
 // golang.org/x/time/rate is unsuitable, because it refuses requests that are larger than its burst,
 // lets a whole burst through immediately, and cannot use the clock of a simulation.
