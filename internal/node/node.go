@@ -37,6 +37,7 @@ import (
 	"minikv/internal/node/process"
 	"minikv/internal/node/setup"
 	"minikv/internal/ops"
+	"minikv/internal/pace"
 	"minikv/internal/telemetry"
 	"minikv/internal/tracing/otlp"
 )
@@ -99,6 +100,7 @@ func Open(ctx context.Context, opt Options) (*Node, error) {
 	if err := n.openLog(); err != nil {
 		return nil, err
 	}
+	ctx = pace.WithRetryNotice(ctx, nil) // a server reports its failures in its log and status
 	stopping, stop := context.WithCancel(ctx)
 	defer stop()
 	defer n.boundShutdown(stopping)()

@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
@@ -70,8 +71,11 @@ func New(cfg Config) *Client { return newClient(cfg, false) }
 
 func newClient(cfg Config, isAWS bool) *Client {
 	cfg.URL, cfg.Region = strings.TrimSuffix(cfg.URL, "/"), cmp.Or(cfg.Region, RegionDefault)
+	if cfg.Retryer == nil {
+		cfg.Retryer = retry.NewStandard()
+	}
 	o := s3.Options{
-		Region: cfg.Region, Credentials: cfg.Credentials, HTTPClient: cfg.HTTP, Retryer: cfg.Retryer, UsePathStyle: !cfg.VirtualHost,
+		Region: cfg.Region, Credentials: cfg.Credentials, HTTPClient: cfg.HTTP, Retryer: notingRetryer{cfg.Retryer}, UsePathStyle: !cfg.VirtualHost,
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 

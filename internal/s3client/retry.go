@@ -1,9 +1,11 @@
 package s3client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"net/url"
 	"syscall"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/smithy-go"
 
 	"minikv/internal/pace"
 )
@@ -31,6 +34,27 @@ func retryer() aws.Retryer {
 		o.MaxBackoff = pauseMax
 		o.RateLimiter = ratelimit.None
 	})
+}
+
+// notingRetryer reports the retries of the SDK to pace.NoteRetry.
+type notingRetryer struct{ aws.Retryer }
+
+// GetRetryToken is called by the SDK once it has decided to retry after the error cause.
+func (r notingRetryer) GetRetryToken(ctx context.Context, cause error) (release func(error) error, err error) {
+	if release, err = r.Retryer.GetRetryToken(ctx, cause); err != nil {
+		return nil, err
+	}
+	noteRetry(ctx, cause)
+	return release, nil
+}
+
+// noteRetry calls pace.NoteRetry, and shortens an error of the SDK to the server's response.
+func noteRetry(ctx context.Context, cause error) {
+	if api, ok := errors.AsType[smithy.APIError](cause); ok {
+		status := Status(cause)
+		cause = &Error{Status: status, Code: api.ErrorCode(), Message: cmp.Or(api.ErrorMessage(), http.StatusText(status))}
+	}
+	pace.NoteRetry(ctx, cause)
 }
 
 var retryables = retry.IsErrorRetryables(retry.DefaultRetryables)
@@ -68,10 +92,16 @@ func Retry(ctx context.Context, do func() error) error {
 		if err == nil || attempt == AttemptsMax || !Temporary(err) {
 			return err
 		}
-		if !Pause(ctx, attempt) {
+		if !PauseAfter(ctx, attempt, err) {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// PauseAfter is like Pause, and first reports the retry and its cause to pace.NoteRetry.
+func PauseAfter(ctx context.Context, attempt int, cause error) bool {
+	noteRetry(ctx, cause)
+	return Pause(ctx, attempt)
 }
 
 // Pause waits before the next attempt, with exponential backoff. It returns false if ctx has ended.

@@ -100,7 +100,7 @@ func (b *Bucket) sendData(ctx context.Context, u *Upload, query url.Values, h ht
 		if err == nil && !usualETag.MatchString(done.ETag) && answer.Get("X-Amz-Request-Id") == "" {
 			_, err = b.List(ListOptions{Prefix: u.Key, PageSize: 1}).Page(ctx)
 		}
-		if err == nil || try >= u.Tries || !Temporary(err) || !Pause(ctx, try) {
+		if err == nil || try >= u.Tries || !Temporary(err) || !PauseAfter(ctx, try, err) {
 			return done, err
 		}
 	}

@@ -64,6 +64,7 @@ func (s *store) clean(ctx context.Context) error {
 		}
 		// The bucket is not empty, possibly because a write that seemed to fail took effect late. Wait,
 		// and delete those objects again.
+		pace.NoteRetry(ctx, err)
 		_ = bucketBackoff.Wait(ctx, try+1)
 		err = s.deleteAll(ctx, doubtful)
 	}
@@ -128,6 +129,7 @@ func (c *client) deleteChunk(ctx context.Context, chunk []uint64) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
+		pace.NoteRetry(ctx, err)
 		_ = deleteBackoff.Wait(ctx, try+1)
 	}
 	return err

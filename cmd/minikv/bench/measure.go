@@ -178,6 +178,7 @@ func (c *client) fill(ctx context.Context, want int) error {
 		if refused || failed == fillTries {
 			return err
 		}
+		pace.NoteRetry(ctx, err)
 		_ = pace.Sleep(ctx, 10*clientBackoff.After(failed))
 	}
 	return ctx.Err()

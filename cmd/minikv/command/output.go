@@ -11,11 +11,18 @@ import (
 	"unicode"
 
 	"minikv/cmd/minikv/progress"
+	"minikv/internal/errs"
 )
 
 // progress returns the progress line for a long-running command. The line is shown on standard
 // error if that is a terminal and --json is not set.
 func (e *env) progress() *progress.Line { return progress.On(e.err, e.json) }
+
+// noteRetry tells the user why a command takes long. It is called for the first retry only.
+func (e *env) noteRetry(cause error) {
+	text := strings.Join(strings.Fields(errs.Plain(cause)), " ")
+	progress.Interject(e.err, "minikv: retrying after an error: "+printable(text))
+}
 
 func printJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)

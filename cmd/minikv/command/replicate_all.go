@@ -155,6 +155,7 @@ func retryWhileBusy(ctx context.Context, work func() error) error {
 		if !busy || time.Now().After(late) {
 			return err
 		}
+		pace.NoteRetry(ctx, err)
 		if pace.Sleep(ctx, 200*time.Millisecond) != nil {
 			return err
 		}

@@ -30,6 +30,7 @@ import (
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
+	"minikv/internal/pace"
 	"minikv/internal/s3client"
 	"minikv/internal/vfs"
 )
@@ -129,7 +130,7 @@ func Run(ctx context.Context, m Machine, args []string) int {
 	root.SetIn(e.in)
 	root.SetOut(e.out)
 	root.SetErr(e.err)
-	err := root.ExecuteContext(ctx)
+	err := root.ExecuteContext(pace.WithRetryNotice(ctx, e.noteRetry))
 	switch {
 	case errors.As(err, new(commandExit)):
 	case ctx.Err() != nil && errors.Is(err, context.Canceled):

@@ -268,6 +268,7 @@ func awaitRestore(ctx context.Context, e *env, cl *client.Client, a *ops.Restore
 			return fmt.Errorf("%s: %w", e.interrupted, err)
 		}
 		if err != nil {
+			pace.NoteRetry(ctx, err)
 			continue
 		}
 		var examined, changed uint64

@@ -43,6 +43,8 @@ func awaitMoves(ctx context.Context, e *env, cl *client.Client, what string) err
 			line.Show(movesState(what, a))
 		case ctx.Err() != nil || exitCode(err) != ExitUnavailable || time.Since(lastResponse) > unavailableMax:
 			return err
+		default:
+			pace.NoteRetry(ctx, err)
 		}
 		if err := pace.Sleep(ctx, waitEvery); err != nil {
 			return err

@@ -5,6 +5,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -242,6 +243,7 @@ func (c *cas) read(ctx context.Context, from, step int) (a response) {
 		if a.ok() || notFound || ctx.Err() != nil {
 			break
 		}
+		pace.NoteRetry(ctx, cmp.Or(a.err, fmt.Errorf("the server responded with %d %s", a.status, a.code)))
 		_ = backoff.Wait(ctx, i+1) // the next iteration checks ctx
 	}
 	return a

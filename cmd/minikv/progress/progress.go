@@ -53,6 +53,15 @@ func On(w io.Writer, quiet bool) *Line {
 	}}
 }
 
+// Interject writes a line of text to w, for a caller that does not know whether a Line is drawn
+// there. Such a Line is erased, and is later redrawn below the text.
+func Interject(w io.Writer, text string) {
+	if On(w, false).Live() {
+		text = clearLine + text
+	}
+	fmt.Fprintln(w, text)
+}
+
 // Live reports whether the line is shown on a terminal.
 func (l *Line) Live() bool { return l.w != nil }
 

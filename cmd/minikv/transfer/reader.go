@@ -53,10 +53,10 @@ func (r *resumingReader) Read(b []byte) (int, error) {
 			continue
 		}
 		r.Close()
-		if r.failed++; r.failed == s3client.AttemptsMax || !s3client.Pause(r.ctx, r.failed) {
-			if err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+		if r.failed++; r.failed == s3client.AttemptsMax || !s3client.PauseAfter(r.ctx, r.failed, err) {
 			r.err = err
 			return 0, err
 		}

@@ -60,7 +60,7 @@ func (b *bucket) ReadAt(ctx context.Context, name string, dst []byte, offset int
 		if attempt == s3client.AttemptsMax {
 			return b.explain("read", name, err)
 		}
-		if !s3client.Pause(ctx, attempt) {
+		if !s3client.PauseAfter(ctx, attempt, err) {
 			return ctx.Err()
 		}
 	}

@@ -3,10 +3,12 @@ package objects
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 
+	"minikv/internal/pace"
 	"minikv/internal/s3client"
 )
 
@@ -38,6 +40,7 @@ func (r *Run) upload(ctx context.Context, c *Copy, item *Result) error {
 	for range uploadAttempts {
 		err := r.uploadFile(ctx, c, item)
 		if errors.Is(err, errChanged) {
+			pace.NoteRetry(ctx, fmt.Errorf("%s: %w", item.Source, err))
 			continue
 		}
 		if err != nil || !item.wasRewritten() {

@@ -136,6 +136,9 @@ func (o *options) requestWithRetries(address string) (code int, err error) {
 		if !retryable || i == o.retries || late || ctx.Err() != nil {
 			return code, err
 		}
+		if i == 0 && !o.silent {
+			fmt.Fprintln(os.Stderr, "curl: retrying after an error:", errorTextOr(err, "the server responded with an error status"))
+		}
 		wait := backoff.After(i + 1)
 		if o.delay > 0 {
 			wait = seconds(o.delay)

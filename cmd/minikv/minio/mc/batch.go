@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/cmd/minikv/internal/objects"
+	"minikv/internal/pace"
 )
 
 const (
@@ -215,6 +216,7 @@ func (b *batch) copyOrMove(ctx context.Context, j job) (err error) {
 		if err = b.copy(ctx, j); err == nil || !b.retry || try == attempts {
 			break
 		}
+		pace.NoteRetry(ctx, err)
 	}
 	if err != nil {
 		return unable(err, "copy `%s`", j.from.arg)

@@ -23,6 +23,7 @@ import (
 
 	"minikv/cmd/minikv/minio/env"
 	"minikv/internal/buildinfo"
+	"minikv/internal/pace"
 )
 
 // MinIO's mc has only these two exit codes.
@@ -56,6 +57,7 @@ func Main(args []string) int {
 		vars = setup.Vars
 	}
 	s := &session{in: os.Stdin, out: os.Stdout, err: os.Stderr, vars: vars}
+	ctx = pace.WithRetryNotice(ctx, func(cause error) { fmt.Fprintln(s.err, "mc: retrying after an error:", errorText(cause)) })
 	root := s.root()
 	root.SetArgs(args)
 	if err := root.ExecuteContext(ctx); err != nil {

@@ -104,7 +104,11 @@ func (s *session) pingCommand() *cobra.Command {
 func (s *store) awaitReady(ctx context.Context) error {
 	for {
 		err := s.healthy(ctx, "/minio/health/cluster")
-		if !errors.Is(err, errNotReady) || pace.Sleep(ctx, readyPollInterval) != nil {
+		if !errors.Is(err, errNotReady) {
+			return err
+		}
+		pace.NoteRetry(ctx, err)
+		if pace.Sleep(ctx, readyPollInterval) != nil {
 			return err
 		}
 	}

@@ -58,7 +58,11 @@ func (s *session) checkCredentials(ctx context.Context, a alias) error {
 		if errorCode(err) == "AccessDenied" {
 			return nil
 		}
-		if errorCode(err) != minioadmin.CodeStarting || pace.Sleep(ctx, readyPollInterval) != nil {
+		if errorCode(err) != minioadmin.CodeStarting {
+			return err
+		}
+		pace.NoteRetry(ctx, err)
+		if pace.Sleep(ctx, readyPollInterval) != nil {
 			return err
 		}
 	}
