@@ -13,6 +13,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
 	"minikv/coordinator/rebalance"
+	"minikv/coordinator/register"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -35,6 +36,9 @@ func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 		return err
 	}
 	if err := c.checkNoOtherGroup(); err != nil {
+		return err
+	}
+	if err := c.checkNoFormerMember(); err != nil {
 		return err
 	}
 	if len(volumes) == 0 {
@@ -138,6 +142,16 @@ func (c *Coordinator) checkVolumesEmpty() error {
 	slices.Sort(nodes)
 	return errs.E("coordinator.found", errs.Unavailable, "%d blobs of a cluster whose metadata is missing are on volumes of %s: start one of its coordinators, or restore "+
 		"a backup (minikv restore); for an empty cluster, move those volumes away", blobs, strings.Join(slices.Compact(nodes), ", "))
+}
+
+// checkNoFormerMember refuses to found a cluster beside a node that has been a member of one. Its
+// volumes need not show that, because all objects may have been inline.
+func (c *Coordinator) checkNoFormerMember() error {
+	nodes := c.registry.Nodes.FormerMembers()
+	if len(nodes) == 0 {
+		return nil
+	}
+	return errs.E("coordinator.found", errs.Unavailable, "%s", register.FormerMembersText(nodes))
 }
 
 // checkNoOtherGroup refuses to found a cluster while some node has a coordinator of another Raft

@@ -13,4 +13,6 @@
 //	E2 A node does not serve if another node has its name, or if its data directory is a copy.
 //	E3 A coordinator votes only after it has caught up.
 //	E4 A volume evicts only blobs that every member of the shard is known to have.
+//	E5 A listed coordinator that was a member of a cluster keeps a new Raft group from being formed.
+//	   Any other such node keeps the leader of a new group from founding a cluster.
 package member

@@ -48,7 +48,8 @@ func (n *Node) isFounder() bool {
 }
 
 // emptyCoordinators returns all listed coordinators as voters if each has responded under its
-// listed name and belongs to no group. Otherwise it returns nil.
+// listed name and belongs to no group. Otherwise it returns nil. A coordinator that was a member of
+// a cluster withholds its Raft address (E5).
 func (n *Node) emptyCoordinators() []consensus.Member {
 	var voters []consensus.Member
 	for _, p := range n.cfg.Cluster {

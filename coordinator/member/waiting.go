@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"minikv/coordinator/register"
 	"minikv/internal/config"
 	"minikv/internal/rpc"
 	"minikv/proto/coordpb"
@@ -99,9 +100,10 @@ func (n *Node) blockers(ctx context.Context) []string {
 
 // blockersOf derives from the coordinators' responses why there is no cluster yet. It lists the
 // coordinators that do not respond, with the cause, and then either what the leader is waiting for
-// or, without a leader, the coordinators that already belong to a group.
+// or, without a leader, the coordinators that belong to a group or have lost theirs.
 func blockersOf(all []peerStatus) (reasons []string) {
 	formed := 0
+	var former []string
 	var leader *coordpb.StatusReply
 	for _, a := range all {
 		if a.err != nil {
@@ -110,6 +112,9 @@ func blockersOf(all []peerStatus) (reasons []string) {
 		}
 		if a.reply.Formed {
 			formed++
+		}
+		if a.reply.WasMember {
+			former = append(former, a.reply.Node)
 		}
 		if a.reply.State == "Leader" && (leader == nil || a.reply.Term > leader.Term) {
 			leader = a.reply
@@ -132,6 +137,9 @@ func blockersOf(all []peerStatus) (reasons []string) {
 		case formed < len(all):
 			reasons = append(reasons, fmt.Sprintf("%s is not empty: it belongs to a Raft group that has no leader", nameOf(a.peer)))
 		}
+	}
+	if len(former) > 0 && formed == 0 {
+		reasons = append(reasons, register.FormerMembersText(former))
 	}
 	if formed == len(all) && len(reasons) == 0 && len(all) > 0 {
 		reasons = append(reasons, "no leader is elected yet")

@@ -47,6 +47,8 @@ type Nodes struct {
 	mu     sync.Mutex
 	byName map[string]*nodeRecord
 	logged map[string]string // the differing settings, as Changes last returned them
+
+	formerMembers map[string]struct{} // see FormerMembers
 }
 
 type nodeRecord struct {
@@ -109,6 +111,7 @@ func (n *Nodes) Heard(r *coordpb.JoinRequest, established bool, now time.Time) (
 	if n.byName == nil {
 		n.byName = map[string]*nodeRecord{}
 	}
+	n.noteMembership(r)
 	was := n.byName[r.Node]
 	if r.Info.GetLeaving() {
 		if was != nil && !differentDirectories(was.info, r.Info) {

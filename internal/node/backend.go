@@ -72,9 +72,10 @@ type backend struct {
 	ringSlots  []keyring.Slot
 	gateway    atomic.Pointer[gateway.Gateway] // nil until the gateway is attached
 
-	info     *nodeInfo
-	awaiting member.Waiting
-	member   *member.Node
+	info      *nodeInfo
+	awaiting  member.Waiting
+	member    *member.Node
+	wasMember atomic.Bool // this node has joined a cluster, in this run or an earlier one
 
 	diskUse       diskUseMeter
 	openedBackups atomic.Pointer[backups.Service] // backups, for the repair, which starts before it
@@ -128,7 +129,14 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 		Status: b.coordinatorReply, Info: b.heartbeatInfo, Heard: b.handleJoinReply,
 		Fatal: b.fatal, Dial: b.opt.DialNode, HeartbeatEvery: b.opt.Intervals.Heartbeat, Reaches: b.links.Reaches,
 	}, &b.awaiting, b.log)
+	hadVolume, err := b.dir.HasVolume(volumeNumber)
+	if err != nil {
+		return err
+	}
 	if err = b.openVolumes(); err != nil {
+		return err
+	}
+	if err = b.recallMembership(hadVolume); err != nil {
 		return err
 	}
 	if cfg.Has(config.RoleCoordinator) {
@@ -285,9 +293,15 @@ const layoutEveryMax = 30 * time.Second
 // enter joins the cluster and, if the node has a gateway, opens the gateway's metadata client.
 func (b *backend) enter(ctx context.Context) error {
 	if !b.oneDisk() {
-		if err := b.member.Enter(ctx); err != nil || !b.cfg.Has(config.RoleGateway) {
+		if err := b.member.Enter(ctx); err != nil {
 			return err
 		}
+	}
+	if !b.alone() {
+		b.markJoined()
+	}
+	if !b.oneDisk() && !b.cfg.Has(config.RoleGateway) {
+		return nil
 	}
 	mc := metaclient.Config{Log: b.log.Named("meta"), RenewEvery: b.cfg.EpochInterval / 2, ElectionTimeout: b.cfg.ElectionTimeout}
 	// Writes are refused if the epoch of their layout is below the horizon.
@@ -331,6 +345,7 @@ func (b *backend) heartbeatInfo() *coordpb.NodeInfo {
 	if b.cfg.IsSet("replication") {
 		i.Replication = uint32(b.cfg.Replication)
 	}
+	i.WasMember = b.wasMember.Load()
 	i.Idle = b.info.monitor.Requests.Idle()
 	i.Unresolved, i.Unread = uint64(b.unresolved()), b.hints.unread(b.cfg.Has(config.RoleGateway))
 	i.Reads = b.hints.openReads()

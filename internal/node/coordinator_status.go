@@ -39,8 +39,13 @@ func (b *backend) coordinatorReply() *coordpb.StatusReply {
 	}
 	r.SnapshotRoom = b.coord.SnapshotRoom()
 	r.Relays, r.Relayed = true, b.relay.Gateways()
+	r.WasMember = b.wasMember.Load()
 	if !r.Formed {
-		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Address: b.ports.RPCAddress, RaftAddress: b.ports.RaftAddress}}
+		self := &coordpb.Server{Incarnation: st.ID, Address: b.ports.RPCAddress}
+		if !r.WasMember { // no release forms a new Raft group without this address (E5)
+			self.RaftAddress = b.ports.RaftAddress
+		}
+		r.Servers = []*coordpb.Server{self}
 		return r
 	}
 	members, err := b.coord.Members()

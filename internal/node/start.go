@@ -104,6 +104,11 @@ func (n *Node) gatewayOptions() gateway.Options {
 
 // connect opens the coordinator and the volumes of this node, and its connections to the others.
 func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *nodeInfo) (gateway.Backend, error) {
+	if !n.cfg.Clustered() {
+		if err := refuseFormerMember(n.dir); err != nil {
+			return gateway.Backend{}, err
+		}
+	}
 	store := newBackend(n, self)
 	var err error
 	if n.cfg.Clustered() {

@@ -890,7 +890,8 @@ type StatusReply struct {
 	// In the reply to a probe: the coordinator's own view, and then those of the nodes that cannot
 	// reach the caller.
 	Views         []*NodeView `protobuf:"bytes,140,rep,name=views,proto3" json:"views,omitempty"`
-	Transferring  bool        `protobuf:"varint,141,opt,name=transferring,proto3" json:"transferring,omitempty"` // in the reply to a probe: NodeView.transferring is set for some node
+	Transferring  bool        `protobuf:"varint,141,opt,name=transferring,proto3" json:"transferring,omitempty"`            // in the reply to a probe: NodeView.transferring is set for some node
+	WasMember     bool        `protobuf:"varint,150,opt,name=was_member,json=wasMember,proto3" json:"was_member,omitempty"` // see NodeInfo.was_member
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1194,6 +1195,13 @@ func (x *StatusReply) GetViews() []*NodeView {
 func (x *StatusReply) GetTransferring() bool {
 	if x != nil {
 		return x.Transferring
+	}
+	return false
+}
+
+func (x *StatusReply) GetWasMember() bool {
+	if x != nil {
+		return x.WasMember
 	}
 	return false
 }
@@ -2127,8 +2135,11 @@ type NodeInfo struct {
 	// The bytes that the best disk lacks for a further copy of the metadata, or 0.
 	MetadataCopyLacking uint64 `protobuf:"varint,275,opt,name=metadata_copy_lacking,json=metadataCopyLacking,proto3" json:"metadata_copy_lacking,omitempty"`
 	// The node serves hardly any requests of clients. Older releases never set it.
-	Idle          bool   `protobuf:"varint,272,opt,name=idle,proto3" json:"idle,omitempty"`
-	Replication   uint32 `protobuf:"varint,410,opt,name=replication,proto3" json:"replication,omitempty"` // the node's setting replication, or 0 if it is not set
+	Idle        bool   `protobuf:"varint,272,opt,name=idle,proto3" json:"idle,omitempty"`
+	Replication uint32 `protobuf:"varint,410,opt,name=replication,proto3" json:"replication,omitempty"` // the node's setting replication, or 0 if it is not set
+	// The node has been a member of a cluster, so no new one may be founded. Older releases never set
+	// it.
+	WasMember     bool `protobuf:"varint,420,opt,name=was_member,json=wasMember,proto3" json:"was_member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2322,6 +2333,13 @@ func (x *NodeInfo) GetReplication() uint32 {
 		return x.Replication
 	}
 	return 0
+}
+
+func (x *NodeInfo) GetWasMember() bool {
+	if x != nil {
+		return x.WasMember
+	}
+	return false
 }
 
 // NodeDisk is a data directory of a node.
@@ -3715,8 +3733,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\n" +
 	"CommitMark\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x15\n" +
-	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"\xf3\n" +
-	"\n" +
+	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"\x93\v\n" +
 	"\vStatusReply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x14\n" +
@@ -3758,7 +3775,9 @@ const file_coordinator_proto_rawDesc = "" +
 	"\rrepair_failed\x18y \x01(\bR\frepairFailed\x12I\n" +
 	"\rsnapshot_room\x18\x82\x01 \x01(\v2#.minikv.coordinator.v1.SnapshotRoomR\fsnapshotRoom\x126\n" +
 	"\x05views\x18\x8c\x01 \x03(\v2\x1f.minikv.coordinator.v1.NodeViewR\x05views\x12#\n" +
-	"\ftransferring\x18\x8d\x01 \x01(\bR\ftransferring\"\x9e\x01\n" +
+	"\ftransferring\x18\x8d\x01 \x01(\bR\ftransferring\x12\x1e\n" +
+	"\n" +
+	"was_member\x18\x96\x01 \x01(\bR\twasMember\"\x9e\x01\n" +
 	"\fSnapshotRoom\x12%\n" +
 	"\x0emetadata_bytes\x18\x01 \x01(\x03R\rmetadataBytes\x12\x1d\n" +
 	"\n" +
@@ -3840,7 +3859,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\avolumes\x18\a \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12\x14\n" +
 	"\x05fsync\x18\b \x01(\tR\x05fsync\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x123\n" +
-	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\x9a\x06\n" +
+	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xba\x06\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x18\n" +
@@ -3868,7 +3887,9 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\x123\n" +
 	"\x15metadata_copy_lacking\x18\x93\x02 \x01(\x04R\x13metadataCopyLacking\x12\x13\n" +
 	"\x04idle\x18\x90\x02 \x01(\bR\x04idle\x12!\n" +
-	"\vreplication\x18\x9a\x03 \x01(\rR\vreplication\"\xa2\x02\n" +
+	"\vreplication\x18\x9a\x03 \x01(\rR\vreplication\x12\x1e\n" +
+	"\n" +
+	"was_member\x18\xa4\x03 \x01(\bR\twasMember\"\xa2\x02\n" +
 	"\bNodeDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +

@@ -2,6 +2,7 @@ package inproc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,8 @@ type Node struct {
 	ClockOffset atomic.Int64
 	// FoundLevel is the format level of a new store that the node founds. Zero means the newest level.
 	FoundLevel uint32
+	// OpenMax, if not zero, shortens the wait for a start that is expected to fail.
+	OpenMax time.Duration
 	// Adjust, if not nil, changes the options of each start.
 	Adjust func(*node.Options)
 
@@ -128,7 +131,7 @@ func (n *Node) Open() error {
 	run := &run{log: &n.log}
 	n.run = run
 	n.Host.Reconnect()
-	ctx, cancel := context.WithTimeout(n.t.Context(), openMax)
+	ctx, cancel := context.WithTimeout(n.t.Context(), cmp.Or(n.OpenMax, openMax))
 	defer cancel()
 	opt := node.Options{
 		Config: cfg, Log: run, FS: n.FS, Listen: n.Host.Listen, DialNode: n.Host.Dial, DialOutside: n.Host.Dial,

@@ -5,6 +5,7 @@
 //	DATA/minikv.json        format marker, written first
 //	DATA/LOCK               held by the running process
 //	DATA/node-id            random ID of a cluster node, created at its first start
+//	DATA/JOINING, JOINED    mark that a cluster node has not joined a cluster yet, or that it has
 //	DATA/FOUNDED            marks that a single process has created a store here
 //	DATA/RESTORING          marks an unfinished restore, and holds the reason as text
 //	DATA/credentials.json   root credentials generated at the first start, mode 0600
@@ -105,8 +106,8 @@ func Open(fs vfs.FS, path string) (*Dir, error) {
 }
 
 // OpenToRestore is like Open, for a directory into which a coordinator will be restored. It returns
-// errs.Conflict if the directory already has a coordinator. Open then refuses the directory until
-// Restored reports success.
+// errs.Conflict if the directory already has a coordinator with metadata. Open then refuses the
+// directory until Restored reports success.
 func OpenToRestore(fs vfs.FS, path string) (*Dir, error) {
 	return OpenDisksToRestore([]string{path}, disks.Options{FS: fs})
 }
@@ -252,6 +253,11 @@ func (d *Dir) remove(name string) error {
 // checkRestore enforces D4. If begin is set, it marks the start of a restore. Otherwise, it refuses
 // a directory in which a restore has not finished.
 func (d *Dir) checkRestore(begin bool) error {
+	if begin {
+		if err := d.moveBlankCoordinator(); err != nil {
+			return err
+		}
+	}
 	name := filepath.Join(d.Path, restoringName)
 	_, err := d.fs.Stat(d.Coordinator())
 	switch there := err == nil; {

@@ -174,12 +174,16 @@ func (d *Dir) Includes(path string) bool {
 // checkRestoreOnDisks is checkRestore for a node with several disks.
 func (d *Dir) checkRestoreOnDisks(begin bool) error {
 	var there []string
-	for _, disk := range d.Disks.InUse() {
-		one := &Dir{Path: disk.Path, fs: disk.FS}
-		if _, err := disk.FS.Stat(one.Coordinator()); err == nil {
+	for _, one := range d.eachDisk() {
+		if begin {
+			if err := one.moveBlankCoordinator(); err != nil {
+				return err
+			}
+		}
+		if _, err := one.fs.Stat(one.Coordinator()); err == nil {
 			there = append(there, one.Coordinator())
 		}
-		if _, err := disk.FS.Stat(filepath.Join(disk.Path, restoringName)); err == nil && !begin {
+		if one.hasFile(restoringName) && !begin {
 			if err := one.checkRestore(false); err != nil {
 				return err
 			}

@@ -27,6 +27,8 @@ func (d *Dir) NodeID() ([]byte, error) {
 	}
 	if err != nil { // a new ID is harmless, because it only distinguishes directories
 		d.diskOptions.Logf("%s is damaged: this node gets a new id", filepath.Join(d.Path, nodeIDName))
+	} else if err := d.mark(joiningName); err != nil { // first, because an ID without a mark is Unrecorded
+		return nil, errs.Wrap(op, err)
 	}
 	id = make([]byte, nodeIDBytes)
 	rand.Read(id) // crypto/rand.Read never fails

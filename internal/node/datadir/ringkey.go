@@ -61,19 +61,10 @@ const MinIOKeyFile = "MINIO-KMS"
 
 // MarkMinIOKey creates MinIOKeyFile on each disk in use, unless one of them has a ring.key.
 func MarkMinIOKey(d *Dir) error {
-	dirs := []*Dir{d}
-	if d.Disks != nil {
-		dirs = nil
-		for _, disk := range d.Disks.InUse() {
-			dirs = append(dirs, &Dir{Path: disk.Path, fs: disk.FS})
-		}
+	if d.anyDiskHas(ringKeyName) {
+		return nil
 	}
-	for _, dir := range dirs {
-		if _, err := dir.fs.Stat(filepath.Join(dir.Path, ringKeyName)); err == nil {
-			return nil
-		}
-	}
-	for _, dir := range dirs {
+	for _, dir := range d.eachDisk() {
 		if err := vfs.AtomicWriteFile(dir.fs, filepath.Join(dir.Path, MinIOKeyFile), nil, 0o600); err != nil {
 			return errs.Wrap("datadir.MarkMinIOKey", err)
 		}
