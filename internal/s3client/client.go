@@ -75,7 +75,8 @@ func newClient(cfg Config, isAWS bool) *Client {
 		cfg.Retryer = retry.NewStandard()
 	}
 	o := s3.Options{
-		Region: cfg.Region, Credentials: cfg.Credentials, HTTPClient: cfg.HTTP, Retryer: notingRetryer{cfg.Retryer}, UsePathStyle: !cfg.VirtualHost,
+		Region: cfg.Region, Credentials: cfg.Credentials, HTTPClient: cfg.HTTP, UsePathStyle: !cfg.VirtualHost,
+		Retryer:                    notingRetryer{cfg.Retryer},
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 

@@ -136,7 +136,7 @@ func (o *options) requestWithRetries(address string) (code int, err error) {
 		if !retryable || i == o.retries || late || ctx.Err() != nil {
 			return code, err
 		}
-		if i == 0 && !o.silent {
+		if i == 0 && !o.silent { // as in curl, --show-error does not bring back warnings
 			fmt.Fprintln(os.Stderr, "curl: retrying after an error:", errorTextOr(err, "the server responded with an error status"))
 		}
 		wait := backoff.After(i + 1)
