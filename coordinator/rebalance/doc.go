@@ -58,10 +58,10 @@
 // number of members then move as above. When the factor is raised, all new replicas join together,
 // because a shard with two members would need both for every write. When it is lowered, no volume
 // joins. The members that stay are verified and repaired before the others leave. They are those
-// that the store has recorded for an outage, or else are chosen by health and then by failure domain
-// (lower.go). A join or flip is refused if it leads the number of members away from the pool's
-// current factor, so a second change cancels the moves that no longer fit. New nodes raise the
-// factor once the replicas fit (grow.go).
+// that the store has recorded for an outage, or else are chosen by health and then by failure
+// domain (lower.go). A join or flip is refused if it leads the number of members away from the
+// pool's current factor, so a second change cancels the moves that no longer fit. New nodes raise
+// the factor once the replicas fit (grow.go).
 //
 // Quorums are based on a shard's current members, not on the pool's factor. Otherwise a shard going
 // from three replicas to one would accept a write on one of three, and a shard going from one to

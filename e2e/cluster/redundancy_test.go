@@ -77,6 +77,15 @@ func (o *operated) write() {
 	}
 }
 
+// awaitLargeWrite writes an object again, until the gateway knows a shard that accepts it.
+func (o *operated) awaitLargeWrite() {
+	site.Eventually(o.t, func() error {
+		q := &s3.PutObjectInput{Bucket: new(operatedBucket), Key: new("key0"), Body: bytes.NewReader(o.objects["key0"])}
+		_, err := o.at(o.Nodes[0]).S3.PutObject(o.t.Context(), q)
+		return err
+	})
+}
+
 func (o *operated) requireObjects() {
 	o.t.Helper()
 	site.AwaitLeader(o.t, o.Cluster)
@@ -234,6 +243,7 @@ func TestThreeNodesNeedThreeVoters(t *testing.T) {
 	})
 }
 
+// I39: the failed side returns, and a new leader takes over, before the factor is raised again.
 func TestALoweredFactorKeepsTheSideThatResponded(t *testing.T) {
 	site.Simulate(t, func(t *testing.T) {
 		o := startMirrored(t)
@@ -300,10 +310,28 @@ func TestALoweredFactorAvoidsAFullSide(t *testing.T) {
 		o.run(0, "minikv pool set-replication 1 --yes --wait")
 		st, _ := o.awaitProblem(ops.ProblemReplicationLowered)
 		require.Zero(t, st.Volumes[0].Shards)
-		site.Eventually(t, func() error { // the gateway learns of the new shard table with its next heartbeat
-			_, err := o.at(left).S3.PutObject(t.Context(), &s3.PutObjectInput{Bucket: new(operatedBucket), Key: new("key0"), Body: bytes.NewReader(o.objects["key0"])})
-			return err
-		})
+		o.awaitLargeWrite()
+		o.requireObjects()
+	})
+}
+
+func TestTheStatusNamesTheWayOutOfAFullZone(t *testing.T) {
+	site.Simulate(t, func(t *testing.T) {
+		o := newOperated(t, 3)
+		for i, zone := range []string{"a", "a", "b"} {
+			o.Nodes[i].Args = append(o.Nodes[i].Args, "--zone="+zone)
+		}
+		o.start().awaitHealthy()
+		far := o.Nodes[2]
+		require.NoError(t, far.Stop())
+		far.Args = append(far.Args, "--volume.reserve=1PiB")
+		require.NoError(t, far.Open())
+		st, p := o.awaitProblem(ops.ProblemZoneFull)
+		require.Equal(t, ops.Unavailable, st.Health)
+		for command := range strings.SplitSeq(p.Steps[1].Command, " && ") {
+			o.run(0, command)
+		}
+		o.awaitLargeWrite()
 		o.requireObjects()
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// This file checks that the status is true.
+// This file checks that the status is true (I39).
 
 // checkAdvice checks what any status must satisfy, also during faults.
 func (st *site) checkAdvice(a *ops.StatusAnswer) {
@@ -77,8 +77,8 @@ func (s *sim) pickClaimedLoss(rng *rand.Rand, a *ops.StatusAnswer) []*machine {
 	return nil
 }
 
-// survivesLossOf reports whether a status claims to survive the loss of one node, or of all nodes of
-// one zone.
+// survivesLossOf reports whether a status claims to survive the loss of one node, or of all nodes
+// of one zone.
 func survivesLossOf(a *ops.StatusAnswer, lost []*machine) bool {
 	if a.Redundancy == nil {
 		return false

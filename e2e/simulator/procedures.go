@@ -182,7 +182,7 @@ func printedCommand(a *ops.StatusAnswer, text string) string {
 	return ""
 }
 
-// resumeWrites lowers the replication factor if the status advises that, and reports whether it has.
+// resumeWrites lowers the replication factor if the status says so, and reports whether it has.
 func (s *sim) resumeWrites() bool {
 	command := printedCommand(s.awaitOutage(), "to resume large writes")
 	if command == "" {

@@ -217,11 +217,11 @@ var (
 	ProblemFailureDomainShared = newProblem("failure-domain-shared", Degraded,
 		"Replicas or pieces share a zone or node, although there are enough others.", "Rebalancing spreads them. The remedy, `minikv rebalance start`, does that at once.")
 	ProblemDataInOneZone = newProblem("data-in-one-zone", Degraded,
-		"Some data exists in only one zone, usually because the others were unreachable or full when it was written.",
-		"Bring the other [zone](../guides/cluster.md#zones-and-weights) back, or free space there. Repair then copies the data.")
+		"Some data exists in only one zone, usually because the others were unreachable when it was written.",
+		"Bring the other [zone](../guides/cluster.md#zones-and-weights) back. Repair then copies the data.")
 	ProblemDataOnOneNode = newProblem("data-on-one-node", Degraded,
-		"All replicas of some data are on the disks of one node, usually because the others were unreachable or full when it was written.",
-		"Bring the other node back, or free space there. Repair then copies the data.")
+		"All replicas of some data are on the disks of one node, usually because the others were unreachable when it was written.",
+		"Bring the other node back. Repair then copies the data.")
 	ProblemReplicasMissing = newProblem("replicas-missing", Degraded,
 		"Replicas or pieces are missing or damaged, and can be repaired.", "Repair runs in the background. The remedy, `minikv repair`, runs it at once.")
 	ProblemReplicasRefused = newProblem("replicas-refused", Degraded,

@@ -134,7 +134,8 @@ func raiseLoweredFactor(ctx context.Context, e *env, cl *client.Client, st *ops.
 		fmt.Fprintf(e.err, "minikv: the replication factor cannot be raised to %d yet: see minikv status\n", st.LoweredFrom)
 		return nil
 	}
-	if _, err := ops.Call(ctx, cl, ops.PoolSetReplication, &ops.PoolReplicationRequest{Replication: st.LoweredFrom, Force: true}, nil); err != nil {
+	raise := &ops.PoolReplicationRequest{Replication: st.LoweredFrom, Force: true}
+	if _, err := ops.Call(ctx, cl, ops.PoolSetReplication, raise, nil); err != nil {
 		return err
 	}
 	fmt.Fprintf(e.err, "minikv: the replication factor is %d again\n", st.LoweredFrom)

@@ -70,7 +70,8 @@ func New(p Parts) *ops.Dispatcher {
 	d.Add(diskOps(p.View, p.Disks, d, moves, p.Config.ElectionTimeout)...)
 	if c := p.Coordinator; c != nil {
 		d.Coordinator = c
-		d.Add(slices.Concat(nodeOps(c, p.View), poolOps(c, p.View, p.Config), repairOps(c, p.Volumes, p.Resume, metadataCheck{c, p.Config, p.Scrubs}),
+		d.Add(slices.Concat(nodeOps(c, p.View), poolOps(c, p.View, p.Config),
+			repairOps(c, p.Volumes, p.Resume, metadataCheck{c, p.Config, p.Scrubs}),
 			group.handlers(), backupOps(c, p.Resume), clockOps(c), formatOps(c))...)
 		d.Add(eraseOp(p))
 	}

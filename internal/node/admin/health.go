@@ -349,7 +349,8 @@ func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume
 	case next > 0 && a.Leader != "" && (next > v.Number || hasSeveralDisks(a.Disks, v.Node)): // only the leader knows the disks of a node
 		judgeGone(a, v, next, canGiveUp, r)
 	case canGiveUp && isSilent(a, v.Node):
-		r.addAbout(v.Node, ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node; %s", name, causeSuffix(v.Cause), stepIfLost(a, l, v.Node))
+		r.addAbout(v.Node, ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node; %s",
+			name, causeSuffix(v.Cause), stepIfLost(a, l, v.Node))
 	case canGiveUp:
 		r.addAbout(v.Node, ops.ProblemVolumeUnreachable, "%s is unreachable%s. If it is permanently lost, run %s --force",
 			name, causeSuffix(v.Cause), removeCommand(a, v.Number))

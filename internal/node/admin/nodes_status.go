@@ -22,7 +22,8 @@ func seconds(ms int64) float64 {
 func knownNode(k *coordpb.KnownNode) ops.StatusNode {
 	n := ops.StatusNode{
 		Node: k.Node, Zone: k.Zone, Address: k.Address, S3: k.Info.GetS3(), REST: k.Info.GetRest(), Roles: slices.Clone(k.Info.GetRoles()),
-		Version: k.Info.GetVersion(), Up: k.SilentMs < register.NodeUp.Milliseconds(), Silent: seconds(k.SilentMs), Uptime: seconds(k.Info.GetUptimeMs()),
+		Version: k.Info.GetVersion(), Up: k.SilentMs < register.NodeUp.Milliseconds(),
+		Silent: seconds(k.SilentMs), Uptime: seconds(k.Info.GetUptimeMs()),
 		Certificates: statusCertificates(k.Info.GetCertificates()), Keyring: k.Info.GetRing(),
 		MetadataCopiesWanted: int(k.Info.GetMetadataCopiesWanted()), MetadataCopyLacking: k.Info.GetMetadataCopyLacking(),
 	}

@@ -153,7 +153,8 @@ func (o *outage) stepsIfBack() (steps []ops.Step) {
 	for _, node := range o.renewed {
 		steps = append(steps, ops.Step{Text: "if the former data of " + node + " can be put back, restart the node with it"})
 	}
-	if last := &steps[len(steps)-1]; o.a.LoweredFrom > 0 {
+	if o.a.LoweredFrom > 0 {
+		last := &steps[len(steps)-1]
 		last.Text += ", and then run"
 		last.Command = raiseCommand(o.l, o.a.LoweredFrom) + " --wait"
 	}

@@ -141,7 +141,8 @@ func describePool(l *metapb.Layout, row *metapb.PoolRow, r *redundancy.Pool) ops
 
 // codeNotes returns the notes on what limits an erasure-coded pool.
 func codeNotes(l *metapb.Layout, code object.Code, r *redundancy.Pool) (notes []string) {
-	if factor := l.Pools[0].Replication; r.Blobs != r.Own {
+	if r.Blobs != r.Own {
+		factor := l.Pools[0].Replication
 		notes = append(notes, fmt.Sprintf("The code %v alone %s. Small blobs and the ends of large objects have only %s; "+
 			"%s.", code, survivalText(r.Own, l), ops.CountText(factor, "replica"), replicationAdvice(r.Own, factor)))
 	}

@@ -100,7 +100,8 @@ func unusedSettingNotes(r *redundancy.Answer, known *coordpb.NodesReply) (notes 
 		}
 	}
 	for _, value := range slices.Sorted(maps.Keys(nodes)) {
-		notes = append(notes, fmt.Sprintf("replication is set to %d on %s, without effect: %s", value, strings.Join(nodes[value], ", "), whyUnused(r, value)))
+		notes = append(notes, fmt.Sprintf("replication is set to %d on %s, without effect: %s",
+			value, strings.Join(nodes[value], ", "), whyUnused(r, value)))
 	}
 	return notes
 }

@@ -83,7 +83,8 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 			"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes", n, len(shards))
 	}
 	if n := countShards(shards, func(s shardState) bool { return s.members < int(a.Replicas) }); n > 0 {
-		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas%s", n, len(shards), a.Replicas, movesOutlook(a.Rebalance))
+		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas%s",
+			n, len(shards), a.Replicas, movesOutlook(a.Rebalance))
 	}
 	judgeUnwritable(a, shards, r)
 }
@@ -153,14 +154,24 @@ func judgeFullZone(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		return
 	}
 	r.add(ops.ProblemZoneFull, "large writes are refused: %v", z)
-	r.last().Steps = []ops.Step{{Text: "delete objects, or add or free space in " + strings.Join(z.Names, " or ")}}
-	if len(takers(a, l))-len(z.Volumes) < int(a.Replicas) {
-		return // a drain would be refused
+	r.last().Steps = []ops.Step{
+		{Text: "delete objects, or add or free space in " + strings.Join(z.Names, " or ")},
+		{Text: "to go on without that redundancy, run", Command: commandToDoWithout(a, l, z.Volumes)},
 	}
-	var drains []string
-	for _, v := range z.Volumes {
-		drains = append(drains, "minikv node drain "+volumeArgument(a, v))
+}
+
+// commandToDoWithout returns the command after which writes no longer need some full volumes.
+func commandToDoWithout(a *ops.StatusAnswer, l *metapb.Layout, full []uint32) string {
+	others := uint32(len(slices.DeleteFunc(takers(a, l), func(v *metapb.VolumeRow) bool { return slices.Contains(full, v.Number) })))
+	if others < 2 {
+		return setReplicationCommand(1, "--yes")
 	}
-	drain := ops.Step{Text: "to go on without that redundancy, run", Command: strings.Join(drains, " && ")}
-	r.last().Steps = append(r.last().Steps, drain)
+	var commands []string
+	if others < a.Replicas { // a drain would be refused
+		commands = append(commands, setReplicationCommand(others, "--yes", "--accept", "--force"))
+	}
+	for _, v := range full {
+		commands = append(commands, "minikv node drain "+volumeArgument(a, v))
+	}
+	return strings.Join(commands, " && ")
 }

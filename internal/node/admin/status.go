@@ -178,8 +178,9 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 	noteSlowLeader(a)
 	unchecked := describeRedundancy(a, probed, stats)
 	judge(a, layout, coordinatorData(cfg))
-	if kind := ops.ProblemRedundancyUnknown; unchecked != nil {
-		a.AddProblem(ops.Problem{Code: kind.Code, Health: kind.Health, Message: "what the store survives could not be checked: " + errs.Plain(unchecked)})
+	if unchecked != nil {
+		kind, message := ops.ProblemRedundancyUnknown, "what the store survives could not be checked: "+errs.Plain(unchecked)
+		a.AddProblem(ops.Problem{Code: kind.Code, Health: kind.Health, Message: message})
 	}
 	describeACME(a, v)
 	describeLDAP(a, ldapRound, cfg.LDAP.Enabled())
