@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -60,8 +61,8 @@ func startSingle(t *testing.T, flags ...string) *operated {
 	return o
 }
 
-func startMirrored(t *testing.T) *operated {
-	o := newOperated(t, 3, "--replication=2", "--cluster-volumes=2")
+func startMirrored(t *testing.T, flags ...string) *operated {
+	o := newOperated(t, 3, append(flags, "--replication=2", "--cluster-volumes=2")...)
 	o.Nodes[2].Args = append(o.Nodes[2].Args, "--roles=coordinator")
 	o.start().awaitHealthy()
 	return o
@@ -251,10 +252,16 @@ func TestALoweredFactorKeepsTheSideThatResponded(t *testing.T) {
 		o.run(0, "minikv rebalance limit 1KiB")
 		right.Kill()
 		o.awaitProblem(ops.ProblemNoWritableShard)
-		require.Contains(t, o.run(command.ExitUnavailable, "minikv status"), `health   unavailable
+		require.Regexp(t, `^health   unavailable
          node n2 is down: large writes fail, while reads, deletes and small writes go on
+space    .*
+to do    if n2 returns, start it as before
+         to resume large writes meanwhile, .*:
+           minikv pool set-replication 1 --yes
+         if n2 is lost, start its old command on an empty disk, and then run:
+           minikv node replace n2
 safety   survives no loss of a disk or node
-`)
+`, o.run(command.ExitUnavailable, "minikv status"))
 		o.run(0, "minikv pool set-replication 1 --yes")
 		require.NoError(t, right.Open())
 		require.NoError(t, left.Stop())
@@ -276,6 +283,29 @@ safety   survives no loss of a disk or node
 		o.run(0, "minikv node replace n2 --wait")
 		o.awaitRedundancy(2, 3)
 		left.Kill()
+		o.requireObjects()
+	})
+}
+
+// B12: the kept copy has rotted unnoticed, and the time for which the other one is kept has passed.
+func TestTheDroppedCopyOutlastsADamagedOne(t *testing.T) {
+	site.Simulate(t, func(t *testing.T) {
+		o := startMirrored(t, "--epoch.interval=2s", "--epoch.lag=2", "--collect.interval=1s", "--compression=off")
+		left, right := o.Nodes[0], o.Nodes[1]
+		right.Kill()
+		o.awaitProblem(ops.ProblemNoWritableShard)
+		o.run(0, "minikv pool set-replication 1 --yes --wait")
+		text := o.objects["key7"][:1000]
+		rotten := site.Only(t, site.FilesWith(t, left.FS, "/data/volume-1", text))
+		data, err := vfs.ReadFile(left.FS, rotten, 1<<30)
+		require.NoError(t, err)
+		file, err := left.FS.OpenReadWrite(rotten, "")
+		require.NoError(t, err)
+		_, err = file.WriteAt([]byte("rot"), int64(bytes.Index(data, text)))
+		require.NoError(t, errors.Join(err, file.Close()))
+
+		require.NoError(t, right.Open())
+		site.AwaitStatus(t, left, "that the copies are deleted", func(st *ops.StatusAnswer) bool { return st.Volumes[1].Up && st.Volumes[1].Blobs == 0 })
 		o.requireObjects()
 	})
 }

@@ -92,7 +92,7 @@ func (m *mirror) failSide(side int, cut bool) {
 		m.operate(other, "pool", "set-replication", lower, "--yes")
 		harness.AwaitPool(t, other, "the lower factor", harness.SteadyAt(uint32(len(m.zones[side]))))
 		key := m.putLarge(other)
-		m.awaitProblem(other, ops.ProblemVolumeUnreachable, "Start its node, or replace it")
+		m.awaitProblem(other, ops.ProblemVolumeUnreachable, "Start its node")
 		if side == 0 && !cut { // A cut link would deliver a late replica once it heals.
 			back = m.swapSides(back, key)
 		}

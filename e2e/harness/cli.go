@@ -43,7 +43,7 @@ func (n *Node) Ask(t testing.TB, args ...string) (r Ran) {
 
 // idempotentVerbs are the commands and subcommands that can run twice, because they only read or
 // lead to the same state.
-var idempotentVerbs = strings.Fields(`backup compact drain jobs list repair set set-replication set-weight
+var idempotentVerbs = strings.Fields(`accept backup compact drain jobs list repair set set-replication set-weight
 	show stat status transfer usage verify wait watch`)
 
 // shouldRepeat reports whether a command found the cluster unavailable, and can safely run again.

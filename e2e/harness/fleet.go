@@ -86,6 +86,9 @@ func StartFleet(t testing.TB, p Plan) *Fleet {
 	for _, name := range f.Names() {
 		f.Nodes[name].WaitReady()
 	}
+	if len(founders) < 3 && !p.Release { // otherwise the cluster would not be healthy
+		f.Nodes[founders[0]].Ask(t, "raft", "accept")
+	}
 	return f
 }
 

@@ -72,7 +72,7 @@ func TestStatusOfReplicasOnOneMachine(t *testing.T) {
 	shared, _ := operator.AwaitProblem(t, n, ops.ProblemFailureDomainShared)
 	require.Equal(t, "minikv rebalance start", shared.Remedy)
 	operator.ApplyRemedies(t, n, nil)
-	require.Equal(t, 2, operator.DefaultPool(t, n).Present.Nodes)
+	require.Equal(t, 2, operator.DefaultPool(t, n).Recoverable.Nodes)
 }
 
 // TestStatusOfAWideCode uses the code 3+3 with three replicas for small blobs. The pool must report

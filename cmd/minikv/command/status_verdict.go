@@ -48,15 +48,15 @@ func refusesForSpace(st *ops.StatusAnswer) bool {
 	return volumesFull || has(ops.ProblemZoneFull) || has(ops.ProblemLeaderFull)
 }
 
-// printVerdict prints the health with its reasons, what the store survives, the usable space, and
-// what to do.
+// printVerdict prints the health with its reasons, the usable space, what to do, and what the
+// store survives.
 func printVerdict(w io.Writer, st *ops.StatusAnswer, space string) {
 	const indent = "\n         "
 	fmt.Fprintf(w, "health   %s\n", strings.Join(append([]string{string(st.Health)}, reasonsOf(st)...), indent))
+	fmt.Fprintf(w, "space    %s\nto do    %s\n", space, strings.Join(nextSteps(st), indent))
 	if st.Redundancy != nil {
 		fmt.Fprintf(w, "safety   %s\n", st.Redundancy.Survives.Text)
 	}
-	fmt.Fprintf(w, "space    %s\nto do    %s\n", space, strings.Join(nextSteps(st), indent))
 	if st.Backup != nil {
 		fmt.Fprintf(w, "backup   %s\n", backupStatusText(st.Backup))
 	}

@@ -203,7 +203,7 @@ func TestRestoreFindsReplacedNodes(t *testing.T) {
 	operator.MustRun(t, g, "resume")
 	operator.StartAll(t, added...)
 	for _, n := range old {
-		operator.AwaitAdvice(t, g, "remove it with minikv node remove "+n.Name)
+		operator.AwaitAdvice(t, g, "minikv node remove "+n.Name)
 		operator.MustRun(t, g, "node", "remove", n.Name)
 	}
 	requireRecovered(t, g, load)

@@ -106,9 +106,11 @@ func TestOneNodeGrowsIntoACluster(t *testing.T) {
 	load.finish()
 	k.release("replicas: 3" + bucketValues)
 	k.awaitHealthy()
-	// The command must be retried until the new nodes have found the first node at its new address.
 	eventually(t, "three replicas", func() error {
-		_, err := k.exec("pool", "set-replication", "3")
+		out, err := k.exec("pool", "list")
+		if err == nil && !strings.Contains(out, "The store survives the loss of any 1 disk or any 1 node") {
+			return errors.New(out)
+		}
 		return err
 	})
 	k.awaitHealthy()

@@ -108,7 +108,7 @@ func TestPoolListCountsTheCoordinators(t *testing.T) {
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 3, Gateways: 1})
 	list := f.Gateways()[0].Ask(t, "pool", "list").Out
-	require.Contains(t, list, "does not survive the loss of a disk")
+	require.Contains(t, list, "The store survives no loss of a disk")
 	require.Contains(t, list, "the metadata is on 1 disk")
 }
 

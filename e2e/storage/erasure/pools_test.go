@@ -140,15 +140,14 @@ func codedFleetWith(t *testing.T, coordinators, volumes int, change func(string,
 // TestCodedClusterRebuildsGrowsAndDrains rebuilds a lost volume of an erasure-coded pool, adds a
 // volume and drains another, all while clients write. Finally, it empties and removes the pool.
 func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
-	// The cluster has three coordinators, so that the metadata survives the loss of two disks, as the
-	// pool does.
+	// The cluster has three coordinators, so that it can be recovered after the loss of two disks.
 	f, s := codedFleetWith(t, 3, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "off")
 	g := s.gateway
 	require.Contains(t, s.run(2, "pool", "add", "2+3"), "M from 1 to 4 and at most K")
 	require.Contains(t, s.run(1, "pool", "add", "4+2"), "needs 6 disks, but 5")
 	require.Contains(t, s.run(1, "pool", "add", "3+1"), "--yes")
 	require.Contains(t, s.run(0, "pool", "add", "--default"), "2+2 (default): 2 raw bytes for each byte of data")
-	require.Contains(t, s.run(0, "pool", "list"), "survives the loss of any 2 disks or any 2 nodes")
+	require.Contains(t, s.run(0, "pool", "list"), "The store survives the loss of any 1 disk or any 1 node")
 	harness.Eventually(t, time.Minute, "the gateway writes stripes", func() error {
 		s.put(1)
 		if !strings.Contains(s.run(0, "pool", "list", "--json"), `"stripes"`) {
@@ -160,8 +159,8 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 
 	f.Nodes["v1"].Kill()
 	s.awaitReadable("reads without a volume")
-	require.Contains(t, g.CLI(t, "status").Out, "its pieces are rebuilt after out-after, or at once after minikv node remove")
-	s.awaitPool("one failure is left", func(p ops.Pool) bool { return p.Present.Disks == 1 && p.Whole.Disks == 2 })
+	require.Contains(t, g.CLI(t, "status").Out, "if v1 is lost, run:\n           minikv node remove v1 --force")
+	s.awaitPool("one failure is left", func(p ops.Pool) bool { return p.Recoverable.Disks == 1 && p.Degraded > 0 })
 	s.writeDuring(func() {
 		s.run(0, "node", "remove", "v1", "--force")
 		s.awaitPool("the rebuild", func(p ops.Pool) bool { return p.Degraded == 0 && p.Moving == 0 })
