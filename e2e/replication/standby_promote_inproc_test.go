@@ -58,8 +58,9 @@ func (f *failover) pair(buckets ...string) {
 
 func (f *failover) put(bucket, key string) { site.Put(f.t, f.home.S3, bucket, key, []byte(key)) }
 
-// writeFor writes an object every five seconds, and returns the bucket's keys.
-func (f *failover) writeFor(bucket string, d time.Duration) []string {
+// writeOrdersFor writes an object every five seconds, and returns the bucket's keys.
+func (f *failover) writeOrdersFor(d time.Duration) []string {
+	const bucket = "orders"
 	for i := range int(d / (5 * time.Second)) {
 		time.Sleep(5 * time.Second)
 		f.put(bucket, fmt.Sprint("later", i))
@@ -123,11 +124,11 @@ func (f *failover) promote(wantCode int, args string) string {
 }
 
 // followAdvice runs the last command that an output has on a line of its own.
-func (f *failover) followAdvice(out string) string {
+func (f *failover) followAdvice(out string) {
 	f.t.Helper()
 	commands := regexp.MustCompile(`(?m)^ +minikv (.*)$`).FindAllStringSubmatch(out, -1)
 	require.NotEmpty(f.t, commands, out)
-	return f.run(f.away, 0, commands[len(commands)-1][1])
+	f.run(f.away, 0, commands[len(commands)-1][1])
 }
 
 func (f *failover) requireAway(bucket, role string, keys ...string) {
@@ -142,7 +143,7 @@ func TestAPairWithoutContactIsLeftOut(t *testing.T) {
 		simulateFailover(t, "after a minute"+flags, func(t *testing.T, f *failover) {
 			f.pair("orders", "scratch")
 			f.endContact("scratch")
-			keys := f.writeFor("orders", 70*time.Second)
+			keys := f.writeOrdersFor(70*time.Second)
 			f.home.Node.Kill()
 			f.restartAway()
 			time.Sleep(3 * time.Minute)
@@ -157,7 +158,7 @@ func TestAPairWithoutContactIsLeftOut(t *testing.T) {
 	simulateFailover(t, "not within a minute", func(t *testing.T, f *failover) {
 		f.pair("orders", "scratch")
 		f.endContact("scratch")
-		f.writeFor("orders", 40*time.Second)
+		f.writeOrdersFor(40*time.Second)
 		f.home.Node.Kill()
 		require.Contains(t, f.promote(0, "--all"), "the bucket scratch sets this moment")
 		f.requireAway("orders", ops.RolePrimary, "first")
@@ -165,7 +166,7 @@ func TestAPairWithoutContactIsLeftOut(t *testing.T) {
 	simulateFailover(t, "sooner if the primary has ended it", func(t *testing.T, f *failover) {
 		f.pair("orders", "scratch")
 		site.Do(t, f.home, ops.ReplicateUnpair, &ops.UnpairRequest{Bucket: "scratch"})
-		keys := f.writeFor("orders", 30*time.Second)
+		keys := f.writeOrdersFor(30*time.Second)
 		f.home.Node.Kill()
 		f.restartAway()
 		require.Contains(t, f.promote(command.ExitDegraded, "--all"), "left out: scratch")
@@ -186,7 +187,7 @@ func TestADeadPrimaryLeavesNothingOut(t *testing.T) {
 	simulateFailover(t, "resting pairs after a restart", func(t *testing.T, f *failover) {
 		f.pair("orders", "idle")
 		time.Sleep(3 * time.Minute)
-		f.writeFor("orders", 5*time.Second)
+		f.writeOrdersFor(5*time.Second)
 		f.home.Node.Kill()
 		f.restartAway()
 		f.promote(0, "--all")
@@ -194,7 +195,7 @@ func TestADeadPrimaryLeavesNothingOut(t *testing.T) {
 	simulateFailover(t, "long after its end", func(t *testing.T, f *failover) {
 		f.pair("orders", "idle")
 		f.holdBack("orders")
-		f.writeFor("orders", 30*time.Second)
+		f.writeOrdersFor(30*time.Second)
 		f.home.Node.Kill()
 		time.Sleep(5 * time.Minute)
 		f.promote(0, "--all")
@@ -203,7 +204,7 @@ func TestADeadPrimaryLeavesNothingOut(t *testing.T) {
 	simulateFailover(t, "a backlog is no loss of contact", func(t *testing.T, f *failover) {
 		f.pair("orders", "uploads")
 		f.holdBack("uploads")
-		keys := f.writeFor("orders", 2*time.Minute)
+		keys := f.writeOrdersFor(2*time.Minute)
 		f.home.Node.Kill()
 		f.restartAway()
 		out := f.promote(command.ExitUsage, "--all")
@@ -252,7 +253,7 @@ func TestACutThatCannotFinishIsRefused(t *testing.T) {
 		simulateFailover(t, name, func(t *testing.T, f *failover) {
 			f.pair("orders")
 			f.holdBack("orders")
-			f.writeFor("orders", 5*time.Second)
+			f.writeOrdersFor(5*time.Second)
 			f.home.Node.Kill()
 			fill(f)
 			f.promote(command.ExitDegraded, "orders --consistent --force")
@@ -294,7 +295,7 @@ func TestACutThatCannotFinishIsRefused(t *testing.T) {
 		f.pair("orders")
 		f.holdBack("orders")
 		f.put("orders", "first")
-		f.writeFor("orders", 5*time.Second)
+		f.writeOrdersFor(5*time.Second)
 		f.home.Node.Kill()
 		f.away.LimitObjects(t, "orders", 1)
 		f.promote(0, "orders")
@@ -307,7 +308,7 @@ func TestPromotionWithoutACut(t *testing.T) {
 	simulateFailover(t, "on request", func(t *testing.T, f *failover) {
 		f.pair("orders")
 		f.holdBack("orders")
-		f.writeFor("orders", 5*time.Second)
+		f.writeOrdersFor(5*time.Second)
 		f.home.Node.Kill()
 		f.promote(0, "orders --consistent=false")
 		f.requireAway("orders", ops.RolePrimary, "first", "later0")
@@ -340,7 +341,7 @@ func TestPromotionByAUserWhoMayNotRead(t *testing.T) {
 	prepare := func(f *failover, statements string) (asUser string) {
 		f.pair("orders")
 		f.holdBack("orders")
-		f.writeFor("orders", 5*time.Second)
+		f.writeOrdersFor(5*time.Second)
 		f.home.Node.Kill()
 		accessKey, secretKey := f.addUser(f.away, `{"Effect":"Allow","Action":"admin:SetBucketTarget","Resource":"arn:aws:s3:::orders"}`+statements)
 		return " --access-key " + accessKey + " --secret-key " + secretKey
@@ -368,7 +369,7 @@ func TestPromotionWithACoordinatorDown(t *testing.T) {
 		f.endContact("scratch")
 		time.Sleep(3 * time.Second)
 		f.holdBack("uploads")
-		f.writeFor("orders", 75*time.Second)
+		f.writeOrdersFor(75*time.Second)
 		f.home.Node.Kill()
 		cluster.Nodes[0].Kill()
 		out := f.promote(command.ExitDegraded, "--all --yes")
