@@ -223,3 +223,11 @@ func TestDefaultBucketsHaveOptions(t *testing.T) {
 		require.Error(t, setDefaultBuckets(new(Config), wrong), wrong)
 	}
 }
+
+func TestIsSetIgnoresDefaults(t *testing.T) {
+	c, err := load(t, "zone: a\n", []string{"MINIKV_REGION=b"}, []string{"--fsync=always"})
+	require.NoError(t, err)
+	for key, want := range map[string]bool{"zone": true, "region": true, "fsync": true, "replication": false} {
+		require.Equal(t, want, c.IsSet(key), key)
+	}
+}

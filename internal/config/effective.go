@@ -65,4 +65,4 @@ func withoutURLSecrets(value string) string {
 }
 
 // IsSet reports whether a flag, the environment or the file gives a setting its value.
-func (c *Config) IsSet(key string) bool { return c.sources[key] != "" }
+func (c *Config) IsSet(key string) bool { return c.sources[key] != defaultsName }

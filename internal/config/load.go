@@ -105,6 +105,9 @@ func Default() *Config {
 	return c
 }
 
+// defaultsName is the source of a setting that nothing else sets.
+const defaultsName = "the defaults"
+
 // source is the file, the environment or the flags, with a name for error messages.
 type source struct {
 	name   string
@@ -120,7 +123,7 @@ func (c *Config) apply(sources ...source) error {
 	c.AnyRegion = !slices.ContainsFunc(sources, func(s source) bool { return s.values.Exists("region") })
 	c.texts, c.sources = make(map[string]string, len(settings)), make(map[string]string, len(settings))
 	for _, s := range settings {
-		value, from := any(s.def), "the defaults"
+		value, from := any(s.def), defaultsName
 		var typed any
 		for _, src := range sources {
 			if src.values.Exists(s.key) {
