@@ -110,8 +110,9 @@
 //	B12 If a lowering in an outage keeps exactly half of a shard's members, one other member leaves
 //	    at once, and the missing rows stay as in B11. A majority of an even number, less one, is a
 //	    majority of the rest, so nothing has to be copied. If more are to leave, their move begins
-//	    immediately, and no leader releases a volume of a moving shard. If one member is left, the
-//	    volume that has left deletes a blob only after that member has read it and found it intact.
+//	    immediately, and no leader releases a volume of a moving shard. If one member is left, it
+//	    reads all its blobs before the release (verify.go). Under a leader of 0.6.0, it is enough
+//	    that the volume that has left deletes a blob only after that member has found it intact.
 //
 // # Why no blob is lost
 //

@@ -34,6 +34,7 @@ type job struct {
 	pool      *metapb.PoolRow // the replicated pool (pool 0)
 	slot      *slotMove       // nil for a replicated shard
 	replacing bool            // an operator has added a replacement for a leaving volume
+	verifies  bool            // the shard does not move; see verify.go
 	volumes   volumeRows      // the volume rows when the job began
 	epoch     uint64          // the cluster epoch with which the copies are prepared
 
@@ -418,6 +419,9 @@ func (j *job) checkFetched(ctx context.Context, sources []uint32, batch []lists.
 // unrecoverable reports whether a blob could be neither copied nor rebuilt, and no volume that may
 // have it is worth waiting for (B9, B10).
 func (j *job) unrecoverable(f *object.Fetched, sources []uint32) bool {
+	if j.verifies { // the missing row waits for the volumes that are away
+		return !f.Own
+	}
 	if j.slot != nil {
 		return !f.Own && !j.slot.silent && !slices.ContainsFunc(f.Away, j.volumes.mayReturn)
 	}

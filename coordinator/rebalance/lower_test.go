@@ -147,3 +147,44 @@ func TestSoleCopiesMoveOnlyForADrain(t *testing.T) {
 		w.requireOnAllMembers(ids...)
 	})
 }
+
+// B12: the kept copies are read before the other volume is released, and repaired from it.
+func TestASoleMemberIsVerifiedBeforeTheRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16, 2, 2)
+		ids := putMany(w, 100)
+		w.volumes[1].bad[ids[0]] = true
+		delete(w.volumes[1].blobs, ids[1])
+		w.volumes[1].fetch = func() error { return errs.E("fake", errs.Unavailable, "not yet") }
+		w.lowerInOutage(1, 1)
+		runMover(w, time.Second)
+		w.passHorizon()
+		runMover(w, time.Minute)
+		for _, id := range ids {
+			require.Equal(t, []uint32{2}, w.layout().Shards[id.Shard(16)].Leaving)
+		}
+
+		w.volumes[1].fetch = nil
+		runMover(w, time.Minute)
+		w.requireOnAllMembers(ids...)
+		for _, row := range w.layout().Shards {
+			require.Empty(t, row.Leaving)
+		}
+	})
+}
+
+func TestDamageThatTheVerificationCannotRepairHoldsTheRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16, 2, 2)
+		damaged := putMany(w, 100)[0]
+		w.volumes[1].bad[damaged], w.volumes[2].down = true, true
+		w.lowerInOutage(1, 1)
+		runMover(w, time.Second)
+		w.passHorizon()
+		runMover(w, time.Minute)
+		require.Len(t, w.missing(), 1)
+		for _, row := range w.layout().Shards {
+			require.Equal(t, row.Shard == damaged.Shard(16), len(row.Leaving) > 0)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -110,11 +111,14 @@ type Mover struct {
 	wake chan struct{}
 	wg   sync.WaitGroup // counts the jobs and other background goroutines
 
+	verifying atomic.Bool // see startVerifying
+
 	mu          sync.Mutex // guards the following fields
 	paused      bool
 	jobs        map[uint32]*job
 	failed      map[uint32]failedMove
 	finished    map[uint32]uint64 // by shard, the shard epoch of its last completed move
+	verified    map[uint32]uint64 // by shard, the shard epoch at which its only member was verified
 	progress    Progress
 	rate        rate                  // bytes copied per second
 	work        rate                  // bytes checked or copied per second, plus moveCost for each move
@@ -163,7 +167,7 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 		metadata: m, volumes: v, cfg: cfg, transfers: upkeep.Transfers{ClientsIdle: cfg.Idle},
 		pace: pace.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1),
 		jobs: map[uint32]*job{}, failed: map[uint32]failedMove{},
-		finished: map[uint32]uint64{},
+		finished: map[uint32]uint64{}, verified: map[uint32]uint64{},
 	}
 }
 

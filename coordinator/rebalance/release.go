@@ -41,6 +41,7 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 	for _, v := range l.Volumes {
 		removed[v.Number] = v.State == meta.VolumeRemoved
 	}
+	var unverified []*metapb.ShardRow
 	var g errgroup.Group
 	g.SetLimit(releasesMax)
 	for _, row := range layout.All(l) {
@@ -51,6 +52,9 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 		whole := !slices.ContainsFunc(row.Members, func(v uint32) bool { return missing[row.Shard][v] > 0 })
 		// The move that verifies the kept members of a lowered shard is still to come (B12).
 		whole = whole && len(row.Members) <= int(replicationOf(l, row))
+		if m.awaitsVerification(f, row) {
+			whole, unverified = false, append(unverified, row)
+		}
 		early := false
 		if l.GetCluster().GetHorizon() <= row.FlippedEpoch || !whole {
 			short := func(v uint32) bool { return f.volumes[v].disk.Short() }
@@ -70,6 +74,7 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 			return err
 		})
 	}
+	m.startVerifying(ctx, l, unverified)
 	return g.Wait()
 }
 
