@@ -67,12 +67,18 @@ type Queue struct {
 	cursor    *metapb.MissingRow
 	away      map[uint32]*backoffState
 	busy      map[uint32]bool
-	stuck     map[replica]time.Time // when to retry each replica that could not be repaired
+	stuck     map[replica]stuckState // the replicas that could not be repaired
 	denied    map[replica]refusal
 	nextCheck map[uint32]time.Time // when to ask each volume for its late replicas again
 	demanded  time.Time            // late replicas of earlier writes are copied at once; see copyLateReplicas
 	stats     Stats
 	oldest    int64 // the time of the oldest row so far in this pass over all rows
+}
+
+// stuckState describes a replica that could not be repaired.
+type stuckState struct {
+	until  time.Time // when to try again
+	unsure bool      // see job.unsure
 }
 
 // replica identifies the copy of a blob on one volume.
@@ -122,7 +128,7 @@ func NewQueue(cfg Config) *Queue {
 	}
 	return &Queue{
 		cfg: cfg, pace: pace.New(cfg.Clock, cfg.Rate), slots: make(chan struct{}, parallelMax), wake: make(chan struct{}, 1),
-		away: map[uint32]*backoffState{}, busy: map[uint32]bool{}, stuck: map[replica]time.Time{},
+		away: map[uint32]*backoffState{}, busy: map[uint32]bool{}, stuck: map[replica]stuckState{},
 		denied: map[replica]refusal{}, nextCheck: map[uint32]time.Time{},
 	}
 }
@@ -140,7 +146,12 @@ func (q *Queue) Stats() Stats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	s := q.stats
-	s.Lost, s.Away = len(q.stuck), 0
+	s.Lost, s.Away = 0, 0
+	for _, x := range q.stuck {
+		if !x.unsure {
+			s.Lost++
+		}
+	}
 	now := q.cfg.Clock.Now()
 	for _, a := range q.away {
 		if a.until.After(now) {
@@ -280,11 +291,7 @@ func (q *Queue) expireStuck() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	old := q.cfg.Clock.Now().Add(-10 * stuckWait)
-	for r, until := range q.stuck {
-		if until.Before(old) {
-			delete(q.stuck, r)
-		}
-	}
+	maps.DeleteFunc(q.stuck, func(_ replica, s stuckState) bool { return s.until.Before(old) })
 	maps.DeleteFunc(q.denied, func(_ replica, r refusal) bool { return r.last.Before(old) })
 }
 

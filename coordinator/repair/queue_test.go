@@ -324,3 +324,31 @@ func TestQueueSpeedsUpWhileClientsAreIdle(t *testing.T) {
 		require.Zero(t, c.rows())
 	})
 }
+
+// R7: a volume outside the shard that does not respond may have the last copy.
+func TestABlobIsNotLostWhileAnotherVolumeIsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(37, 2)
+		id := c.put(1, 9).Blob(2)
+		outside := uint32(1)
+		for _, v := range c.members(id) {
+			c.lose(id, v, object.Missing, true)
+		}
+		for slices.Contains(c.members(id), outside) {
+			outside++
+		}
+		c.down[outside] = true
+		q, stop := c.start(t, 0)
+		defer stop()
+		time.Sleep(3 * stuckWait)
+		synctest.Wait()
+		require.Zero(t, q.Stats().Lost)
+
+		c.mu.Lock()
+		c.down[outside] = false
+		c.mu.Unlock()
+		time.Sleep(2 * stuckWait)
+		synctest.Wait()
+		require.Equal(t, 2, q.Stats().Lost)
+	})
+}

@@ -21,6 +21,8 @@ type job struct {
 	row  *metapb.MissingRow
 	want object.Want
 	late bool // the request has no sources; see late.go
+	// unsure is set if a volume that may have the blob has not answered the search for it.
+	unsure bool
 }
 
 // jobs turns missing rows into jobs, grouped by target volume. It reads the layout and the state of
@@ -43,7 +45,7 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 	}
 	jobs := map[uint32][]job{}
 	var dead []*metapb.MissingRow
-	outside := q.findOutsideShard(ctx, t, rows, known)
+	outside, silent := q.findOutsideShard(ctx, t, rows, known)
 	for i, r := range rows {
 		shard := t.shard(ids[i])
 		belongs := slices.Contains(shard.Members, r.Volume) || slices.Contains(shard.Joining, r.Volume)
@@ -67,7 +69,8 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 			continue
 		}
 		want.From, want.Siblings = from, siblings
-		jobs[r.Volume] = append(jobs[r.Volume], job{row: r, want: want})
+		unsure := len(without(silent, shard.Members)) > 0
+		jobs[r.Volume] = append(jobs[r.Volume], job{row: r, want: want, unsure: unsure})
 	}
 	return t, jobs, dead, nil
 }
@@ -77,8 +80,11 @@ const outsideShardTimeout = 5 * time.Second
 
 // findOutsideShard returns, for the blobs of the rows, the volumes outside the blob's shard that
 // have a copy. A move, or the shard table of a restored backup, may have left the last intact copy
-// on such a volume. It searches only for blobs that the shard is unlikely to supply.
-func (q *Queue) findOutsideShard(ctx context.Context, t *topology, rows []*metapb.MissingRow, known []liveness) map[object.BlobID][]uint32 {
+// on such a volume. It searches only for blobs that the shard is unlikely to supply. silent has the
+// volumes that have not answered, and may return (R7).
+func (q *Queue) findOutsideShard(
+	ctx context.Context, t *topology, rows []*metapb.MissingRow, known []liveness,
+) (holders map[object.BlobID][]uint32, silent []uint32) {
 	var check object.Check
 	asked := map[object.BlobID]bool{}
 	for i, r := range rows {
@@ -95,17 +101,26 @@ func (q *Queue) findOutsideShard(ctx context.Context, t *topology, rows []*metap
 		}
 	}
 	if len(asked) == 0 {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, outsideShardTimeout)
 	defer cancel()
-	holders, _ := findCopies(ctx, q.cfg.Volumes, slices.DeleteFunc(slices.Clone(t.Volumes), func(v *metapb.VolumeRow) bool {
-		return v.State == meta.VolumeRemoved || !q.usable(v.Number)
-	}), check)
+	var usable []*metapb.VolumeRow
+	for _, v := range t.Volumes {
+		switch {
+		case v.State == meta.VolumeRemoved:
+		case q.usable(v.Number):
+			usable = append(usable, v)
+		default:
+			silent = append(silent, v.Number)
+		}
+	}
+	holders, failed := findCopies(ctx, q.cfg.Volumes, usable, check)
+	// The shard's own volumes are tried anyway.
 	for id, all := range holders {
 		holders[id] = without(all, t.sources(id, 0, anyVolume))
 	}
-	return holders
+	return holders, slices.DeleteFunc(append(silent, failed...), func(v uint32) bool { return meta.DeclaredLost(t.volumes[v]) })
 }
 
 func anyVolume(uint32) bool { return true }
@@ -122,7 +137,7 @@ func (q *Queue) usable(volume uint32) bool {
 func (q *Queue) ready(r *metapb.MissingRow) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return !q.stuck[replicaOf(r)].After(q.cfg.Clock.Now())
+	return !q.stuck[replicaOf(r)].until.After(q.cfg.Clock.Now())
 }
 
 // wasStuck reports whether an earlier attempt to repair a row found no intact source, or was
@@ -366,7 +381,7 @@ func (q *Queue) markStuck(j *job, err error) {
 	_, known := q.stuck[r]
 	remembered := known || len(q.stuck) < stuckMax
 	if remembered {
-		q.stuck[r] = q.cfg.Clock.Now().Add(stuckWait)
+		q.stuck[r] = stuckState{until: q.cfg.Clock.Now().Add(stuckWait), unsure: j.unsure}
 	}
 	if before := q.denied[r].count; errs.Is(err, errs.Aborted) && (before > 0 || len(q.denied) < stuckMax) {
 		q.denied[r] = refusal{before + 1, q.cfg.Clock.Now()}
