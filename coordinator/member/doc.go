@@ -10,6 +10,7 @@
 //
 //	E1 Only one node forms a Raft group, and only when every listed coordinator has reported, under
 //	   its listed name, that it is empty. A wiped node that returns never forms another group.
+//	   If it is the only one listed, that depends on a leader that reaches it in its first seconds.
 //	E2 A node does not serve if another node has its name, or if its data directory is a copy.
 //	E3 A coordinator votes only after it has caught up.
 //	E4 A volume evicts only blobs that every member of the shard is known to have.

@@ -100,6 +100,11 @@ func (w *fakeCluster) Members() ([]consensus.Member, error) {
 	return slices.Clone(w.members), nil
 }
 
+func (w *fakeCluster) Admit(id, addr string) error {
+	w.do(func() { w.members = append(w.members, consensus.Member{ID: id, Address: addr}) })
+	return nil
+}
+
 func (w *fakeCluster) Promote(m consensus.Member) error {
 	w.do(func() {
 		w.promoted = append(w.promoted, m.ID)

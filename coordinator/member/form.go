@@ -18,14 +18,22 @@ const (
 	formEvery     = 200 * time.Millisecond
 	promoteEvery  = time.Second
 	statusTimeout = time.Second // for one status request to a coordinator
+	// readmitWithin is the time in which a running cluster elects a leader, reconnects to a node that
+	// has started again, and admits its coordinator.
+	readmitWithin = 5 * time.Second
 )
 
 // form bootstraps the Raft group once every listed coordinator has reported that it is empty (E1).
 // Only the node whose name sorts first does so, which rules out two groups. The other nodes receive
 // the configuration from it. A wiped node that returns finds that the others are not empty, and so
-// never forms another group.
+// never forms another group. If it is the only one listed, it has nobody to ask, and first gives a
+// running cluster the time to find it.
 func (n *Node) form() {
 	if !n.isFounder() {
+		return
+	}
+	isOnlyListed := len(n.cfg.Cluster) == 1
+	if isOnlyListed && !n.Group.Formed() && !n.pause(n.ctx, n.cfg.ElectionTimeout.Scale(readmitWithin)) {
 		return
 	}
 	for !n.Group.Formed() {
@@ -74,7 +82,7 @@ func (n *Node) emptyCoordinators() []consensus.Member {
 }
 
 // promote runs until the node stops. While this coordinator is the leader, it promotes members that
-// have caught up to voters (E3), and updates the addresses of members that have moved.
+// have caught up to voters (E3), and follows the members that have moved or were replaced.
 func (n *Node) promote() {
 	belongs, lastLogged := true, ""
 	for n.pause(n.ctx, promoteEvery) {
@@ -92,7 +100,7 @@ func (n *Node) promote() {
 				n.log.Info("a coordinator has caught up", zap.String("id", m.ID), zap.String("address", m.Address), zap.Error(err))
 			}
 		}
-		n.updateAddresses(members, &lastLogged)
+		n.followMembers(members, &lastLogged)
 	}
 }
 

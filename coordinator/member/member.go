@@ -27,6 +27,7 @@ type Group interface {
 	Formed() bool
 	Form(voters []consensus.Member) error
 	Members() ([]consensus.Member, error)
+	Admit(id, addr string) error
 	Promote(m consensus.Member) error
 	Readdress(id, addr string) error
 	Leads() error // returns nil if this coordinator is the leader

@@ -3,25 +3,58 @@ package member
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"go.uber.org/zap"
 
 	"minikv/coordinator/consensus"
+	"minikv/coordinator/meta"
 	"minikv/internal/rpc/raftnet"
 	"minikv/proto/coordpb"
 )
 
-// updateAddresses updates the members' addresses in the Raft configuration to those at which they
-// are now. A coordinator that used to run alone has no real address there, and a node may have
-// moved to another machine. A future leader could not reach either. lastLogged is the last message,
-// to avoid repeating it.
-func (n *Node) updateAddresses(members []consensus.Member, lastLogged *string) {
+// followMembers keeps the Raft configuration in line with the nodes that run. lastLogged is the
+// last message, to avoid repeating it.
+func (n *Node) followMembers(members []consensus.Member, lastLogged *string) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
 	known, err := n.Leader.Nodes(ctx)
 	cancel()
 	if err != nil {
 		return // this node is no longer the leader
 	}
+	n.updateAddresses(members, known, lastLogged)
+	for _, m := range members {
+		sendsHeartbeats := func(k *coordpb.KnownNode) bool {
+			return k.Info.GetCoordinator() == m.ID && k.SilentMs < 2*n.HeartbeatEvery.Milliseconds()
+		}
+		if m.ID != n.Group.ID() && !slices.ContainsFunc(known.GetNodes(), sendsHeartbeats) {
+			n.admitSuccessor(m)
+		}
+	}
+}
+
+// admitSuccessor admits an empty coordinator that responds at the address of the member m. Its node
+// cannot ask for that if its settings name no other node (E1).
+func (n *Node) admitSuccessor(m consensus.Member) {
+	addr, _, err := raftnet.SplitAddress(m.Address)
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout.Scale(statusTimeout))
+	defer cancel()
+	s, err := n.Others.StatusOf(ctx, addr)
+	isEmpty := err == nil && !s.Formed && s.RaftAddress != ""
+	if !isEmpty || s.Incarnation == m.ID || s.Level < meta.Level {
+		return
+	}
+	err = n.Group.Admit(s.Incarnation, raftnet.JoinAddresses(addr, s.RaftAddress))
+	n.log.Info("an empty coordinator takes the place of a member", zap.String("node", s.Node), zap.String("address", addr), zap.Error(err))
+}
+
+// updateAddresses updates the members' addresses in the Raft configuration to those at which they
+// are now. A coordinator that used to run alone has no real address there, and a node may have
+// moved to another machine. A future leader could not reach either.
+func (n *Node) updateAddresses(members []consensus.Member, known *coordpb.NodesReply, lastLogged *string) {
 	for _, k := range known.GetNodes() {
 		for _, m := range members {
 			if m.ID != k.Info.GetCoordinator() {
