@@ -134,9 +134,14 @@ func TestFormerMemberFoundsNoSingleServer(t *testing.T) {
 				network := new(memnet.Network)
 				cluster := inproc.StartCluster(t, network, 3)
 				stopAll(t, cluster)
+				for _, n := range cluster.Nodes {
+					removeFromData(t, n, append(absent, "coordinator")...)
+				}
 				alone := inproc.NewNode(t, network, "alone")
 				alone.FS = cluster.Nodes[0].FS
-				removeFromData(t, alone, append(absent, "coordinator")...)
+				require.ErrorContains(t, alone.Open(), "belonged to a cluster")
+
+				requireWaits(t, cluster) // leaves a blank coordinator
 				require.ErrorContains(t, alone.Open(), "belonged to a cluster")
 			})
 		})

@@ -62,7 +62,7 @@ func refuseFormerMember(dir *datadir.Dir) error {
 	if dir.Membership() == datadir.NeverJoined {
 		return nil
 	}
-	if there, err := dir.HasCoordinator(); there || err != nil {
+	if there, err := dir.HasMetadata(); there || err != nil {
 		return err
 	}
 	return errs.E("node.Open", errs.Conflict, "%s belonged to a cluster, and has no metadata: set --node and --cluster or --join as before, "+

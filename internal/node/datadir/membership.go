@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 
 	"minikv/coordinator/consensus"
 	"minikv/internal/disks"
@@ -87,6 +88,16 @@ func (d *Dir) anyDiskHas(name string) bool {
 func (d *Dir) hasFile(name string) bool {
 	_, err := d.fs.Stat(filepath.Join(d.Path, name))
 	return err == nil
+}
+
+// HasMetadata is like HasCoordinator, but does not count the blank coordinator that a node leaves
+// while it waits for its cluster.
+func (d *Dir) HasMetadata() (bool, error) {
+	if there, err := d.HasCoordinator(); !there || err != nil {
+		return false, err
+	}
+	isUsed := func(disk *Dir) bool { return disk.hasFile(disks.MetadataDir) && !disk.isBlankCoordinator() }
+	return slices.ContainsFunc(d.eachDisk(), isUsed), nil
 }
 
 // moveBlankCoordinator makes room for a restore on one disk, if the coordinator's directory is
