@@ -205,7 +205,11 @@ func (t *Topology) checkReplicationFits(l *metapb.Layout, q ReplicationChange) (
 		if v.Row.State == meta.VolumeRemoved {
 			continue
 		}
-		if why := whyNoShards(v); why != "" {
+		why := whyNoShards(v)
+		if why == "" && v.Health == Suspect && q.Replication > l.Pools[0].Replication { // writes would wait for it
+			why = "does not respond"
+		}
+		if why != "" {
 			others = append(others, fmt.Sprintf("volume %d on %s %s", v.Row.Number, v.Row.Node, why))
 			continue
 		}

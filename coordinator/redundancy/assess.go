@@ -92,7 +92,9 @@ func Assess(f *Facts, stats *metapb.StatsAnswer) Answer {
 	for i, row := range l.GetPools() {
 		p := Pool{Own: layout.HealthOf(l, row.Pool, nil, nil).Survival, Data: f.healthOf(row.Pool, quorum)}
 		p.Blobs = p.Own
-		if i > 0 {
+		if i == 0 {
+			p.Data.Survival = p.Data.Min(f.afterLowering(p.Own))
+		} else {
 			p.Blobs = p.Own.Min(a.Pools[0].Blobs)
 			p.Data.Survival = p.Data.Min(a.Pools[0].Data.Survival)
 		}
@@ -131,4 +133,23 @@ func (f *Facts) healthOf(pool uint32, quorum layout.Survival) layout.Health {
 		lacking[replica{n.Shard, n.Volume}] = true
 	}
 	return layout.HealthOf(f.Layout, pool, isUp, func(shard, v uint32) bool { return lacking[replica{shard, v}] })
+}
+
+// afterLowering returns what the replicated pool survives without the members that a lower factor
+// is about to drop. It returns own if no shard has too many members.
+func (f *Facts) afterLowering(own layout.Survival) layout.Survival {
+	factor := int(f.Layout.Pools[0].Replication)
+	if !slices.ContainsFunc(f.Layout.Shards, func(row *metapb.ShardRow) bool { return len(row.Members) > factor }) {
+		return own
+	}
+	s := layout.Survival{Volumes: factor - 1, Nodes: factor - 1, Zones: factor - 1}
+	if len(f.Record.Kept) == 0 {
+		return s
+	}
+	stays := func(v uint32) bool { return slices.Contains(f.Record.Kept, v) && slices.Contains(f.Up, v) }
+	kept := layout.HealthOf(f.Layout, 0, stays, nil)
+	if kept.Unreadable > 0 { // the other members still serve these shards
+		return layout.Survival{}
+	}
+	return s.Min(kept.Survival)
 }

@@ -86,3 +86,12 @@ func TestThreeNodesWantThreeVoters(t *testing.T) {
 	f.Record.Voters, f.Layout.Volumes[2].State = 0, meta.VolumeRemoved
 	require.Equal(t, 1, Assess(f, nil).VotersWanted)
 }
+
+func TestMembersThatALoweringGivesUpDoNotCount(t *testing.T) {
+	f := storeOf(3, "abc")
+	f.Layout.Pools[0].Replication = 1
+	require.Equal(t, each(0), Assess(f, nil).Survives)
+
+	f.Layout.Pools[0].Replication, f.Record.Kept, f.Up = 2, []uint32{1, 2}, []uint32{1, 3}
+	require.Equal(t, each(0), Assess(f, nil).Survives)
+}

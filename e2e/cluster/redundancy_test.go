@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"minikv/cmd/minikv/command"
@@ -220,6 +222,48 @@ func TestADeadNodeIsReplacedWithOneCommand(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The first node's command names no other node, so the cluster has to find it.
+func TestTheOnlyListedNodeIsReplacedLikeAnyOther(t *testing.T) {
+	for name, downtime := range map[string]time.Duration{"at once": 0, "later": 10 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			site.Simulate(t, func(t *testing.T) {
+				o := startSingle(t)
+				o.join()
+				o.join()
+				cluster := o.awaitRedundancy(3, 3).Cluster
+				o.Nodes[0].Kill()
+				time.Sleep(downtime)
+
+				o.restartEmpty(o.Nodes[0])
+				o.run(0, "minikv node replace n1")
+				require.Equal(t, cluster, o.awaitRedundancy(3, 3).Cluster)
+				o.requireObjects()
+			})
+		})
+	}
+}
+
+func TestTheStatusLeadsToARestoreIfMostNodesHaveStartedEmpty(t *testing.T) {
+	site.Simulate(t, func(t *testing.T) {
+		o := newOperated(t, 3).start()
+		o.awaitHealthy()
+		o.Nodes[1].Kill()
+		o.Nodes[2].Kill()
+		var waiting sync.WaitGroup
+		defer waiting.Wait()
+		for _, n := range o.Nodes[1:] {
+			n.FS, n.OpenMax = vfs.NewMem(), time.Minute
+			waiting.Go(func() { assert.Error(t, n.Open()) })
+		}
+		st := site.AwaitStatus(t, o.Nodes[0], "the new processes", func(st *ops.StatusAnswer) bool {
+			return st.Outage != nil && strings.Count(st.Outage.Text, "runs without its former data") == 2
+		})
+		require.Contains(t, st.Outage.Text, "nothing can be read or written")
+		last := st.Outage.Steps[len(st.Outage.Steps)-1]
+		require.Equal(t, "minikv restore --from-coordinator /data --data /data", last.Command)
+	})
 }
 
 func TestThreeNodesNeedThreeVoters(t *testing.T) {

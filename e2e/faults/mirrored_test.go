@@ -112,7 +112,7 @@ func (m *mirror) swapSides(firstBack func(), key string) (secondBack func()) {
 	at := m.zones[0][0]
 	secondBack = m.fail(1, false)
 	firstBack()
-	m.awaitProblem(at, ops.ProblemNoWritableShard, "Bring those volumes back")
+	m.awaitProblem(at, ops.ProblemShardsUnreadable, "Start the volumes that are down")
 	_, err := m.get(at, key)
 	status, _ := harness.Status(err)
 	require.Equal(m.t, http.StatusServiceUnavailable, status, "%v", err)

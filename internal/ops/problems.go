@@ -68,7 +68,7 @@ func newProblem(code ProblemCode, health Health, meaning, action string) Problem
 // The problems that a status reports. docs/reference/status-codes.md is generated from this table.
 var (
 	ProblemClusterWaiting = newProblem("cluster-waiting", Unavailable,
-		"The node waits for other nodes before it can form or join a cluster.", "Start the nodes that the message names.")
+		"The node waits for other nodes before it can form or join a cluster.", "Start the nodes that the message names, or restore the metadata if it says that they have lost it.")
 	ProblemClusterUninitialized = newProblem("cluster-uninitialized", Unavailable,
 		"The coordinators have a leader, but have not created the store yet.", "Start all nodes of the cluster.")
 	ProblemNoLeader = newProblem("no-leader", Unavailable,

@@ -265,6 +265,10 @@ func (u contextReader) Read(p []byte) (int, error) {
 // keyCheck.reportMissing has already printed it as text.
 func printRestored(e *env, r *coordinator.Restored, data, missingKeys string) error {
 	defer warnOfMinIOFolder(e, r, data, r.Made)
+	if slices.ContainsFunc(r.Volumes, func(v backup.Volume) bool { return v.Node != "" }) {
+		defer fmt.Fprintln(e.err, "Before you start any node, move the directory coordinator aside on all the other nodes. "+
+			"They would go on as a second cluster with it.")
+	}
 	r.Outer = nil // only the restore itself needs these encrypted keys
 	if e.json {
 		return printJSON(e.out, struct {

@@ -99,8 +99,7 @@ same way, and take the one with the highest term, and among those the one with t
 		return err
 	}
 	if !yes {
-		return usagef("nothing was changed. Stop every process of the cluster, then repeat the command with --yes. Add --lost-volumes 2,3 with the numbers " +
-			"of volumes that are permanently lost")
+		return usagef("nothing was changed. Stop every process of the cluster, then repeat the command with --yes%s", lostVolumesHint(lost))
 	}
 	abs, err := filepath.Abs(data)
 	if err != nil {
@@ -148,6 +147,13 @@ same way, and take the one with the highest term, and among those the one with t
 		fmt.Fprintf(e.err, "The old coordinator is in %s; remove it once the store is healthy.\n", old)
 	}
 	return printRestored(e, restored, data, keys.missing)
+}
+
+func lostVolumesHint(lost []uint32) string {
+	if len(lost) > 0 {
+		return ""
+	}
+	return ". If volumes are permanently lost, add their numbers with --lost-volumes"
 }
 
 // printLoss prints the damage in a coordinator's directory, and the writes and objects that are

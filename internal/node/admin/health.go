@@ -91,7 +91,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout, ownData string) {
 	judgePools(a, l, r)
 	judgeMoves(a, l, r)
 	judgeFailureDomains(a, l, r)
-	judgeConfinedShards(l, r)
+	judgeConfinedShards(a, l, r)
 	judgeSpace(a, r)
 	judgeWorkers(a, r)
 	judgeBucketWorkers(a, r)
@@ -189,7 +189,7 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 			a.Notes = append(a.Notes, removedCoordinatorNote(a, c.Node))
 		case c.SnapshotRefused: // judgeSnapshotRoom names the cause
 		case !c.Voter:
-			r.add(ops.ProblemCoordinatorNotVoter, "coordinator %s is not a voter yet", c.Node)
+			r.addAbout(c.Node, ops.ProblemCoordinatorNotVoter, "coordinator %s is not a voter yet", c.Node)
 		case a.Leader != "" && c.State != "leader" && noContact:
 			// The node may have restarted at another address. This counts as a problem because stopping one
 			// more coordinator could then stop the cluster.

@@ -150,7 +150,7 @@ const roomyPercent = 85
 
 // judgeConfinedShards reports the shards that have only one zone or node, although the store has
 // another, even one that is out for its silence. No missing rows show that (I38).
-func judgeConfinedShards(l *metapb.Layout, r *report) {
+func judgeConfinedShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	var usable []uint32
 	for _, v := range l.GetVolumes() {
 		if v.Silent || meta.TakesShards(v) {
@@ -168,12 +168,17 @@ func judgeConfinedShards(l *metapb.Layout, r *report) {
 			oneNode++
 		}
 	}
-	const until = "and would be lost with it, until rebalancing has moved replicas to another"
+	until, wait := "rebalancing has moved replicas to another", "wait for the rebalancing"
+	if a.LoweredFrom > 0 {
+		until, wait = "the replication factor is raised again", "raise the replication factor again"
+	}
 	if oneZone > 0 {
-		r.add(ops.ProblemDataInOneZone, "the data of %s exists in only one zone, %s", ops.CountText(oneZone, "shard"), until)
+		r.add(ops.ProblemDataInOneZone, "the data of %s exists in only one zone, and would be lost with it, until %s", ops.CountText(oneZone, "shard"), until)
+		r.last().Steps = []ops.Step{{Text: wait}}
 	}
 	if oneNode > 0 {
-		r.add(ops.ProblemDataOnOneNode, "the data of %s exists on only one node, %s", ops.CountText(oneNode, "shard"), until)
+		r.add(ops.ProblemDataOnOneNode, "the data of %s exists on only one node, and would be lost with it, until %s", ops.CountText(oneNode, "shard"), until)
+		r.last().Steps = []ops.Step{{Text: wait}}
 	}
 }
 
@@ -191,6 +196,8 @@ func judgeFailureDomains(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 	remedy, advice := "", ". Rebalancing spreads them"+movesOutlook(moves)
 	switch {
+	case a.LoweredFrom > 0:
+		advice = ", until the replication factor is raised again or accepted"
 	case moves.State == movesPaused:
 		remedy = resumeRemedy
 	case moves.Moving+moves.Planned+moves.Blocked > 0:

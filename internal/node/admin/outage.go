@@ -36,7 +36,7 @@ type outage struct {
 	a    *ops.StatusAnswer
 	l    *metapb.Layout
 	down []string
-	// renewed has the nodes that run without some of their volumes.
+	// renewed has the nodes that run without some of their volumes, or without a vote that is needed.
 	renewed []string
 }
 
@@ -47,7 +47,7 @@ func describeOutage(a *ops.StatusAnswer, l *metapb.Layout, r *report, ownData st
 	for _, p := range r.problems {
 		switch {
 		case p.Node == "" || slices.Contains(o.nodes(), p.Node):
-		case isOf(&p, ops.ProblemVolumeGone):
+		case isOf(&p, ops.ProblemVolumeGone), isOf(&p, ops.ProblemCoordinatorUnreachable) && awaitsAdmission(a, p.Node):
 			o.renewed = append(o.renewed, p.Node)
 		case isSilent(a, p.Node):
 			o.down = append(o.down, p.Node)
@@ -72,12 +72,18 @@ func isSilent(a *ops.StatusAnswer, node string) bool {
 		!slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Node == node && v.Up })
 }
 
+// awaitsAdmission reports whether a node runs an empty coordinator, and no leader can admit it.
+func awaitsAdmission(a *ops.StatusAnswer, node string) bool {
+	isEmpty := func(c ops.StatusCoordinator) bool { return c.Node == node && c.Up && !c.Voter && c.LastIndex == 0 }
+	return a.Leader == "" && slices.ContainsFunc(a.Coordinators, isEmpty)
+}
+
 func (o *outage) explains(p *ops.Problem) bool {
 	refuses := func(v ops.StatusVolume) bool { return v.Full || v.WriteError != "" }
 	lacksVolumes := slices.ContainsFunc(o.a.Volumes, func(v ops.StatusVolume) bool { return !v.Up && slices.Contains(o.nodes(), v.Node) })
 	switch {
 	case isOf(p, ops.ProblemCoordinatorUnreachable):
-		return slices.Contains(o.down, p.Node)
+		return slices.Contains(o.down, p.Node) || awaitsAdmission(o.a, p.Node)
 	case p.Node != "":
 		return slices.Contains(o.nodes(), p.Node)
 	case isOf(p, stops...):
@@ -92,14 +98,14 @@ func (o *outage) explains(p *ops.Problem) bool {
 	return isOf(p, consequences...)
 }
 
-// lacksMajority reports whether the nodes that are down have half of the voters or more.
+// lacksMajority reports whether the outage has taken half of the voters or more.
 func (o *outage) lacksMajority() bool {
 	voters, down := 0, 0
 	for _, c := range o.a.Coordinators {
 		if c.Voter {
 			voters++
 		}
-		if c.Voter && slices.Contains(o.down, c.Node) {
+		if c.Voter && !c.Up && slices.Contains(o.nodes(), c.Node) {
 			down++
 		}
 	}
@@ -187,6 +193,11 @@ func (o *outage) stepsIfLost(ownData string) (steps []ops.Step) {
 	for _, node := range o.renewed {
 		steps = append(steps, ops.Step{Text: "if the former data of " + node + " is lost, run", Command: replaceCommand(node)})
 	}
+	if o.has(ops.ProblemDataUnreadable) {
+		for i := range steps {
+			steps[i].Text = "this gives up the objects that cannot be read: " + steps[i].Text
+		}
+	}
 	return steps
 }
 
@@ -199,7 +210,7 @@ func (o *outage) restoreStep(ownData, section string, flags ...string) ops.Step 
 	}
 	dir := errs.ShellWord(ownData)
 	words := append([]string{"minikv restore --from-coordinator", dir, "--data", dir}, flags...)
-	return ops.Step{Text: text + ": stop all nodes, and run on " + o.a.Node, Command: strings.Join(words, " ")}
+	return ops.Step{Text: text + ": stop all nodes, and begin on " + o.a.Node + " with the preview", Command: strings.Join(words, " ")}
 }
 
 func (o *outage) absentVolumes() string {
