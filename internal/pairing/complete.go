@@ -36,7 +36,9 @@ func CompletePoint(p *metapb.StandbyPair, w *metapb.WorkerRow, now *metapb.LogPo
 	if w.OldestIndex <= point.FirstIndex {
 		return nil
 	}
-	point.Position.Index, point.TimeMs = w.OldestIndex-1, w.OldestMs-1
+	// OldestMs is from the leader's clock. If that is ahead, the point would claim a later contact
+	// with the primary than the other pairs have had.
+	point.Position.Index, point.TimeMs = w.OldestIndex-1, min(w.OldestMs-1, nowMs)
 	return point
 }
 
