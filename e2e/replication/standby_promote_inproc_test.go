@@ -143,7 +143,7 @@ func TestAPairWithoutContactIsLeftOut(t *testing.T) {
 		simulateFailover(t, "after a minute"+flags, func(t *testing.T, f *failover) {
 			f.pair("orders", "scratch")
 			f.endContact("scratch")
-			keys := f.writeOrdersFor(70*time.Second)
+			keys := f.writeOrdersFor(70 * time.Second)
 			f.home.Node.Kill()
 			f.restartAway()
 			time.Sleep(3 * time.Minute)
@@ -158,7 +158,7 @@ func TestAPairWithoutContactIsLeftOut(t *testing.T) {
 	simulateFailover(t, "not within a minute", func(t *testing.T, f *failover) {
 		f.pair("orders", "scratch")
 		f.endContact("scratch")
-		f.writeOrdersFor(40*time.Second)
+		f.writeOrdersFor(40 * time.Second)
 		f.home.Node.Kill()
 		require.Contains(t, f.promote(0, "--all"), "the bucket scratch sets this moment")
 		f.requireAway("orders", ops.RolePrimary, "first")
@@ -166,7 +166,7 @@ func TestAPairWithoutContactIsLeftOut(t *testing.T) {
 	simulateFailover(t, "sooner if the primary has ended it", func(t *testing.T, f *failover) {
 		f.pair("orders", "scratch")
 		site.Do(t, f.home, ops.ReplicateUnpair, &ops.UnpairRequest{Bucket: "scratch"})
-		keys := f.writeOrdersFor(30*time.Second)
+		keys := f.writeOrdersFor(30 * time.Second)
 		f.home.Node.Kill()
 		f.restartAway()
 		require.Contains(t, f.promote(command.ExitDegraded, "--all"), "left out: scratch")
@@ -187,7 +187,7 @@ func TestADeadPrimaryLeavesNothingOut(t *testing.T) {
 	simulateFailover(t, "resting pairs after a restart", func(t *testing.T, f *failover) {
 		f.pair("orders", "idle")
 		time.Sleep(3 * time.Minute)
-		f.writeOrdersFor(5*time.Second)
+		f.writeOrdersFor(5 * time.Second)
 		f.home.Node.Kill()
 		f.restartAway()
 		f.promote(0, "--all")
@@ -195,7 +195,7 @@ func TestADeadPrimaryLeavesNothingOut(t *testing.T) {
 	simulateFailover(t, "long after its end", func(t *testing.T, f *failover) {
 		f.pair("orders", "idle")
 		f.holdBack("orders")
-		f.writeOrdersFor(30*time.Second)
+		f.writeOrdersFor(30 * time.Second)
 		f.home.Node.Kill()
 		time.Sleep(5 * time.Minute)
 		f.promote(0, "--all")
@@ -204,7 +204,7 @@ func TestADeadPrimaryLeavesNothingOut(t *testing.T) {
 	simulateFailover(t, "a backlog is no loss of contact", func(t *testing.T, f *failover) {
 		f.pair("orders", "uploads")
 		f.holdBack("uploads")
-		keys := f.writeOrdersFor(2*time.Minute)
+		keys := f.writeOrdersFor(2 * time.Minute)
 		f.home.Node.Kill()
 		f.restartAway()
 		out := f.promote(command.ExitUsage, "--all")
@@ -253,7 +253,7 @@ func TestACutThatCannotFinishIsRefused(t *testing.T) {
 		simulateFailover(t, name, func(t *testing.T, f *failover) {
 			f.pair("orders")
 			f.holdBack("orders")
-			f.writeOrdersFor(5*time.Second)
+			f.writeOrdersFor(5 * time.Second)
 			f.home.Node.Kill()
 			fill(f)
 			f.promote(command.ExitDegraded, "orders --consistent --force")
@@ -295,7 +295,7 @@ func TestACutThatCannotFinishIsRefused(t *testing.T) {
 		f.pair("orders")
 		f.holdBack("orders")
 		f.put("orders", "first")
-		f.writeOrdersFor(5*time.Second)
+		f.writeOrdersFor(5 * time.Second)
 		f.home.Node.Kill()
 		f.away.LimitObjects(t, "orders", 1)
 		f.promote(0, "orders")
@@ -308,7 +308,7 @@ func TestPromotionWithoutACut(t *testing.T) {
 	simulateFailover(t, "on request", func(t *testing.T, f *failover) {
 		f.pair("orders")
 		f.holdBack("orders")
-		f.writeOrdersFor(5*time.Second)
+		f.writeOrdersFor(5 * time.Second)
 		f.home.Node.Kill()
 		f.promote(0, "orders --consistent=false")
 		f.requireAway("orders", ops.RolePrimary, "first", "later0")
@@ -341,7 +341,7 @@ func TestPromotionByAUserWhoMayNotRead(t *testing.T) {
 	prepare := func(f *failover, statements string) (asUser string) {
 		f.pair("orders")
 		f.holdBack("orders")
-		f.writeOrdersFor(5*time.Second)
+		f.writeOrdersFor(5 * time.Second)
 		f.home.Node.Kill()
 		accessKey, secretKey := f.addUser(f.away, `{"Effect":"Allow","Action":"admin:SetBucketTarget","Resource":"arn:aws:s3:::orders"}`+statements)
 		return " --access-key " + accessKey + " --secret-key " + secretKey
@@ -369,7 +369,7 @@ func TestPromotionWithACoordinatorDown(t *testing.T) {
 		f.endContact("scratch")
 		time.Sleep(3 * time.Second)
 		f.holdBack("uploads")
-		f.writeOrdersFor(75*time.Second)
+		f.writeOrdersFor(75 * time.Second)
 		f.home.Node.Kill()
 		cluster.Nodes[0].Kill()
 		out := f.promote(command.ExitDegraded, "--all --yes")
