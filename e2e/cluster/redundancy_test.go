@@ -211,6 +211,7 @@ func TestADeadNodeIsReplacedWithOneCommand(t *testing.T) {
 				st, _ := o.awaitProblem(ops.ProblemVolumeUnreachable)
 				require.Equal(t, "node n3 is down: the store has less redundancy", st.Outage.Text)
 				require.Zero(t, st.Redundancy.Survives.Nodes)
+				require.Equal(t, []bool{true, true, false}, site.Pluck(st.Nodes, func(n ops.StatusNode) bool { return n.Up }))
 				replace := st.Outage.Steps[1].Command
 				require.Contains(t, o.run(command.ExitError, replace), "first start its old command on an empty disk")
 

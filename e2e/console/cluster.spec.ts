@@ -37,14 +37,14 @@ test("add and drain a node, see a dead one, and sign in without a quorum", async
   await page.getByRole("link", { name: "Nodes" }).click();
   await store.nodes[2]?.kill();
   await expect(row(page, "Nodes", "node-3")).toContainText("Down");
-  await expect(page.getByText("Start node-3 again")).toBeVisible();
+  await expect(page.getByText("minikv node replace node-3")).toBeVisible();
 
   await store.nodes[1]?.kill();
   await page.getByRole("button", { name: "Root user" }).click();
   await page.getByRole("menuitem", { name: "Sign out" }).click();
   await expect(page.getByLabel("Secret key")).toBeVisible();
   await signIn(page, store.first.consoleURL);
-  await expect(page.getByText("a quorum needs a majority: start the others").first()).toBeVisible();
+  await expect(page.getByText("are down: nothing can be read or written").first()).toBeVisible();
 });
 
 fullTest(

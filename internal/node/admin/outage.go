@@ -59,6 +59,9 @@ func describeOutage(a *ops.StatusAnswer, l *metapb.Layout, r *report, ownData st
 	for i := range r.problems {
 		r.problems[i].InOutage = o.explains(&r.problems[i])
 	}
+	for i, n := range a.Nodes { // the leader misses its heartbeats only seconds later
+		a.Nodes[i].Up = n.Up && !slices.Contains(o.down, n.Node)
+	}
 	a.Outage = &ops.Outage{Nodes: o.nodes(), Text: o.cause() + ": " + o.effect()}
 	a.Outage.Steps = slices.Concat(o.stepsIfBack(), o.stepsToResumeWrites(), o.stepsIfLost(ownData))
 }
