@@ -210,7 +210,11 @@ func (s *cutSim) promote() (index uint64, gone []place) {
 	require.Len(s.t, a.Buckets, len(cutBuckets))
 	for _, b := range a.Buckets {
 		require.Equal(s.t, a.Buckets[0].Index, b.Index)
-		require.Equal(s.t, s.trimsFeed && b.Bucket == batchBucket, b.Unsure)
+		// An earlier removal can first arrive with a bound beyond the index. Only the feed corrects it.
+		mayBeUnsure := s.trimsFeed && b.Bucket == lockedBucket
+		if !mayBeUnsure {
+			require.Equal(s.t, s.trimsFeed && b.Bucket == batchBucket, b.Unsure)
+		}
 		require.Len(s.t, b.GoneKeys, int(b.Gone))
 		for _, key := range b.GoneKeys {
 			gone = append(gone, place{b.Bucket, key})
