@@ -289,8 +289,8 @@ func TestThreeNodesNeedThreeVoters(t *testing.T) {
 	})
 }
 
-// I39: the failed side returns, and a new leader takes over, before the factor is raised again.
-func TestALoweredFactorKeepsTheSideThatResponded(t *testing.T) {
+// I39: the failed zone returns, and a new leader takes over, before the factor is raised again.
+func TestALoweredFactorKeepsTheZoneThatResponded(t *testing.T) {
 	site.Simulate(t, func(t *testing.T) {
 		o := startMirrored(t)
 		left, right := o.Nodes[0], o.Nodes[1]
@@ -329,6 +329,24 @@ safety   survives no loss of a disk or node
 		o.awaitRedundancy(2, 3)
 		left.Kill()
 		o.requireObjects()
+	})
+}
+
+func TestTheFactorIsNotRaisedOntoAZoneThatHasJustFailedAgain(t *testing.T) {
+	site.Simulate(t, func(t *testing.T) {
+		o := startMirrored(t)
+		right := o.Nodes[1]
+		right.Kill()
+		o.awaitProblem(ops.ProblemNoWritableShard)
+		o.run(0, "minikv pool set-replication 1 --yes --wait")
+		require.NoError(t, right.Open())
+		site.AwaitStatus(t, o.Nodes[0], "the return", func(st *ops.StatusAnswer) bool { return st.Volumes[1].Up })
+		require.Contains(t, o.run(command.ExitDegraded, "minikv status"), "minikv pool set-replication 2")
+
+		right.Kill()
+		time.Sleep(5 * time.Second) // The volume is suspect, and not yet down.
+		require.Contains(t, o.run(command.ExitError, "minikv pool set-replication 2 --yes"), "volume 2 on n2 does not respond")
+		o.write()
 	})
 }
 
@@ -374,14 +392,14 @@ func TestLoweringAfterARemovalIsTemporary(t *testing.T) {
 	})
 }
 
-func TestALoweredFactorAvoidsAFullSide(t *testing.T) {
+func TestALoweredFactorAvoidsAFullZone(t *testing.T) {
 	site.Simulate(t, func(t *testing.T) {
 		o := startMirrored(t)
 		left := o.Nodes[0]
 		require.NoError(t, left.Stop())
 		left.Args = append(left.Args, "--volume.reserve=1PiB")
 		require.NoError(t, left.Open())
-		site.AwaitStatus(t, left, "a full side and a leader with space", func(st *ops.StatusAnswer) bool { return st.Volumes[0].Full && st.Leader == "n2" })
+		site.AwaitStatus(t, left, "a full zone and a leader with space", func(st *ops.StatusAnswer) bool { return st.Volumes[0].Full && st.Leader == "n2" })
 		o.run(0, "minikv pool set-replication 1 --yes --wait")
 		st, _ := o.awaitProblem(ops.ProblemReplicationLowered)
 		require.Zero(t, st.Volumes[0].Shards)

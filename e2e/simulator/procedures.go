@@ -22,8 +22,8 @@ const procedureStream = 36
 // The counters of the procedures.
 const (
 	countLowered      = "procedure: the factor is lowered"
-	countBackLowered  = "procedure: a side returns while the factor is lowered"
-	countKeptSideDown = "procedure: the kept side is down too"
+	countBackLowered  = "procedure: a zone returns while the factor is lowered"
+	countKeptZoneDown = "procedure: the kept zone is down too"
 	countReplaced     = "procedure: a node is replaced"
 	countPromoted     = "procedure: an unattended promotion"
 	countClaimedLoss  = "procedure: a loss that the status claims to survive"
@@ -35,11 +35,11 @@ var (
 
 	procedureCounts = []string{
 		"fault: " + growthToThree.name, "fault: " + longOutage.name,
-		countLowered, countBackLowered, countKeptSideDown, countReplaced, countPromoted, countClaimedLoss,
+		countLowered, countBackLowered, countKeptZoneDown, countReplaced, countPromoted, countClaimedLoss,
 	}
 )
 
-// mirroredLayouts have two sides and a witness, and a replica on each volume of the sides.
+// mirroredLayouts have two zones and a witness, and a replica on each volume of the zones.
 var mirroredLayouts = []zonedLayout{{layout{3, 3, 1, "off"}, "abwab"}, {layout{3, 3, 1, "off"}, "abwab"}, {layout{5, 3, 1, "off"}, "abwab"}}
 
 // drawProcedures gives half of the plans procedures. Half of those begin as a server that grows, or
@@ -112,7 +112,7 @@ func (s *sim) grow(rng *rand.Rand) {
 	})
 }
 
-// sufferLongOutage takes down a node or a side. It may return for a while, and in the end it comes
+// sufferLongOutage takes down a node or a zone. It may return for a while, and in the end it comes
 // back with its data, or is replaced.
 func (s *sim) sufferLongOutage(rng *rand.Rand) {
 	failed := s.pickClaimedLoss(rng, mustCall(s.home, ops.Status, nil))
@@ -207,7 +207,7 @@ func (s *sim) writeLargeObjects(rng *rand.Rand) {
 }
 
 // useReturnedNodes lets the store run with nodes that are about to fail again. With a lowered
-// factor, the other side is sometimes down meanwhile.
+// factor, the other zone is sometimes down meanwhile.
 func (s *sim) useReturnedNodes(rng *rand.Rand, returned []*machine, lowered bool) {
 	s.interlude(rng)
 	if !lowered {
@@ -217,7 +217,7 @@ func (s *sim) useReturnedNodes(rng *rand.Rand, returned []*machine, lowered bool
 	time.Sleep(time.Duration(rng.IntN(40)) * time.Second)
 	s.writeLargeObjects(rng)
 	if rng.IntN(2) == 0 {
-		s.count(countKeptSideDown)
+		s.count(countKeptZoneDown)
 		kept := filter(s.home.all(), func(m *machine) bool { return m.zone != witnessZone && !slices.Contains(returned, m) })
 		bringBack := s.keepDown(kept)
 		s.checkStatus(rng)

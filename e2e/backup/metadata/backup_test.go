@@ -232,8 +232,10 @@ func TestRestoreFromTheLastCoordinator(t *testing.T) {
 	require.Equal(t, 2, r.Code)
 	require.Contains(t, r.Err, "has 30 objects")
 	require.Contains(t, r.Err, "nothing was changed")
+	require.Contains(t, r.Err, "--lost-volumes")
 	r = harness.Command(t, nil, "restore", "--from-coordinator", survivor.Data, "--data", survivor.Data, "--yes")
 	require.Zero(t, r.Code, r.Err)
+	require.Contains(t, r.Err, "move the directory coordinator aside on all the other nodes")
 	for _, n := range c.Nodes {
 		require.NoError(t, n.Launch())
 	}

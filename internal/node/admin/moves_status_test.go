@@ -46,3 +46,20 @@ func TestBlockedRebuildPointsToALostVolumeThatRuns(t *testing.T) {
 	require.Len(t, r.problems, 1)
 	require.Equal(t, "minikv node add 1", r.problems[0].Remedy)
 }
+
+// No rebalancing moves a replica to a zone that a lowered factor has given up.
+func TestShardsInOneZoneWaitForALoweredFactorToBeRaised(t *testing.T) {
+	l := &metapb.Layout{
+		Volumes: []*metapb.VolumeRow{{Number: 1, Node: "n1", Zone: "a"}, {Number: 2, Node: "n2", Zone: "a"}, {Number: 3, Node: "n3", Zone: "b"}},
+		Shards:  []*metapb.ShardRow{{Members: []uint32{1, 2}}},
+	}
+	for _, v := range l.Volumes {
+		v.State = meta.VolumeIn
+	}
+	for loweredFrom, step := range map[uint32]string{0: "wait for the rebalancing", 4: "raise the replication factor again"} {
+		r := new(report)
+		judgeConfinedShards(&ops.StatusAnswer{LoweredFrom: loweredFrom}, l, r)
+		require.Len(t, r.problems, 1)
+		require.Equal(t, []ops.Step{{Text: step}}, r.problems[0].Steps)
+	}
+}
