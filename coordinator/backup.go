@@ -172,7 +172,7 @@ func (c *Coordinator) ResumeOnlyCollection(ctx context.Context) error {
 	isolated := l.GetCluster().GetIsolated()
 	if isolated && l.GetCluster().GetLevel() < object.LevelStayIsolated {
 		return errs.E(op, errs.InvalidRequest, "below format level %d, this would also let the restored store contact standbys, remotes "+
-			"and notification targets: run minikv resume to allow that, or first run minikv format raise", object.LevelStayIsolated)
+			"and notification targets: run minikv resume --yes to allow that, or first run minikv format raise", object.LevelStayIsolated)
 	}
 	return c.resumeCollection(ctx, &metapb.DropUnnamed{StayIsolated: isolated})
 }

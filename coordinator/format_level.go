@@ -50,6 +50,9 @@ func (c *Coordinator) allowLevel(ctx context.Context, op string, cmd *metapb.Com
 	if need == object.LevelLateReplicas && cmd.GetRaiseLevel() == nil {
 		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no late replicas")
 	}
+	if need >= object.LevelEncryptedLater && cmd.GetRaiseLevel() == nil {
+		return nil, errs.E(op, errs.StaleEpoch, "the request needs format level %d; run minikv format raise", need)
+	}
 	if cmd.By != "" { // a gateway that has outlived a restore must not raise the level
 		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no soft delete")
 	}

@@ -38,6 +38,8 @@ type reclaimState struct {
 	collected atomic.Uint64
 	// backupYields makes the next collection ignore the hold of a backup.
 	backupYields atomic.Bool
+	// commandWaitsUntil is the monotonic time at which spaceplan.Observation.CommandWaits ends.
+	commandWaitsUntil atomic.Pointer[time.Duration]
 }
 
 // status returns the latest conclusions of the trimmer's planner.
@@ -82,6 +84,8 @@ func (t *trimmer) observe(ctx context.Context) spaceplan.Observation {
 	o.Size, o.Paused = t.size, t.paused
 	o.Clustered = c.cfg.StatusOf != nil
 	o.Backlog = c.backlog.Load()
+	until := c.reclaiming.commandWaitsUntil.Load()
+	o.CommandWaits = until != nil && o.Now < *until
 	o.Backup = c.backupHold.Load().observe()
 	o.AllVotersFull = func() bool { return c.allVotersFull(ctx) }
 	return o

@@ -22,8 +22,8 @@ x-settings: &settings
   MINIKV_PUBLIC_METRICS: "true"    # only the services in this file can reach port 5000
   MINIKV_SHUTDOWN_DELAY: 5s        # time for the load balancer to notice a shutdown
   # All clients connect through the load balancer.
-  MINIKV_TRUSTED_PROXIES: &inside 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
-  MINIKV_CONNECTIONS_EXEMPT: *inside
+  MINIKV_TRUSTED_PROXIES: &balancer 172.30.90.2
+  MINIKV_CONNECTIONS_EXEMPT: *balancer
   OTEL_EXPORTER_OTLP_ENDPOINT: http://jaeger:4318
   OTEL_TRACES_SAMPLER: parentbased_traceidratio
   OTEL_TRACES_SAMPLER_ARG: ${TRACE_RATIO:-0.1} # the share of the requests that is traced
@@ -47,6 +47,7 @@ services:
     restart: unless-stopped
     depends_on: [node1, node2, node3]
     ports: ["9000:9000", "127.0.0.1:9001:9001"] # S3 and the web console
+    networks: {default: {ipv4_address: *balancer}}
     volumes: ["./compose/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
 
   prometheus:
@@ -82,6 +83,10 @@ services:
     image: jaegertracing/jaeger:2.12.0
     restart: unless-stopped
     ports: ["127.0.0.1:16686:16686"]
+
+networks:
+  default: # The other services get addresses from ip_range, so that none takes that of the balancer.
+    ipam: {config: [{subnet: 172.30.90.0/24, ip_range: 172.30.90.128/25}]}
 
 volumes:
   node1:

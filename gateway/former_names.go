@@ -36,22 +36,10 @@ func (g *Gateway) adoptFormerIDs(ctx context.Context) error {
 	return nil
 }
 
-// storedBucketNames returns the names in the store of the REST API's bucket and then of the default
-// buckets. They differ from the configured names only for Options.FormerBuckets.
-func (g *Gateway) storedBucketNames(ctx context.Context) (names []string, err error) {
-	names = append([]string{g.opt.RESTBucket}, g.opt.DefaultBuckets...)
-	for i := range names {
-		if names[i], err = g.storedBucketName(ctx, names[i]); err != nil {
-			return nil, err
-		}
-	}
-	return names, nil
-}
-
-// storedBucketName returns the name in the store of a configured bucket. That is its name from
+// StoredBucketName returns the name in the store of a configured bucket. That is its name from
 // Options.FormerBuckets if the bucket exists only under that name, and the configured name
 // otherwise.
-func (g *Gateway) storedBucketName(ctx context.Context, name string) (string, error) {
+func (g *Gateway) StoredBucketName(ctx context.Context, name string) (string, error) {
 	former := g.opt.FormerBuckets[name]
 	if former == "" {
 		return name, nil

@@ -70,11 +70,12 @@ type Gateway struct {
 	closers   []func() // in the order of opening; Close runs them in reverse
 	closeOnce sync.Once
 
-	settingsMu pace.Mutex // serializes the changes of the store's settings
+	settingsMu    pace.Mutex // serializes the changes of the store's settings
+	provisioner   atomic.Pointer[Provisioner]
+	soundPolicies sync.Map // the revision of each bucket whose policy has no ignored restriction
 
 	storeID              atomic.Value // a string, once the store is open
 	restBucketLacksSpace atomic.Bool  // a full disk has prevented creating the REST bucket
-	bucketsLackSpace     atomic.Bool  // the same for any other configured bucket
 	setupLacksSpace      atomic.Bool  // the same for Options.Provision
 }
 
@@ -92,6 +93,7 @@ func Open(ctx context.Context, opt Options) (*Gateway, error) {
 	}
 	g := &Gateway{opt: opt, log: cmp.Or(opt.Log, zap.NewNop()), failed: make(chan error, 3)}
 	g.Callers = callers.New(opt.Accounts.directory)
+	g.Callers.LocalSecret = opt.LocalSecret
 	if err := g.open(ctx); err != nil {
 		g.Close()
 		return nil, err
@@ -138,7 +140,7 @@ func (g *Gateway) open(ctx context.Context) error {
 		return err
 	}
 	g.applyMinIOSettings(ctx)
-	restBucket, err := g.openBuckets(ctx)
+	restBucket, err := g.openRESTBucket(ctx)
 	if err != nil {
 		return err
 	}

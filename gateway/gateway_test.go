@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
 
@@ -47,6 +48,12 @@ func TestHealthIsServedBeforeTheStoreIsOpen(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, status("/health/ready"))
 }
 
+type provisionFunc func(context.Context) error
+
+func (f provisionFunc) Apply(ctx context.Context) error { return f(ctx) }
+
+func (provisionFunc) AddProblems(context.Context, *ops.StatusAnswer) {}
+
 // synctest fails this test and TestFailedOpenStopsWhatItStarted if a goroutine of the gateway is
 // left running.
 func TestCloseWaitsForWorkers(t *testing.T) {
@@ -55,15 +62,15 @@ func TestCloseWaitsForWorkers(t *testing.T) {
 		retrying := make(chan struct{})
 		var calls int
 		var ended atomic.Bool
-		opt.Provision = func(*Gateway) func(context.Context) error {
-			return func(ctx context.Context) error {
+		opt.Provision = func(*Gateway) Provisioner {
+			return provisionFunc(func(ctx context.Context) error {
 				if calls++; calls == 2 {
 					close(retrying)
 					<-ctx.Done()
 					ended.Store(true)
 				}
 				return errors.New("not yet")
-			}
+			})
 		}
 		g, err := Open(t.Context(), opt)
 		require.NoError(t, err)

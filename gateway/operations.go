@@ -34,5 +34,9 @@ func (g *Gateway) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	g.objectOperations().AddNotes(ctx, st)
 	g.noteTakeoverLosses(ctx, st)
 	g.noteHiddenPolicies(ctx, st)
+	g.reportIgnoredRestrictions(ctx, st)
+	if p := g.provisioner.Load(); p != nil {
+		(*p).AddProblems(ctx, st)
+	}
 	g.noteOldUploads(ctx, st)
 }

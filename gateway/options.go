@@ -55,6 +55,7 @@ type Options struct {
 	RESTAnonymousRoot  bool         // REST requests without credentials act as root
 	PlaintextBasic     bool         // accept HTTP Basic without TLS from other machines
 	PublicMetrics      bool         // serve /metrics to other machines without credentials
+	MetricsToken       string       // a bearer token for /metrics, or ""
 	Pprof              http.Handler // serves /debug/pprof/; may be nil
 
 	// Console, if set, turns the web console on.
@@ -66,16 +67,12 @@ type Options struct {
 	// LDAP is the directory whose users can sign in. The zero value turns that off.
 	LDAP ldap.Config
 
-	// DefaultBuckets are created for root if they are missing.
-	DefaultBuckets []string
 	// FormerBuckets maps configured bucket names to the names that earlier releases read from the same
 	// configuration file, where they parsed unquoted text as a number. A bucket that exists only under
 	// its former name keeps that name.
 	FormerBuckets map[string]string
-	// Provision, if set, returns a function that creates the other resources that the configuration
-	// declares, such as IAM users. Open calls that function before it serves, and retries it in the
-	// background until it succeeds.
-	Provision func(*Gateway) func(context.Context) error
+	// Provision, if set, returns the Provisioner of what the configuration declares.
+	Provision func(*Gateway) Provisioner
 
 	// AsMinIO makes the S3 port answer as MinIO does where its clients depend on that.
 	AsMinIO       bool
@@ -84,6 +81,10 @@ type Options struct {
 	MinIOFolder *MinIOFolder
 	// StatusNotes are added to each status.
 	StatusNotes []string
+	// IgnoredRestrictions describes settings of MinIO that have no effect. They degrade each status.
+	IgnoredRestrictions []string
+	// LocalSecret, if not empty, is a well-known secret key of root that only local clients may use.
+	LocalSecret string
 
 	RingSlots         []keyring.Slot // unlock the key ring, which encrypts stored secrets
 	RingKeyPath       string         // the path of ring.key, for log messages

@@ -96,7 +96,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	}
 	spoolWarnings := rate.Sometimes{Interval: 10 * time.Minute}
 	g.Objects = objects.New(g.Origins, backend.Volumes, objects.Options{
-		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt,
+		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt, AsMinIO: opt.AsMinIO,
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,
 		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay, Compression: opt.Compression, CodedBytesMin: opt.CodedBytesMin,
 		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow, Away: backend.Away, Full: backend.Full,

@@ -24,7 +24,7 @@ func (g *Gateway) serveREST() {
 		Bucket: object.Bucket(opt.RESTBucket), Region: opt.Region, Directory: directory, Callers: g.Callers,
 		Verifier: sigv4.NewVerifier(sigv4.Options{Keys: directory, Region: opt.RequiredRegion, Clock: opt.Now}),
 		Open:     opt.RESTAnonymousRoot, Root: opt.Accounts.Root(),
-		PlaintextBasic: opt.PlaintextBasic, PublicMetrics: opt.PublicMetrics, TrustedProxies: opt.TrustedProxies,
+		PlaintextBasic: opt.PlaintextBasic, PublicMetrics: opt.PublicMetrics, MetricsToken: opt.MetricsToken, TrustedProxies: opt.TrustedProxies,
 		Waiting: opt.Waiting, ComesBack: opt.ComesBack, IdleTimeout: opt.IdleTimeout, Pprof: opt.Pprof,
 		Log: g.log.Named("rest"), Audit: opt.Audit, Rates: opt.Rates, Requests: door.NewMeterWithoutCodes(g.registerer(), "rest"),
 		Monitor: opt.Requests,
@@ -61,7 +61,7 @@ func (g *Gateway) serveS3WhileStarting(ctx context.Context, ready func(context.C
 	if g.opt.S3 == nil {
 		return nil
 	}
-	restBucket, err := g.storedBucketName(ctx, g.opt.RESTBucket)
+	restBucket, err := g.StoredBucketName(ctx, g.opt.RESTBucket)
 	if err != nil {
 		return err
 	}

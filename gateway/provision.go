@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,6 +14,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/metaquery"
 	"minikv/internal/object"
+	"minikv/internal/ops"
 	"minikv/internal/pace"
 	"minikv/internal/space"
 	"minikv/proto/metapb"
@@ -40,102 +40,63 @@ func (g *Gateway) retryUntilLeader(ctx context.Context, do func() error) error {
 	}
 }
 
-// openBuckets creates the configured buckets, and returns the name that the REST bucket has in the
-// store.
-func (g *Gateway) openBuckets(ctx context.Context) (restBucket string, err error) {
-	var names, lacking []string
+// openRESTBucket creates the REST bucket, and returns the name that it has in the store.
+func (g *Gateway) openRESTBucket(ctx context.Context) (name string, err error) {
 	err = g.retryUntilLeader(ctx, func() (err error) {
 		if err = g.adoptFormerIDs(ctx); err != nil {
 			return err
 		}
-		if names, err = g.storedBucketNames(ctx); err != nil {
+		if name, err = g.StoredBucketName(ctx, g.opt.RESTBucket); err != nil || g.opt.RESTBucketOnDemand || name == "" {
 			return err
 		}
-		atStart := names
-		if g.opt.RESTBucketOnDemand || g.opt.RESTBucket == "" {
-			atStart = names[1:]
-		}
-		lacking, err = g.createBuckets(ctx, atStart)
-		return err
+		return g.createRESTBucket(ctx, name)
 	})
-	if err != nil {
-		return "", err
+	if !errs.Is(err, errs.StorageFull) {
+		return name, err
 	}
-	g.createBucketsLater(lacking)
-	return names[0], nil
+	g.restBucketLacksSpace.Store(true)
+	g.log.Warn("no disk space to create a bucket", zap.String("bucket", name))
+	g.startWorker(func(ctx context.Context) {
+		for pace.Sleep(ctx, createRetryInterval) == nil {
+			err := g.createRESTBucket(ctx, name)
+			if err == nil {
+				g.restBucketLacksSpace.Store(false)
+				return
+			}
+			g.log.Debug("cannot create the REST bucket", zap.Error(err))
+		}
+	})
+	return name, nil
 }
 
-// createBuckets creates buckets owned by root, and returns the names of those that could not be
-// created for lack of disk space. A bucket may already exist, but the REST bucket must then belong
-// to root.
-func (g *Gateway) createBuckets(ctx context.Context, names []string) (lacking []string, err error) {
+const createRetryInterval = 2 * time.Second
+
+// createRESTBucket creates the bucket unless root has it.
+func (g *Gateway) createRESTBucket(ctx context.Context, name string) error {
 	owner := g.opt.Accounts.Root().CanonicalID
-	for _, name := range names {
-		// On a full disk, the creation would wait or fail even for a bucket that exists.
-		if row, _ := g.Objects.Bucket(ctx, serviceAsk(iam.ListBucket, name)); row.GetOwner() == owner {
-			continue
-		}
-		system := name == g.opt.RESTBucket
-		create := &metapb.CreateBucket{Owner: owner, Region: g.opt.Region, System: system}
-		_, err := g.Objects.CreateBucket(ctx, serviceAsk(iam.CreateBucket, name), create, nil)
-		switch {
-		case err == nil:
-			g.log.Info("bucket created", zap.String("bucket", name))
-			g.AuditOwnAction(iam.CreateBucket, name, "")
-		case errs.Is(err, errs.BucketOwned):
-		case errs.Is(err, errs.BucketExists) && !system:
-			g.log.Warn("a default bucket belongs to another account", zap.String("bucket", name))
-		case errs.Is(err, errs.BucketExists):
-			return nil, OptionError{fmt.Errorf("rest-bucket: %q is another account's bucket; allowed: one of root's, or a new name", name)}
-		case errs.Is(err, errs.StorageFull), space.IsFreeing(err):
-			lacking = append(lacking, name)
-		default:
-			return nil, errs.Wrap("creating bucket "+name, err)
-		}
+	// On a full disk, the creation would wait or fail even for a bucket that exists.
+	if row, _ := g.Objects.Bucket(ctx, serviceAsk(iam.ListBucket, name)); row.GetOwner() == owner {
+		return nil
 	}
-	return lacking, nil
+	create := &metapb.CreateBucket{Owner: owner, Region: g.opt.Region, System: true}
+	_, err := g.Objects.CreateBucket(ctx, serviceAsk(iam.CreateBucket, name), create, nil)
+	switch {
+	case err == nil:
+		g.log.Info("bucket created", zap.String("bucket", name))
+		g.AuditOwnAction(iam.CreateBucket, name, "")
+	case errs.Is(err, errs.BucketExists):
+		return OptionError{fmt.Errorf("rest-bucket: %q is another account's bucket; allowed: one of root's, or a new name", name)}
+	case errs.Is(err, errs.StorageFull), space.IsFreeing(err):
+		return errs.E("", errs.StorageFull, "no disk space to create the bucket %s", name)
+	case !errs.Is(err, errs.BucketOwned):
+		return errs.Wrap("creating bucket "+name, err)
+	}
+	return nil
 }
 
 // serviceAsk returns an authorization request by the server itself for an action on a bucket.
 func serviceAsk(action iam.Action, bucket string) objects.Ask {
 	return objects.Ask{Who: iam.Service, Action: action, Bucket: object.Bucket(bucket)}
-}
-
-const createRetryInterval = 2 * time.Second
-
-// createBucketsLater starts a worker that creates the named buckets once disk space is available.
-func (g *Gateway) createBucketsLater(names []string) {
-	if len(names) == 0 {
-		return
-	}
-	for _, name := range names {
-		g.log.Warn("no disk space to create a bucket", zap.String("bucket", name))
-	}
-	g.setLackingBuckets(names)
-	g.startWorker(func(ctx context.Context) {
-		t := time.NewTicker(createRetryInterval)
-		defer t.Stop()
-		for len(names) > 0 {
-			select {
-			case <-t.C:
-			case <-ctx.Done():
-				return
-			}
-			left, err := g.createBuckets(ctx, names)
-			if err != nil { // there is no leader, or another account took the name
-				g.log.Debug("cannot create the buckets", zap.Error(err))
-				continue
-			}
-			names = left
-			g.setLackingBuckets(names)
-		}
-	})
-}
-
-// setLackingBuckets records the configured buckets that wait for disk space.
-func (g *Gateway) setLackingBuckets(names []string) {
-	g.restBucketLacksSpace.Store(slices.Contains(names, g.opt.RESTBucket))
-	g.bucketsLackSpace.Store(slices.ContainsFunc(names, func(name string) bool { return name != g.opt.RESTBucket }))
 }
 
 // readiness extends the backend's readiness check, which may be nil. A store without data is not
@@ -148,7 +109,7 @@ func (g *Gateway) readiness(meta metadata.Store, backend func(context.Context) e
 				return err
 			}
 		}
-		if !g.bucketsLackSpace.Load() && !g.setupLacksSpace.Load() {
+		if !g.setupLacksSpace.Load() {
 			return nil
 		}
 		stats, err := metaquery.Stats(ctx, meta.Read)
@@ -162,11 +123,22 @@ func (g *Gateway) readiness(meta metadata.Store, backend func(context.Context) e
 	}
 }
 
+// Provisioner applies the buckets, users and other resources that the configuration declares.
+type Provisioner interface {
+	// Apply returns an error if it should be called again.
+	Apply(context.Context) error
+	// AddProblems adds what could not be applied to a status.
+	AddProblems(context.Context, *ops.StatusAnswer)
+}
+
 const (
 	// provisionWait is how long Open waits for Options.Provision, so that a client that finds the
 	// gateway ready also finds the configured users and buckets.
 	provisionWait     = 20 * time.Second
 	provisionRetryMax = 30 * time.Second
+	// provisionRepeat is when a gateway of a cluster applies its declarations once more, because
+	// another one that has started with it may have overwritten its record.
+	provisionRepeat = 3 * time.Second
 )
 
 // provision applies Options.Provision. If that fails or takes too long, a worker repeats it.
@@ -174,24 +146,31 @@ func (g *Gateway) provision(ctx context.Context) {
 	if g.opt.Provision == nil {
 		return
 	}
-	apply := g.opt.Provision(g)
+	p := g.opt.Provision(g)
+	g.provisioner.Store(&p)
+	apply := func(ctx context.Context) error {
+		err := p.Apply(ctx)
+		g.setupLacksSpace.Store(errs.Is(err, errs.StorageFull) || space.IsFreeing(err))
+		return err
+	}
 	first, cancel := context.WithTimeout(ctx, provisionWait)
 	defer cancel()
 	err := apply(first)
-	if err == nil || ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return
 	}
-	g.setupLacksSpace.Store(errs.Is(err, errs.StorageFull))
-	g.log.Warn("setup: the remaining resources will be created in the background", zap.Error(errors.New(errs.Plain(err))))
+	if err != nil {
+		g.log.Warn("setup: the rest will be applied in the background", zap.Error(errors.New(errs.Plain(err))))
+	}
 	g.startWorker(func(ctx context.Context) {
 		backoff := pace.Backoff{First: time.Second, Max: provisionRetryMax}
-		for failures := 1; err != nil; failures++ {
-			if backoff.Wait(ctx, failures) != nil {
-				return
+		for failures := 1; err != nil && backoff.Wait(ctx, failures) == nil; failures++ {
+			if err = apply(ctx); err == nil {
+				g.log.Info("setup: complete")
 			}
-			err = apply(ctx)
-			g.setupLacksSpace.Store(errs.Is(err, errs.StorageFull))
 		}
-		g.log.Info("setup: complete")
+		if !g.opt.Alone && pace.Sleep(ctx, provisionRepeat) == nil {
+			_ = apply(ctx) // Without the record, the next start applies no change, and reports it.
+		}
 	})
 }

@@ -46,12 +46,8 @@ func (d *onDemandStore) create(ctx context.Context, ask objects.Ask) error {
 	case ask.Who == nil || ask.Who == iam.Anonymous:
 		return errs.E("", errs.AccessDenied, "the request has no credentials")
 	default:
-		lacking, err := d.g.createBuckets(ctx, []string{name})
-		if err != nil {
+		if err := d.g.createRESTBucket(ctx, name); err != nil {
 			return err
-		}
-		if len(lacking) > 0 {
-			return errs.E("", errs.StorageFull, "no disk space to create the bucket %s", name)
 		}
 	}
 	d.exists.Store(true)

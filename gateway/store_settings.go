@@ -7,8 +7,10 @@ import (
 
 	"go.uber.org/zap"
 
+	"minikv/gateway/internal/softdelete"
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
@@ -21,8 +23,8 @@ type MinIOSettings struct {
 	IsNew bool
 	// UploadExpiry, if not zero, replaces MinIO's default.
 	UploadExpiry time.Duration
-	// OverridesExpiry stores UploadExpiry, even if it is zero, at every start of any store.
-	OverridesExpiry bool
+	// DeclaresExpiry says that the operator has set UploadExpiry, which then counts even if it is zero.
+	DeclaresExpiry bool
 	// OnStored, if not nil, is called once the store has the settings.
 	OnStored func()
 }
@@ -53,15 +55,15 @@ func (g *Gateway) changeSettings(ctx context.Context, change func(*storesettings
 	return changed, metadata.SetStoreDocument(object.WithCaller(ctx, nil), g.Origins, storesettings.Document, text)
 }
 
-// storeMinIOSettings stores Options.MinIOSettings. isNew is as in that type.
-func (g *Gateway) storeMinIOSettings(ctx context.Context, isNew bool) error {
+// storeMinIOSettings gives a store that has no settings those of Options.MinIOSettings.
+func (g *Gateway) storeMinIOSettings(ctx context.Context) error {
 	m := g.opt.MinIOSettings
 	_, err := g.changeSettings(ctx, func(old *storesettings.Settings) storesettings.Settings {
-		s, adoptsDefaults := old.OrZero(), isNew && old == nil
-		if adoptsDefaults {
-			s = storesettings.MinIO()
+		if old != nil {
+			return *old
 		}
-		if m.OverridesExpiry || (adoptsDefaults && m.UploadExpiry != 0) {
+		s := storesettings.MinIO()
+		if m.DeclaresExpiry || m.UploadExpiry != 0 {
 			s.UploadExpiry = m.UploadExpiry
 		}
 		return s
@@ -75,11 +77,11 @@ const settingsRetryInterval = 2 * time.Second
 // worker repeats a failed attempt.
 func (g *Gateway) applyMinIOSettings(ctx context.Context) {
 	m := g.opt.MinIOSettings
-	if !m.IsNew && !m.OverridesExpiry {
+	if !m.IsNew {
 		return
 	}
 	apply := func(ctx context.Context) error {
-		if err := g.storeMinIOSettings(ctx, m.IsNew); err != nil {
+		if err := g.storeMinIOSettings(ctx); err != nil {
 			return err
 		}
 		if m.OnStored != nil {
@@ -111,8 +113,18 @@ func (g *Gateway) showSettings(ctx context.Context, _ *ops.None, _ ops.Progress)
 }
 
 func (g *Gateway) setSettings(ctx context.Context, q *ops.StoreSetRequest, _ ops.Progress) (*ops.StoreSettings, error) {
+	var aborted uint64
+	if q.UploadExpirySeconds != nil {
+		var err error
+		if aborted, err = g.countExpiredUploads(ctx, time.Duration(*q.UploadExpirySeconds)*time.Second); err != nil {
+			return nil, err
+		}
+	}
 	s, err := g.changeSettings(ctx, func(old *storesettings.Settings) storesettings.Settings {
 		s := old.OrZero()
+		if q.DryRun {
+			return s
+		}
 		if q.MinIOAccess != nil {
 			s.MinIOAccess = *q.MinIOAccess
 		}
@@ -121,7 +133,39 @@ func (g *Gateway) setSettings(ctx context.Context, q *ops.StoreSetRequest, _ ops
 		}
 		return s
 	})
-	return describeSettings(s), err
+	a := describeSettings(s)
+	a.AbortedUploads = aborted
+	return a, err
+}
+
+// countExpiredUploads counts the uploads that a new expiry aborts at once, and the present one keeps.
+func (g *Gateway) countExpiredUploads(ctx context.Context, expiry time.Duration) (count uint64, _ error) {
+	settings, err := g.Objects.StoreSettings(ctx)
+	isShorter := expiry > 0 && (settings.UploadExpiry == 0 || expiry < settings.UploadExpiry)
+	if err != nil || !isShorter {
+		return 0, err
+	}
+	for _, err := range metaquery.IdleUploads(ctx, g.Origins.Read, g.opt.Now().Add(-expiry).UnixMilli()) {
+		if err != nil {
+			return 0, err
+		}
+		count++
+	}
+	return count, nil
+}
+
+// SetUploadExpiry implements setup.Settings.
+func (g *Gateway) SetUploadExpiry(ctx context.Context, period time.Duration, dryRun bool) (erased uint64, _ error) {
+	a, err := g.setSettings(ctx, &ops.StoreSetRequest{UploadExpirySeconds: new(int64(period / time.Second)), DryRun: dryRun}, nil)
+	if err != nil {
+		return 0, err
+	}
+	return a.AbortedUploads, nil
+}
+
+// SetSoftDeletePeriod implements setup.Settings.
+func (g *Gateway) SetSoftDeletePeriod(ctx context.Context, period time.Duration, dryRun bool) (erased uint64, _ error) {
+	return softdelete.SetDefault(ctx, g.Origins, g.opt.Now(), period, dryRun)
 }
 
 func describeSettings(s storesettings.Settings) *ops.StoreSettings {

@@ -55,7 +55,7 @@ func (g *Gateway) takeOver(ctx context.Context, r *takeoverRecord) error {
 	if err := g.adoptSlashRule(ctx, &r.TakeoverLosses); err != nil {
 		return err
 	}
-	if err := g.storeMinIOSettings(ctx, true); err != nil {
+	if err := g.storeMinIOSettings(ctx); err != nil {
 		return err
 	}
 	return g.writeTakeover(ctx, *r)

@@ -38,7 +38,7 @@ func (g *Gateway) noteOldUploads(ctx context.Context, st *ops.StatusAnswer) {
 		number += " or more"
 	}
 	st.Notes = append(st.Notes, fmt.Sprintf("%s incomplete multipart upload(s) have received no part for a day and keep their space, "+
-		"for example in the bucket %s. To abort such uploads, run minikv store --upload-expiry 24h", number, bucket))
+		"for example in the bucket %s. To abort such uploads, run minikv store --upload-expiry 24h --yes", number, bucket))
 }
 
 // countOldUploads also returns the bucket of the first one.

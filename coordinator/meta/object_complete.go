@@ -49,6 +49,9 @@ func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) erro
 	if err := t.checkOriginWrite(b, up.Key); err != nil {
 		return err
 	}
+	if err := c.checkEncrypted(); err != nil {
+		return err
+	}
 	if err := c.store(); err != nil {
 		return err
 	}

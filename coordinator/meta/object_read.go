@@ -235,6 +235,13 @@ func (v *view) listParts(q *metapb.ListPartsQuery) (*metapb.ListPartsAnswer, err
 			r.Truncated = true
 			return false, nil
 		}
+		if q.Unencrypted {
+			p, err := unencryptedPart(value)
+			if p != nil {
+				r.Parts = append(r.Parts, p)
+			}
+			return err == nil, err
+		}
 		p := new(metapb.PartRow)
 		if _, err := decodePartHead(value, p); err != nil { // ListParts does not need the slices
 			return false, err

@@ -158,6 +158,16 @@ func (t *txn) putPart(op *metapb.PutPart, res *metapb.Result) error {
 	if err := checkPart(up, row); err != nil {
 		return err
 	}
+	if op.EncryptsUpload {
+		if err := t.encryptUpload(upKey, up); err != nil {
+			return err
+		}
+	}
+	if op.EncryptsPart {
+		if err := t.keepPartTime(up, row); err != nil {
+			return err
+		}
+	}
 	if row.Slices, err = t.newRun(up, op.Written, op.Size); err != nil {
 		return err
 	}
@@ -183,6 +193,11 @@ func (t *txn) copyPart(op *metapb.CopyPart, res *metapb.Result) error {
 	}
 	if err := checkPart(up, row); err != nil {
 		return err
+	}
+	if op.EncryptsUpload {
+		if err := t.encryptUpload(upKey, up); err != nil {
+			return err
+		}
 	}
 	another := up.Seal.GetKind() == object.SealedByCustomer && op.Written != nil // the SSE-C key may differ from the source's
 	// The source may have been staged when the gateway read it, and moved to volumes since.
@@ -217,7 +232,7 @@ func (t *txn) newRun(up *metapb.UploadRow, w *metapb.Written, size uint64) ([]*m
 	if err := t.verifyWrite(w, size); err != nil {
 		return nil, err
 	}
-	if err := t.checkSeal(up.Seal, w); err != nil {
+	if err := t.checkSeal(sealOfPart(up, w), w); err != nil {
 		return nil, err
 	}
 	if err := t.checkUnpublished(w.GetRun()); err != nil {

@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: Orphaned blobs are not being deleted.
           remedy: >-
-            Check that the volume reaches the coordinators. After a restore, run "minikv resume".
+            Check that the volume reaches the coordinators. After a restore, run "minikv resume --yes".
       - alert: MinikvRebalanceBlocked
         expr: minikv_moves_blocked{job=~".*minikv.*"} > 0
         for: 1h

@@ -43,6 +43,9 @@ var ErrGone = errs.E("callers", errs.AccessDenied, "the access key is no longer 
 
 // Callers looks up and caches the callers of requests. It is safe for concurrent use.
 type Callers struct {
+	// LocalSecret is for IsLocalOnly. Set it before the first request.
+	LocalSecret string
+
 	settings *iam.Directory
 	now      func() time.Time
 	store    atomic.Pointer[store]
@@ -85,6 +88,12 @@ func (f *Found) Holds(secret string) bool {
 	}
 	a, b := sha256.Sum256([]byte(want)), sha256.Sum256([]byte(secret))
 	return subtle.ConstantTimeCompare(a[:], b[:]) == 1 && want != ""
+}
+
+// IsLocalOnly reports whether a configured user has a well-known secret that nobody has chosen, and
+// which therefore must not work from the network (I16).
+func (c *Callers) IsLocalOnly(f *Found) bool {
+	return c.LocalSecret != "" && f != nil && !f.Stored() && f.Secret == c.LocalSecret
 }
 
 // Stored reports whether the caller comes from the metadata rather than from the configuration.

@@ -37,7 +37,7 @@ func (c *Callers) accountOf(key *metapb.AccessKeyRow, row *metapb.IdentityRow) *
 // if the user was removed or disabled.
 func (c *Callers) rightsOf(row *metapb.CallerAnswer, account *iam.Account, index uint64) *iam.Rights {
 	key, who := row.Key, row.Caller
-	r := &iam.Rights{CallerRules: object.NewCallerRules(key.GetOwner(), account.CanonicalID, index)}
+	r := &iam.Rights{CallerRules: object.NewCallerRules(key.GetOwner(), account.CanonicalID, index), KeyExpires: key.GetExpiresMs() != 0}
 	if key.GetPolicy() != "" {
 		r.Limits = append(r.Limits, c.policies.parse(key.Policy))
 	}

@@ -15,6 +15,9 @@ import (
 //   - RestrictPublicBuckets limits a bucket with a public policy or ACL to its own account.
 type PublicAccessBlock [4]bool
 
+// IgnorePublicACLs has only that setting.
+var IgnorePublicACLs = PublicAccessBlock{1: true}
+
 var publicSwitches = []string{"BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"}
 
 // AppendXML implements Document. It includes the settings that the client omitted, because clients

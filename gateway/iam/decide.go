@@ -227,6 +227,11 @@ func (r *Request) byACL() policy.Named {
 	return named
 }
 
+// LetsAnyoneWrite reports whether the bucket's ACL allows anonymous uploads. r may be nil.
+func (r *Rules) LetsAnyoneWrite() bool {
+	return r != nil && r.Counting(r.ACL).grantsTo(Anonymous, Write) != policy.NotNamed
+}
+
 // anyObject reports whether the request is the preliminary check of an object action, whose keys
 // are authorized individually later.
 func (r *Request) anyObject() bool {

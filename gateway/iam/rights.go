@@ -33,6 +33,8 @@ type Rights struct {
 	// Session reports that the caller uses a session token rather than a long-term access key.
 	Session bool
 	Issued  time.Time // when the session token was issued
+	// KeyExpires reports that the caller's access key has a limited lifetime.
+	KeyExpires bool
 	// Root reports that the caller is its account's root, which is restricted only by Limits.
 	Root bool
 	// Policies holds the identity-based policies of the caller and its groups. An Allow in any of them

@@ -81,14 +81,19 @@ var accessKeyActions = []Verb{
 		DurationSeconds          int
 	}) (any, error) {
 		user, err := d.findOrSelf(q.UserName)
-		if err == nil && q.PolicyDocument != "" {
-			err = checkPolicy(q.PolicyDocument)
-		}
-		if err == nil && q.DurationSeconds < 0 {
-			err = fail(ValidationError, "Value %d at 'durationSeconds' must be above 0.", q.DurationSeconds)
-		}
 		if err != nil {
 			return nil, err
+		}
+		if q.PolicyDocument != "" {
+			if err := checkPolicy(q.PolicyDocument); err != nil {
+				return nil, err
+			}
+		}
+		if err := d.checkRestrictions(q.PolicyDocument); err != nil {
+			return nil, err
+		}
+		if q.DurationSeconds < 0 {
+			return nil, fail(ValidationError, "Value %d at 'durationSeconds' must be above 0.", q.DurationSeconds)
 		}
 		secret := newSecret()
 		key, err := d.newKey(user, newID("AKIA"), secret)

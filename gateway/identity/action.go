@@ -50,6 +50,7 @@ type Directory struct {
 	fullyCounted sync.Map         // set of accounts whose initial usage count is complete
 
 	shortenSessions bool // see Options
+	ignored         ignoredCache
 
 	root      func() *iam.Account // if nil, nobody can sign in with a password
 	hasher    *password.Hasher
@@ -405,7 +406,7 @@ func (d *Draft) mayChangeIdentities() error {
 	if strings.HasPrefix(d.action, KMS+":") { // changing a KMS key cannot grant access
 		return nil
 	}
-	return d.refuseOwnSession()
+	return d.refuseTemporary()
 }
 
 // checkSignInLevel refuses to store a password or an LDAP entry if that would raise the format

@@ -92,6 +92,12 @@ func (d *Draft) setTrust(row *metapb.IdentityRow, text string) error {
 			return fail(MalformedPolicyDocument, `Invalid principal in policy: "AWS":%q`, arn)
 		}
 	}
+	if err := d.checkRestrictions(text, row.Trust); err != nil {
+		return err
+	}
+	if err := refuseIgnored(policy.NewReview(text, row.Trust).TrustedStrangers()); err != nil {
+		return err
+	}
 	row.Trust, row.Bound = text, object.Pairs(ids)
 	return nil
 }

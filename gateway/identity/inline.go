@@ -55,6 +55,9 @@ func inlinePolicyActions(k kind) []Verb {
 			if err := d.checkNewPolicy(q.PolicyDocument); err != nil {
 				return nil, err
 			}
+			if err := d.checkRestrictions(q.PolicyDocument, each(row.Inline, (*metapb.Pair).GetValue)...); err != nil {
+				return nil, err
+			}
 			row.Inline = setPair(row.Inline, q.PolicyName, q.PolicyDocument)
 			if len(row.Inline) > inlineMax {
 				return nil, fail(LimitExceeded, "Cannot exceed quota for policies of one %s: %d", k.arnKind(), inlineMax)

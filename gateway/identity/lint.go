@@ -1,6 +1,9 @@
 package identity
 
-import "minikv/gateway/iam/policy"
+import (
+	"minikv/gateway/iam/policy"
+	"minikv/gateway/minioadmin"
+)
 
 // allActionNames lists the actions of all services except MinIO, as service:Name. init fills it in,
 // because a variable initializer would form a cycle with the actions that use it.
@@ -21,9 +24,13 @@ func LintPolicy(text string) []policy.Problem { return policy.Lint([]byte(text),
 // malformedForMinIO is MinIO's error code for an invalid policy.
 const malformedForMinIO Code = "XMinioMalformedIAMPolicy"
 
-// checkSupportedByMinIO rejects a new policy that has a mistake for which MinIO would reject it
-// too.
-func checkSupportedByMinIO(text string) error {
+// checkForMinIO rejects a policy in MinIO's admin API that has a mistake for which MinIO would
+// reject it too, or that adds a restriction without an effect to its earlier texts.
+func (d *Draft) checkForMinIO(given []byte, earlier ...string) error {
+	if err := checkElements(given); err != nil {
+		return err
+	}
+	text := string(minioadmin.NormalizeUserPolicy(given))
 	if err := checkPolicy(text); err != nil { // this also limits the size of the text to lint
 		return err
 	}
@@ -32,5 +39,6 @@ func checkSupportedByMinIO(text string) error {
 			return fail(malformedForMinIO, "%s", p.Message)
 		}
 	}
-	return nil
+	translated := append(each(earlier, minioadmin.TranslatePolicy), earlier...)
+	return d.checkRestrictions(minioadmin.TranslatePolicy(text), translated...)
 }

@@ -23,7 +23,7 @@ func (x *Directory) ExportMinIO(ctx context.Context, ask Ask) (*minioadmin.Ident
 		if err := d.refreshAndRequireRoot(); err != nil {
 			return nil, err
 		}
-		if err := d.refuseOwnSession(); err != nil {
+		if err := d.refuseTemporary(); err != nil {
 			return nil, err
 		}
 		d.auditAccount(d.change.Account)

@@ -36,7 +36,7 @@ func (i *importer) importPolicies() error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		if err := i.importNamedPolicy(name, string(minioadmin.NormalizeUserPolicy(texts[name])), used[name]); err != nil {
+		if err := i.importNamedPolicy(name, string(normalizeKnown(texts[name])), used[name]); err != nil {
 			return err
 		}
 	}

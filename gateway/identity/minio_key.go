@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"minikv/gateway/minioadmin"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -99,7 +98,7 @@ func (d *Draft) minioKey(accessKey string) (*metapb.IdentityRow, *metapb.AccessK
 
 // restrictionOf returns the normalized policy of a service account, or nil for the blank policy
 // that MinIO stores when it imports an unrestricted key. A version or an empty list of statements
-// makes a policy deny everything instead.
+// makes a policy deny everything instead. An unknown element stays, so that the policy is refused.
 func restrictionOf(policy json.RawMessage) json.RawMessage {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(policy, &fields) != nil {
@@ -108,7 +107,7 @@ func restrictionOf(policy json.RawMessage) json.RawMessage {
 	blank := map[string]string{"Version": `""`, "ID": `""`, "Statement": "null"}
 	for name, value := range fields {
 		if string(value) != blank[name] {
-			return minioadmin.NormalizeUserPolicy(policy)
+			return normalizeKnown(policy)
 		}
 	}
 	return nil
@@ -116,11 +115,11 @@ func restrictionOf(policy json.RawMessage) json.RawMessage {
 
 // checkKeyPolicy rejects a service account's policy that MinIO would reject, or that would have a
 // different meaning here.
-func checkKeyPolicy(policy json.RawMessage) error {
+func (d *Draft) checkKeyPolicy(policy json.RawMessage, earlier ...string) error {
 	if len(policy) == 0 || string(policy) == "null" {
 		return nil
 	}
-	if err := checkSupportedByMinIO(string(policy)); err != nil {
+	if err := d.checkForMinIO(policy, earlier...); err != nil {
 		return err
 	}
 	return checkTranslatable(string(policy))
@@ -168,7 +167,7 @@ func (d *Draft) minioAddKey(q *minioNewKey, findOwner ownerFinder) (any, error) 
 		return nil, err
 	}
 	q.Policy = restrictionOf(q.Policy)
-	if err := checkKeyPolicy(q.Policy); err != nil {
+	if err := d.checkKeyPolicy(q.Policy); err != nil {
 		return nil, err
 	}
 	owner, err := findOwner(q.TargetUser)
@@ -208,8 +207,8 @@ var minioKeyActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		q.NewPolicy = minioadmin.NormalizeUserPolicy(q.NewPolicy)
-		if err := checkKeyPolicy(q.NewPolicy); err != nil {
+		q.NewPolicy = normalizeKnown(q.NewPolicy)
+		if err := d.checkKeyPolicy(q.NewPolicy, key.Policy); err != nil {
 			return nil, err
 		}
 		if err := setKeyOptions(key, q.NewPolicy, q.NewExpiration, q.NewName, q.NewDescription); err != nil {

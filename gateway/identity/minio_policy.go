@@ -91,7 +91,7 @@ func (d *Draft) minioAttach(q *minioChange, detach bool) (changed []string, err 
 }
 
 func (d *Draft) attachByMinIOName(k kind, who *metapb.IdentityRow, name string) error {
-	p, id, err := d.findMinIOAttachable(name)
+	p, id, err := d.findMinIOAttachable(who, name)
 	if err != nil || slices.Contains(who.Attached, id) {
 		return err
 	}
@@ -127,7 +127,11 @@ func minioAddPolicy(d *Draft, q *minioPolicyRequest) (any, error) {
 		return nil, err
 	}
 	text := string(minioadmin.NormalizeUserPolicy(q.Policy))
-	if err := checkSupportedByMinIO(text); err != nil {
+	old, err := d.Named(object.KindPolicy, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.checkForMinIO(q.Policy, documentsOf(old)...); err != nil {
 		return nil, d.blockName(q.Name, name, text, err)
 	}
 	row, err := d.putMinIOPolicy(name, text)
@@ -250,7 +254,7 @@ var minioPolicyActions = []Verb{
 func (d *Draft) setPolicies(k kind, who *metapb.IdentityRow, names []string) error {
 	want := map[string]*metapb.IdentityRow{}
 	for _, name := range names {
-		p, id, err := d.findMinIOAttachable(strings.TrimSpace(name))
+		p, id, err := d.findMinIOAttachable(who, strings.TrimSpace(name))
 		if err != nil {
 			return mapNotFound(err, noMinIOPolicy)
 		}

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"minikv/gateway/callers"
+	"minikv/gateway/minioadmin"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -102,12 +103,17 @@ func (d *Draft) minioPolicyARN(name string) (string, error) {
 
 // findMinIOAttachable is like findAttachable for a name in MinIO's API. It refuses a name that
 // matches only if case is ignored, because on MinIO that is the name of another policy.
-func (d *Draft) findMinIOAttachable(name string) (p *metapb.IdentityRow, id string, err error) {
+func (d *Draft) findMinIOAttachable(who *metapb.IdentityRow, name string) (p *metapb.IdentityRow, id string, err error) {
 	if strings.HasPrefix(name, "arn:") {
 		return d.findAttachable(name)
 	}
 	if p, err = d.ownMinIOPolicy(name); err != nil || p != nil {
 		return p, p.GetId(), err
+	}
+	if name == "readonly" && !slices.Contains(who.Attached, builtinARN(name)) {
+		if p, err = d.addMinIOReadonly(); err != nil || p != nil {
+			return p, p.GetId(), err
+		}
 	}
 	p, id, err = d.findAttachable(name)
 	if err != nil || (p == nil && !isCaseVariant(name)) {
@@ -118,6 +124,27 @@ func (d *Draft) findMinIOAttachable(name string) (p *metapb.IdentityRow, id stri
 		other = p.Name
 	}
 	return nil, "", fail(NoSuchEntity, "There is no policy %s, but one named %s.", name, other)
+}
+
+// addMinIOReadonly stores MinIO's readonly, which unlike the built-in one allows no listing. It
+// returns nil if the store follows AWS, or if the name is taken.
+func (d *Draft) addMinIOReadonly() (*metapb.IdentityRow, error) {
+	const name = replacementPrefix + "readonly"
+	if i := slices.IndexFunc(d.change.Put, func(row *metapb.IdentityRow) bool { return row.Kind == object.KindPolicy && row.Name == name }); i >= 0 {
+		return d.change.Put[i], nil
+	}
+	if isLikeMinIO, err := d.isLikeMinIO(); !isLikeMinIO {
+		return nil, err
+	}
+	if taken, err := d.Named(object.KindPolicy, name); err != nil || taken != nil {
+		return nil, err
+	}
+	row := &metapb.IdentityRow{Id: newID("ANPA"), Kind: object.KindPolicy, Name: name, Path: "/", CreatedMs: now(), Description: replacementMark}
+	text := string(minioBuiltinText("readonly"))
+	addVersion(row, text)
+	addVersion(row, minioadmin.TranslatePolicy(text))
+	d.Put(row)
+	return row, nil
 }
 
 // storedName returns the name under which MinIO's API creates or updates the policy name.

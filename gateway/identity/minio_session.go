@@ -9,6 +9,14 @@ import (
 	"minikv/internal/object"
 )
 
+// isLikeMinIO reports whether new grants give no more than they would on MinIO.
+func (d *Draft) isLikeMinIO() (bool, error) {
+	if d.dir.objects == nil {
+		return false, nil
+	}
+	return d.dir.objects.IsLikeMinIO(d.ctx)
+}
+
 func (d *Draft) hasMinIOAccess() (bool, error) {
 	if d.dir.objects == nil {
 		return false, nil
@@ -60,6 +68,9 @@ func (d *Draft) allAccountIDs() ([]string, error) {
 func (d *Draft) sessionPolicy(text string) (string, error) {
 	if lenient, err := d.hasMinIOAccess(); !lenient {
 		return text, err
+	}
+	if err := checkElements([]byte(text)); err != nil {
+		return "", err
 	}
 	text = string(minioadmin.NormalizeUserPolicy([]byte(text)))
 	return minioadmin.TranslatePolicy(text), nil

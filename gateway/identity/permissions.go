@@ -246,8 +246,8 @@ func (d *Draft) checkOwnAction(c *Check, r iam.Request) CheckResult {
 	case !decision.Allowed || !changes:
 	case x != nil && len(x.Limits) > 0:
 		return refused("Credentials that a policy restricts cannot change identities or keys.")
-	case service == IAM && d.refuseOwnSession() != nil:
-		return refused("Temporary credentials that are not from a role cannot change identities.")
+	case service == IAM && d.refuseTemporary() != nil:
+		return refused("Keys that expire, and temporary credentials that are not from a role, cannot change identities.")
 	}
 	return c.result(decision)
 }

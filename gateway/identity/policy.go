@@ -136,6 +136,9 @@ var policyActions = []Verb{
 		if err := d.checkNewPolicy(q.PolicyDocument); err != nil {
 			return nil, err
 		}
+		if err := d.checkRestrictions(q.PolicyDocument); err != nil {
+			return nil, err
+		}
 		row.Description, row.DefaultVersion = q.Description, 1
 		row.Versions = []*metapb.PolicyVersion{{Number: 1, Document: q.PolicyDocument, CreatedMs: row.CreatedMs}}
 		d.Put(row)
@@ -145,8 +148,16 @@ var policyActions = []Verb{
 	// existing one and drops the oldest version if there are too many.
 	newAction("PutPolicy", func(d *Draft, q *struct{ PolicyName, PolicyDocument string }) (any, error) {
 		d.rule.alternatives = []iam.Action{"iam:CreatePolicy", "iam:CreatePolicyVersion", "iam:SetDefaultPolicyVersion"}
+		old, err := d.Named(object.KindPolicy, q.PolicyName)
+		if err != nil {
+			return nil, err
+		}
+		earlier := documentsOf(old)
 		row, err := d.putPolicy(q.PolicyName, q.PolicyDocument)
 		if err != nil {
+			return nil, err
+		}
+		if err := d.checkRestrictions(q.PolicyDocument, earlier...); err != nil {
 			return nil, err
 		}
 		if err := d.readMembers(allMembers, row); err != nil {
@@ -193,6 +204,9 @@ var policyActions = []Verb{
 			return nil, err
 		}
 		if err := d.checkNewPolicy(q.PolicyDocument); err != nil {
+			return nil, err
+		}
+		if err := d.checkRestrictions(q.PolicyDocument, documentsOf(row)...); err != nil {
 			return nil, err
 		}
 		if len(row.Versions) >= versionsMax {

@@ -205,15 +205,20 @@ func (d *Draft) checkOwnSessionNotDenied(q *assumeRequest) error {
 	return nil
 }
 
-// refuseOwnSession returns an error if the caller uses temporary credentials that come from an
-// access key instead of a role or a sign-in. If such credentials could change identities or read
-// secrets, their holder could keep access after they expire.
-func (d *Draft) refuseOwnSession() error {
-	if r := d.ask.Who.Rights(); r == nil || !r.Session || r.Role != "" || d.signedIn() {
-		return nil
+// refuseTemporary returns an error if the caller uses an access key that expires, or temporary
+// credentials that come from an access key instead of a role or a sign-in. If such credentials
+// could change identities or read secrets, their holder could keep access after they expire.
+func (d *Draft) refuseTemporary() error {
+	switch r := d.ask.Who.Rights(); {
+	case r == nil || r.Role != "" || d.signedIn():
+	case r.Session:
+		return fail(AccessDenied, "User: %s is not authorized to perform: %s with temporary credentials that are not from a role. Use an access key, or assume a role.",
+			d.ask.Who.ARN(), d.action)
+	case r.KeyExpires:
+		return fail(AccessDenied, "User: %s is not authorized to perform: %s with an access key that expires. Use a permanent one, or assume a role.",
+			d.ask.Who.ARN(), d.action)
 	}
-	return fail(AccessDenied, "User: %s is not authorized to perform: %s with temporary credentials that are not from a role. Use an access key, or assume a role.",
-		d.ask.Who.ARN(), d.action)
+	return nil
 }
 
 // inAccount returns a Draft for reading the account with the given 12-digit ID. That Draft is never
@@ -350,7 +355,10 @@ func (d *Draft) checkSessionPolicy(text string, ofRole bool) (_ string, err erro
 			return "", err
 		}
 	}
-	return text, d.checkNewPolicy(text)
+	if err := d.checkNewPolicy(text); err != nil {
+		return "", err
+	}
+	return text, d.checkRestrictions(text)
 }
 
 // issueCredentials completes the session s and encrypts it into a session token. The inline policy

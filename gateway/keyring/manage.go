@@ -172,6 +172,11 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 		if plain == nil {
 			continue
 		}
+		if unwrapBy(MinIOKey(by), row) != nil {
+			if err := r.CheckStaysOffVolume(row); err != nil {
+				return keys, err
+			}
+		}
 		if err := r.appendSlots(row, plain, r.salt(), r.presentSlots()); err != nil {
 			return keys, errs.Wrap(op, err)
 		}

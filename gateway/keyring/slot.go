@@ -176,3 +176,22 @@ func kindName(kind uint32) string {
 	}
 	return "kind of slot"
 }
+
+// CheckStaysOffVolume refuses to create ring.key for a key that only MinIO's KMS key has locked.
+// With that file, the volume alone would decrypt the store.
+func (r *Ring) CheckStaysOffVolume(row *metapb.RingRow) error {
+	hadFile := slices.ContainsFunc(row.Slots, func(s *metapb.RingSlot) bool { return s.Kind == kindFile })
+	createsFile := slices.ContainsFunc(r.presentSlots(), func(s Slot) bool {
+		f, isFile := s.(File)
+		if !isFile || f.Make == nil {
+			return false
+		}
+		key, _ := f.Read()
+		return key == nil
+	})
+	if hadFile || !createsFile {
+		return nil
+	}
+	return errs.E("keyring", errs.InvalidRequest, "the store was protected by %s, and kept no key beside its data. Set that variable. "+
+		"To give up this protection, write 64 random hexadecimal digits to ring.key in the data directory", MinIOKeyName)
+}

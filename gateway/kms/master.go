@@ -86,7 +86,7 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	}
 	switch {
 	case creates:
-		created, err := k.EnsureMaster(ctx, k.opt.Accounts.ByDigits(account).CanonicalID, name)
+		created, err := k.EnsureMaster(ctx, k.opt.Accounts.ByDigits(account).CanonicalID, name, true)
 		if err != nil {
 			return "", err
 		}
@@ -106,7 +106,7 @@ func (k *Keys) isMinIOKey(account, name string) bool {
 
 // EnsureMaster implements objects.KeyCreator. With a Vault, it creates no key, because that would
 // hide the Vault's key of the same name.
-func (k *Keys) EnsureMaster(ctx context.Context, owner, name string) (string, error) {
+func (k *Keys) EnsureMaster(ctx context.Context, owner, name string, ofMinIO bool) (string, error) {
 	const op = "kms.EnsureMaster"
 	ctx, name = object.WithCaller(ctx, nil), KeyName(name)
 	account := k.opt.Accounts.ByID(owner)
@@ -126,7 +126,10 @@ func (k *Keys) EnsureMaster(ctx context.Context, owner, name string) (string, er
 		}
 		row := &metapb.IdentityRow{
 			Id: "KMS" + rand.Text()[:16], Kind: object.KindMaster, Account: owner, Name: name,
-			CreatedMs: time.Now().UnixMilli(), Imported: fromMinIO,
+			CreatedMs: time.Now().UnixMilli(),
+		}
+		if ofMinIO {
+			row.Imported = fromMinIO
 		}
 		change := &metapb.ChangeIdentity{Account: owner, Any: a.GetIdentities().GetAny(), Put: []*metapb.IdentityRow{row}}
 		_, err = k.meta.Do(ctx, &metapb.Command{Op: &metapb.Command_ChangeIdentity{ChangeIdentity: change}})
@@ -143,8 +146,8 @@ func (k *Keys) NameOf(ctx context.Context, arn string) (string, error) {
 	return cmp.Or(row.GetName(), KeyName(arn)), err
 }
 
-// fromMinIO marks the row of a key that EnsureMaster has created. MinIO asks for no permission on
-// a key, so its users' policies have none. Such a key needs no Allow, but a Deny applies.
+// fromMinIO marks the row of a key that replaces one of MinIO. MinIO asks for no permission on a
+// key, so its users' policies have none. Such a key needs no Allow, but a Deny applies.
 const fromMinIO = "minio"
 
 func (k *Keys) isAllowed(ask *objects.Ask, account, arn string, action iam.Action, needsNoAllow bool) bool {

@@ -42,6 +42,20 @@ func TranslateBucketPolicy(text []byte) []byte {
 	})
 }
 
+// WidenRestrictions extends what a bucket policy withholds to the versions and the bucket that it
+// would cover on MinIO.
+func WidenRestrictions(text []byte) []byte {
+	return rewrite(text, func(p object) {
+		for _, s := range statementsOf(p) {
+			for _, element := range widenedElements {
+				if withholds(s, element) {
+					restrictionTranslation.widen(s, element)
+				}
+			}
+		}
+	})
+}
+
 // BucketPolicyDigest identifies the policy of a bucket, whether it is spelled as its author wrote
 // it or as MinIO stores it.
 func BucketPolicyDigest(bucket string, text []byte) string {
@@ -139,7 +153,7 @@ func convertName(kind, name string) (newKind, newName string) {
 	}
 	const nameMax = 200
 	escaped := url.QueryEscape(name)
-	return "CanonicalUser", "minio:" + escaped[:min(len(escaped), nameMax)]
+	return "CanonicalUser", policy.NoPrincipalPrefix + escaped[:min(len(escaped), nameMax)]
 }
 
 var (

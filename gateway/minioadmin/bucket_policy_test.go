@@ -57,13 +57,15 @@ func TestMistakesInABucketPolicyStayErrors(t *testing.T) {
 	}
 }
 
-func TestLikelyMistakes(t *testing.T) {
-	require.Nil(t, LikelyMistakes(bucketPolicy(reads, `'effect':'Allow','principal':{'aws':'*'},'action':'s3:HeadBucket','resource':'@'`)))
-	got := LikelyMistakes(bucketPolicy(
-		reads+`,'Conditions':{},'NotPrincipal':'*'`,
-		`'Effect':'Deny','Principal':{'AWS':['ann']},'Action':'s3:GetObject','Resource':'@/*'`,
-		allowAnyone+`'Action':'s3:ListBuckt','Resource':'@'`))
-	require.Equal(t, []string{"the element Conditions", "the element NotPrincipal", "the principal ann", "the action s3:ListBuckt"}, got)
+func TestIgnoredPartsAreFound(t *testing.T) {
+	harmless := bucketPolicy(reads, `'effect':'Allow','principal':{'aws':'*'},'action':'s3:HeadBucket','resource':'@'`)
+	require.Empty(t, UnknownElement(harmless))
+	require.False(t, HasUnknownNames(harmless))
+
+	require.Equal(t, "Conditions", UnknownElement(bucketPolicy(reads+`,'Conditions':{}`)))
+	require.Equal(t, "NotPrincipal", UnknownElement(bucketPolicy(reads+`,'NotPrincipal':'*'`)))
+	require.True(t, HasUnknownNames(bucketPolicy(`'Effect':'Deny','Principal':{'AWS':['ann']},'Action':'s3:GetObject','Resource':'@/*'`)))
+	require.True(t, HasUnknownNames(bucketPolicy(allowAnyone+`'Action':'s3:ListBuckt','Resource':'@'`)))
 }
 
 func TestATranslatedDenyCoversWhatItCoveredOnMinIO(t *testing.T) {
@@ -94,7 +96,8 @@ func FuzzRewritePolicy(f *testing.F) {
 			require.Equal(t, CanonicalPolicy(text), CanonicalPolicy(rewrite(text, normalize)))
 		}
 		require.NotEmpty(t, BucketPolicyDigest("b", TranslateBucketPolicy(text)))
-		LikelyMistakes(text)
+		UnknownElement(text)
+		HasUnknownNames(text)
 		RestoreVariables(TranslatePolicy(string(NormalizeUserPolicy(text))))
 	})
 }

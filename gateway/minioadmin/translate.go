@@ -46,6 +46,12 @@ var (
 	currentTranslation = translation{keys: true, implied: secondTranslation.implied, withheld: [][2]string{
 		{"s3:PutBucketPolicy", "s3:PutBucketPublicAccessBlock"}, {"s3:PutBucketPolicy", "s3:PutBucketAcl"},
 	}}
+	// restrictionTranslation adds no actions on tags, which a Deny would also withhold from users.
+	restrictionTranslation = translation{withheld: currentTranslation.withheld, implied: [][2]string{
+		{"s3:GetObject", "s3:GetObjectVersion"}, {"s3:DeleteObject", "s3:DeleteObjectVersion"}, {"s3:ListBucket", "s3:ListBucketVersions"},
+		{"s3:GetObjectTagging", "s3:GetObjectVersionTagging"}, {"s3:PutObjectTagging", "s3:PutObjectVersionTagging"},
+		{"s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"},
+	}}
 )
 
 // TranslatePolicy returns a text that has the effect of a normalized policy of a user, group, key

@@ -34,6 +34,10 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 		if err != nil {
 			return nil, err
 		}
+		with, err := o.withMinIODefaults(ctx, with)
+		if err != nil {
+			return nil, err
+		}
 		cmd.Name, cmd.Documents = string(ask.Bucket), nil
 		for _, name := range slices.Sorted(maps.Keys(with)) {
 			cmd.Documents = append(cmd.Documents, &metapb.Document{Name: name, Document: with[name].AppendXML(nil)})

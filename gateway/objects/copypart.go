@@ -3,6 +3,8 @@ package objects
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"minikv/gateway/iam"
 	"minikv/gateway/payload"
 	"minikv/gateway/seal"
@@ -23,7 +25,8 @@ type CopyPartRequest struct {
 	// Customer is the upload's SSE-C key, or nil.
 	Customer []byte
 
-	to destination
+	to             destination
+	encryptsUpload bool // the source is encrypted, and the upload is not yet
 }
 
 // CopyPart creates a part that references a range of an existing object. It writes data only if the
@@ -40,20 +43,9 @@ func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResul
 	if err := req.Source.requireAction(iam.GetObject); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	up, err := o.openUpload(ctx, &req.UploadTarget)
-	if err != nil {
-		return nil, errs.Wrap(op, err)
-	}
-	s, err := o.cipherForPart(ctx, &req.ask, up.Seal, req.Customer)
-	if err != nil {
-		return nil, errs.Wrap(op, err)
-	}
-	algorithm := orDefault(digest.Algorithm(up.ChecksumAlgorithm))
-	req.to = destination{req.Bucket(), up.Attributes}
 	for try := 1; ; try++ {
-		made, err := o.copyPart(ctx, &req, algorithm, s)
+		made, err := o.copyPart(ctx, &req)
 		if err == nil {
-			made.Upload = up
 			return made, nil
 		}
 		switch {
@@ -66,8 +58,19 @@ func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResul
 }
 
 // copyPart makes one attempt at CopyPart: it gets the digests of one version of the source, and
-// proposes the part. It returns errs.SourceChanged if that version is gone.
-func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm digest.Algorithm, s *writeCipher) (*PartResult, error) {
+// proposes the part. It returns errs.SourceChanged if that version is gone, or if the upload has
+// been encrypted meanwhile.
+func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest) (*PartResult, error) {
+	up, err := o.openUpload(ctx, &req.UploadTarget)
+	if err != nil {
+		return nil, err
+	}
+	s, err := o.cipherForPart(ctx, &req.ask, up.Seal, req.Customer)
+	if err != nil {
+		return nil, err
+	}
+	algorithm := orDefault(digest.Algorithm(up.ChecksumAlgorithm))
+	req.to = destination{req.Bucket(), up.Attributes}
 	defer o.readers.enter().leave()
 	var hint uint64
 	if req.Range != nil {
@@ -94,6 +97,14 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm 
 	if err := o.unlockSource(ctx, &req.Source, src); err != nil {
 		return nil, err
 	}
+	req.encryptsUpload = up.Seal == nil && src.Row.Seal != nil
+	if req.encryptsUpload {
+		if s, err = o.cipherToEncryptUpload(ctx, &req.Permit); err != nil {
+			return nil, err
+		}
+		up = proto.CloneOf(up)
+		up.Seal = s.row()
+	}
 	made, ok := src.recordedDigests(off, n, algorithm)
 	var writes []*payload.Write
 	switch {
@@ -111,7 +122,7 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm 
 		}
 		made = &PartResult{ETag: etagOf(s.row(), &sums), Size: n, Checksums: recordedChecksums(&sums, algorithm, nil)}
 	}
-	made.Source = src.Row
+	made.Source, made.Upload = src.Row, up
 	res, err := o.publish(ctx, "", writes, func(written []*metapb.Written) *metapb.Command {
 		var bytes *metapb.Written
 		if len(written) > 0 {
@@ -120,11 +131,15 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm 
 		source := req.Source.row(src.Row.Version, req.Source.objectDigest(ctx, o))
 		return &metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: &metapb.CopyPart{
 			Upload: req.upload(), Number: req.Number, Source: source, Offset: off, Length: n,
-			Etag: made.ETag[:], Checksums: made.Checksums, Written: bytes,
+			Etag: made.ETag[:], Checksums: made.Checksums, Written: bytes, EncryptsUpload: req.encryptsUpload,
 		}}}
 	}, &req.Source.Permit, &req.Permit)
 	if errs.Is(err, errs.LimitExceeded) && len(writes) == 0 {
-		return o.rewritePart(ctx, req, src, off, n, algorithm, s)
+		made, err = o.rewritePart(ctx, req, src, off, n, algorithm, s)
+		if err == nil {
+			made.Upload = up
+		}
+		return made, err
 	}
 	if err != nil {
 		return nil, err
@@ -145,6 +160,7 @@ func (o *Objects) rewritePart(ctx context.Context, req *CopyPartRequest, src *Ob
 	res, err := o.publish(ctx, "", []*payload.Write{w}, func(written []*metapb.Written) *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_PutPart{PutPart: &metapb.PutPart{
 			Upload: req.upload(), Number: req.Number, Size: n, Etag: made.ETag[:], Checksums: made.Checksums, Written: written[0],
+			EncryptsUpload: req.encryptsUpload,
 		}}}
 	}, &req.Source.Permit, &req.Permit)
 	if err != nil {

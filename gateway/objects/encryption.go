@@ -81,6 +81,9 @@ func (o *Objects) defaultEncryption(b bucketAccess) Encryption {
 	return Encryption{Kind: object.SealedByStore}
 }
 
+// EncryptsByDefault reports whether the store encrypts objects in buckets without a default.
+func (o *Objects) EncryptsByDefault() bool { return o.encrypt.Kind != 0 }
+
 // cipherForWrite chooses the encryption and the key for a write to the permit's bucket. If a change
 // of the bucket's default later invalidates that choice, the proposal fails with
 // errDefaultEncryptionChanged.

@@ -245,11 +245,12 @@ func (o *Objects) hasOnlyImports(ctx context.Context, bucket string) bool {
 	return err == nil && len(page.Entries) == 0
 }
 
-// KeyCreator is a Keys that can create the KMS keys of imported versions.
+// KeyCreator is a Keys that can create the KMS keys of imported and replicated versions.
 type KeyCreator interface {
 	// EnsureMaster returns the ARN of the KMS key with a name in the account whose canonical ID is
-	// owner, even if the key is disabled. It creates the key if there is none.
-	EnsureMaster(ctx context.Context, owner, name string) (arn string, err error)
+	// owner, even if the key is disabled. It creates the key if there is none. A key of MinIO needs no
+	// permission.
+	EnsureMaster(ctx context.Context, owner, name string, ofMinIO bool) (arn string, err error)
 }
 
 // SealOfImport returns the encryption that an encrypted version has in bucket b once it is
@@ -269,7 +270,7 @@ func (o *Objects) SealOfImport(ctx context.Context, b *metapb.BucketRow, v objec
 	case !creates:
 		return nil, errNoKeys
 	default:
-		arn, err := keys.EnsureMaster(ctx, b.Owner, v.KMSKey)
+		arn, err := keys.EnsureMaster(ctx, b.Owner, v.KMSKey, true)
 		return &metapb.Seal{Kind: s.Kind, Context: s.Context, Master: arn}, errs.Wrap(op, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,6 +24,26 @@ import (
 func (o *Objects) StoreSettings(ctx context.Context) (storesettings.Settings, error) {
 	s, err := storesettings.Read(ctx, o.meta.Read, o.meta.Layout().GetCluster())
 	return s.OrZero(), err
+}
+
+// IsLikeMinIO reports whether new buckets and grants give no more than they would on MinIO.
+func (o *Objects) IsLikeMinIO(ctx context.Context) (bool, error) {
+	if o.asMinIO {
+		return true, nil
+	}
+	settings, err := o.StoreSettings(ctx)
+	return settings.MinIOAccess, err
+}
+
+// withMinIODefaults returns the documents of a new bucket. MinIO has no ACLs, so its clients may
+// send public ones without meaning to.
+func (o *Objects) withMinIODefaults(ctx context.Context, with documents.Set) (documents.Set, error) {
+	if isLikeMinIO, err := o.IsLikeMinIO(ctx); !isLikeMinIO {
+		return with, err
+	}
+	all := documents.Set{"publicAccessBlock": documents.IgnorePublicACLs}
+	maps.Copy(all, with)
+	return all, nil
 }
 
 // WasTranslated reports whether a takeover has translated the bucket policy with the given digest.

@@ -254,12 +254,19 @@ func (o *Objects) CompleteUpload(ctx context.Context, req CompleteRequest) (*met
 	if err := o.checkUploadACL(ctx, &req.UploadTarget); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	res, _, err := o.propose(ctx, op, func() *metapb.Command {
+	complete := func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_CompleteUpload{CompleteUpload: &metapb.CompleteUpload{
 			Upload: req.upload(), Parts: req.Parts, Conditions: req.Conditions, Checksum: req.Checksum,
 			ObjectSize: req.ObjectSize, ChecksumType: uint32(req.ChecksumType), Brought: req.Brought,
 		}}}
-	}, &req.Permit)
+	}
+	res, _, err := o.propose(ctx, op, complete, &req.Permit)
+	if errs.Is(err, errs.SourceChanged) {
+		if err := o.encryptParts(ctx, &req); err != nil {
+			return nil, errs.Wrap(op, err)
+		}
+		res, _, err = o.propose(ctx, op, complete, &req.Permit)
+	}
 	if err != nil {
 		return nil, err
 	}

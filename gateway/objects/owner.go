@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 
 	"minikv/gateway/documents"
@@ -46,20 +47,23 @@ func (a Ask) mayGiveACL(acl *iam.ACL, b bucketAccess) error {
 	if err := documents.AllowedACL(gets, b.rules); err != nil || gets == nil {
 		return err
 	}
-	return a.mayWriteWithACL(owner, b)
-}
-
-// mayWriteWithACL authorizes the ACL of a new object that owner will own. An anonymous writer does
-// not own the object, so that the bucket's owner can read it, but may choose its ACL like any other
-// writer unless a policy denies that. In buckets from before format level 10, an anonymous writer
-// needs an explicit Allow.
-func (a Ask) mayWriteWithACL(owner string, b bucketAccess) error {
 	a.owner = owner
-	anonymousWriter := a.Who == iam.Anonymous && b.GetObjectWriter() && b.ownership.Writers()
-	if anonymousWriter && lacksAllow(a.unlogged().authorizeAction(iam.PutObjectACL, a.Key, b)) {
+	if a.isVisitorWhoChooses(gets, b) && lacksAllow(a.unlogged().authorizeAction(iam.PutObjectACL, a.Key, b)) {
 		return nil
 	}
 	return a.authorizeAction(iam.PutObjectACL, a.Key, b)
+}
+
+// isVisitorWhoChooses reports whether an anonymous writer may give its object an ACL unless a policy
+// denies that. It does not own the object, so that the bucket's owner can read it. It may grant to
+// others only if the bucket's ACL lets it write, because a policy gives only the actions that it
+// names.
+func (a *Ask) isVisitorWhoChooses(acl *iam.ACL, b bucketAccess) bool {
+	if a.Who != iam.Anonymous || !b.GetObjectWriter() || !b.ownership.Writers() {
+		return false
+	}
+	grantsToOthers := slices.ContainsFunc(acl.Grants, func(g iam.Grant) bool { return g.Group != 0 || g.ID != "" })
+	return !grantsToOthers || b.rules.LetsAnyoneWrite()
 }
 
 // isBucketOwnerFullControl reports whether a is the canned ACL bucket-owner-full-control.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"regexp"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/payload"
@@ -89,8 +90,7 @@ func (o *Objects) mayReplicate(ctx context.Context, r *ReplicaRequest) error {
 
 // cipherForReplica chooses the same kind of encryption as the primary, with the keys of this store.
 // For SSE-KMS it uses the key with the name of the primary's key, so that the same policies protect
-// the object, or the bucket's default key if there is no such key. An object that the primary did
-// not encrypt gets the bucket's default encryption.
+// the object. An object that the primary did not encrypt gets the bucket's default encryption.
 func (o *Objects) cipherForReplica(ctx context.Context, r *ReplicaRequest) (*writeCipher, error) {
 	want := Encryption{Kind: r.Seal.GetKind()}
 	switch want.Kind {
@@ -98,14 +98,7 @@ func (o *Objects) cipherForReplica(ctx context.Context, r *ReplicaRequest) (*wri
 	case object.SealedByMaster:
 		want.Context, want.BucketKey = r.Seal.Context, r.Seal.BucketKey
 		if r.KMSKey != "" {
-			want.Master = "alias/" + r.KMSKey // resolves in the bucket's account, even if the name looks like an ARN
-			s, err := o.newCipher(ctx, r.asService(), r.bucket.GetOwner(), o.withDefault(want, r.bucket))
-			if r.SameKey != nil {
-				*r.SameKey = err == nil
-			}
-			if refusal, ok := errors.AsType[*s3.Error](err); !ok || refusal.Code != s3.CodeKMSNotFound {
-				return s, err
-			}
+			return o.cipherOfNamedKey(ctx, r, want)
 		}
 		want.Master = o.defaultEncryption(r.bucket).Master
 	default:
@@ -113,6 +106,29 @@ func (o *Objects) cipherForReplica(ctx context.Context, r *ReplicaRequest) (*wri
 	}
 	return o.newCipher(ctx, &r.ask, r.bucket.GetOwner(), o.withDefault(want, r.bucket))
 }
+
+// cipherOfNamedKey encrypts with the KMS key that has the name of the primary's, and creates it if
+// it is missing.
+func (o *Objects) cipherOfNamedKey(ctx context.Context, r *ReplicaRequest, want Encryption) (*writeCipher, error) {
+	want.Master = "alias/" + r.KMSKey // resolves in the bucket's account, even if the name looks like an ARN
+	want = o.withDefault(want, r.bucket)
+	s, err := o.newCipher(ctx, r.asService(), r.bucket.GetOwner(), want)
+	refusal, isRefused := errors.AsType[*s3.Error](err)
+	keys, creates := o.keys.(KeyCreator)
+	if creates && isRefused && refusal.Code == s3.CodeKMSNotFound && keyNameForm.MatchString(r.KMSKey) {
+		if _, err := keys.EnsureMaster(ctx, r.bucket.GetOwner(), r.KMSKey, false); err != nil {
+			return nil, err
+		}
+		s, err = o.newCipher(ctx, r.asService(), r.bucket.GetOwner(), want)
+	}
+	if r.SameKey != nil {
+		*r.SameKey = err == nil
+	}
+	return s, err
+}
+
+// keyNameForm matches the names that a KMS key can be created with.
+var keyNameForm = regexp.MustCompile(`^[\w+=,.@-]{1,128}$`)
 
 // asService returns a copy of the authorization request with iam.ReplicationService as its caller.
 // The sender needs no permission for a KMS key that the primary has chosen, because the key only

@@ -15,6 +15,8 @@ import (
 
 // Options configures an Objects. The zero value is valid.
 type Options struct {
+	// AsMinIO makes IsLikeMinIO true, whatever the store's settings say.
+	AsMinIO bool
 	// BudgetBytes limits the memory for incoming bodies. Outgoing bodies get an additional half of
 	// this amount. Zero means 256 MiB, or a quarter of the process's memory limit if that is less.
 	BudgetBytes int64
@@ -86,6 +88,7 @@ type Objects struct {
 	staging    staging
 	keys       Keys // nil if the gateway has no encryption keys
 	encrypt    Encryption
+	asMinIO    bool
 	origin     Origin
 
 	compression object.Compression
@@ -103,6 +106,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 		day:         lifecycle.Day(opt.Day),
 		keys:        opt.Keys,
 		encrypt:     opt.Encrypt,
+		asMinIO:     opt.AsMinIO,
 		origin:      opt.Origin,
 		compression: opt.Compression,
 		meta:        meta,

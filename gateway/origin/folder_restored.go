@@ -18,7 +18,7 @@ import (
 )
 
 // ErrStorePaused is the result of MovePaused between a restore and minikv resume.
-var ErrStorePaused = errs.E("", errs.Conflict, "the store was restored, and is paused until you run minikv resume")
+var ErrStorePaused = errs.E("", errs.Conflict, "the store was restored, and is paused until you run minikv resume --yes")
 
 // isPaused reports whether the store may be paused after a restore. Such a pause never begins while
 // the process runs, but the cached layout can miss its end.

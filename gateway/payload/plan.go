@@ -21,11 +21,16 @@ const blockBytes = 64 << 10
 
 // OneSlice returns the Slices for the n bytes of a run that start at offset off.
 func OneSlice(run *metapb.Run, off, n uint64) Slices {
-	s := object.NewSlice(run, off, n)
-	return func(context.Context) (*metapb.Slice, error) {
-		was := s
-		s = nil
-		return was, nil
+	return EachSlice(object.NewSlice(run, off, n))
+}
+
+// EachSlice returns the Slices for a list.
+func EachSlice(list ...*metapb.Slice) Slices {
+	return func(context.Context) (next *metapb.Slice, _ error) {
+		if len(list) > 0 {
+			next, list = list[0], list[1:]
+		}
+		return next, nil
 	}
 }
 

@@ -110,7 +110,7 @@ func (c *call) servedBeforeOpen() bool {
 // startingMessage returns the error message for a request that arrives before Open. Only root and
 // loopback clients see what the server is waiting for, because that text names other nodes.
 func (c *call) startingMessage() string {
-	showDetails := c.s.cfg.Waiting != nil && (c.OnLoopback() || c.requireRoot() == nil)
+	showDetails := c.s.cfg.Waiting != nil && (c.IsLocal() || c.requireRoot() == nil)
 	if !showDetails {
 		return "Starting."
 	}

@@ -1,6 +1,8 @@
 package rest
 
 import (
+	"crypto/sha256"
+	"crypto/subtle"
 	"net/http"
 
 	"minikv/internal/buildinfo"
@@ -35,7 +37,7 @@ func metrics(c *call) error {
 	if c.s.cfg.Metrics == nil {
 		return newError(http.StatusNotFound, "NotFound", "There are no metrics.")
 	}
-	if !c.s.cfg.PublicMetrics && !c.OnLoopback() {
+	if !c.s.cfg.PublicMetrics && !c.IsLocal() && !c.hasMetricsToken() {
 		if err := c.requireRootOr(ops.RightPrometheus); err != nil {
 			return err
 		}
@@ -43,6 +45,11 @@ func metrics(c *call) error {
 	c.s.cfg.Metrics.ServeHTTP(c.w, c.HTTP)
 	c.Quiet = c.Status == http.StatusOK
 	return nil
+}
+
+func (c *call) hasMetricsToken() bool {
+	given, want := sha256.Sum256([]byte(c.HTTP.Header.Get("Authorization"))), sha256.Sum256([]byte("Bearer "+c.s.cfg.MetricsToken))
+	return c.s.cfg.MetricsToken != "" && subtle.ConstantTimeCompare(given[:], want[:]) == 1
 }
 
 func profiles(c *call) error {

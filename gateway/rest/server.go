@@ -95,6 +95,8 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// PublicMetrics serves /metrics to other machines without authentication.
 	PublicMetrics bool
+	// MetricsToken, if not empty, is a bearer token for /metrics.
+	MetricsToken string
 
 	// Waiting, if not nil, returns what the startup is waiting for. Before Open, root and loopback
 	// clients see that in the 503 message.

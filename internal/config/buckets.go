@@ -13,16 +13,14 @@ type Bucket struct {
 	Name      string
 	Versioned bool
 	Locked    bool // enables object lock, which requires versioning
-	// Anonymous is the access of anonymous clients: download, upload, or public for both. If it is
-	// empty, they have no access.
+	// Anonymous lists what anonymous clients may do, separated by commas.
 	Anonymous string
 }
 
-const allowedBuckets = "bucket names of 3 to 63 characters, separated by commas; each may be followed by :versioned, :locked and one anonymous access mode (:download, :upload or :public)"
+const allowedBuckets = "bucket names of 3 to 63 characters, separated by commas; each may be followed by :versioned, :locked and what everybody may do (:download, :list, :upload, :delete)"
 
-// Anonymous lists the modes of anonymous access to a bucket. They have the same names as in `mc
-// anonymous set`.
-var Anonymous = []string{"download", "upload", "public"}
+// anonymousWords are the words of anonymous.ParseMode that grant something.
+var anonymousWords = []string{"download", "list", "upload", "delete", "public"}
 
 // ParseBucket parses a bucket name with options, such as photos:versioned:download.
 func ParseBucket(s string) (Bucket, error) {
@@ -38,8 +36,8 @@ func ParseBucket(s string) (Bucket, error) {
 			b.Versioned = true
 		case option == "locked":
 			b.Versioned, b.Locked = true, true
-		case b.Anonymous == "" && slices.Contains(Anonymous, option):
-			b.Anonymous = option
+		case slices.Contains(anonymousWords, option):
+			b.Anonymous = strings.TrimPrefix(b.Anonymous+","+option, ",")
 		case option != "none" && option != "private": // mc's names for the default access
 			return b, errValue
 		}

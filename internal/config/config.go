@@ -146,6 +146,7 @@ type Config struct {
 	Pprof           bool
 	Iceberg         bool // serve an Iceberg REST catalog
 	PublicMetrics   bool // serve metrics to other machines without authentication
+	MetricsToken    string
 	PlaintextBasic  bool // accept HTTP Basic without TLS from other machines
 
 	MemoryLimit     int64 // soft limit of the Go heap; 0 derives it from the cgroup's limit

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
@@ -161,4 +162,18 @@ func (s *Set) copyFilesTo(d *Disk) error {
 func (s *Set) AnyDisk() vfs.FS {
 	last := s.InUse()[0]
 	return &Mirror{lag: lagMax, files: map[*mirrorFile]struct{}{}, soleDisk: func() *Disk { return append(s.InUse(), last)[0] }}
+}
+
+// removeSecrets deletes Options.Secrets, with their temporary and damaged copies, from a disk that
+// leaves. A failed disk keeps them.
+func (s *Set) removeSecrets(d *Disk) {
+	names, err := d.FS.List(d.Path)
+	for _, name := range names {
+		if slices.ContainsFunc(s.opt.Secrets, func(secret string) bool { return strings.HasPrefix(name, secret) }) {
+			err = errors.Join(err, d.FS.Remove(d.name(name)))
+		}
+	}
+	if err = errors.Join(err, vfs.SyncDir(d.FS, d.Path)); err != nil {
+		s.opt.Logf("the removed disk at %s may still have the store's keys, so erase it: %v", d.Path, err)
+	}
 }

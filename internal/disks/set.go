@@ -50,6 +50,8 @@ type Options struct {
 	// Files names the small files that are kept on every disk. Each function returns an error if its
 	// file in dir is unusable.
 	Files map[string]func(fs vfs.FS, dir string) error
+	// Secrets names the files that a removed disk must not keep.
+	Secrets []string
 	// ProtectFiles, if not nil, is called with each locked disk before its Files are read or written.
 	// An error refuses the start, or keeps a disk that comes back out of use.
 	ProtectFiles func(fs vfs.FS, dir string) error

@@ -312,8 +312,8 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 	return s.use(d)
 }
 
-// Remove permanently deletes a disk from the record. It leaves the files in the disk's directory in
-// place.
+// Remove permanently deletes a disk from the record. Of the files in the disk's directory, it
+// deletes only Options.Secrets.
 func (s *Set) Remove(id string) error {
 	s.joining.Lock()
 	defer s.joining.Unlock()
@@ -338,6 +338,7 @@ func (s *Set) Remove(id string) error {
 		s.mu.Lock()
 		delete(s.open, id)
 		s.mu.Unlock()
+		s.removeSecrets(d)
 		s.reject(d, errRemoved(id))
 	}
 	return err

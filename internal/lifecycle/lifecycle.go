@@ -7,6 +7,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"slices"
@@ -36,6 +37,25 @@ type Rule struct {
 
 	Transitions           []Transition           `xml:"Transition"`
 	NoncurrentTransitions []NoncurrentTransition `xml:"NoncurrentVersionTransition"`
+}
+
+// KeyPrefix returns the prefix of the keys that the rule selects.
+func (r *Rule) KeyPrefix() string {
+	prefix := r.Prefix
+	for f := r.Filter; f != nil; f = f.And {
+		prefix = cmp.Or(f.Prefix, prefix)
+	}
+	return *cmp.Or(prefix, new(string))
+}
+
+// IsFiltered reports whether the rule also selects by tags or size.
+func (r *Rule) IsFiltered() bool {
+	for f := r.Filter; f != nil; f = f.And {
+		if len(f.Tags) > 0 || f.Above != nil || f.Below != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // Filter selects the objects of a rule. It has either And, whose conditions must all hold, or at

@@ -61,8 +61,9 @@ func (d *Deployment) CustomizedSections() ([]string, error) {
 // MinIO store it.
 const ConfigRootPassword = "credentials_secret_key"
 
-// Config returns the server configuration by SECTION_KEY, such as api_root_access. It leaves out
-// named targets. Of the old format without targets, it returns only what restricts access.
+// Config returns the server configuration by SECTION_KEY, such as api_root_access, or for a named
+// target by SECTION_KEY_TARGET. Of the old format without targets, it returns only what restricts
+// access.
 func (d *Deployment) Config() (map[string]string, error) {
 	k, err := d.lookup(systemBucket, "config/config.json")
 	if err != nil || !k.Exists() {
@@ -86,8 +87,11 @@ func (d *Deployment) Config() (map[string]string, error) {
 	}
 	values := map[string]string{}
 	for name, targets := range sections {
-		for _, s := range targets["_"] {
-			values[name+"_"+s.Key] = s.Value
+		for target, settings := range targets {
+			suffix := strings.TrimSuffix("_"+strings.ToLower(target), "__") // The default target is named _.
+			for _, s := range settings {
+				values[name+"_"+s.Key+suffix] = s.Value
+			}
 		}
 	}
 	return values, nil

@@ -10,7 +10,8 @@ func (n *Node) openAudit() (err error) {
 	if n.cfg.AuditFile == "" && n.cfg.AuditWebhook == "" && n.cfg.AuditBucket == "" {
 		return nil
 	}
-	client := reach.New(reach.Options{Allowed: n.cfg.ReachAllow, Dial: n.opt.DialOutside})
+	// The address comes from the operator, and a refusal would only lose the records.
+	client := reach.New(reach.Options{Private: true, Allowed: n.cfg.ReachAllow, Dial: n.opt.DialOutside})
 	hook := audit.HookOptions{URL: n.cfg.AuditWebhook, Token: n.cfg.AuditWebhookToken, Client: client}
 	n.audit, err = audit.Open(audit.Options{File: n.cfg.AuditFile, Log: n.log, Hook: hook})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"minikv/coordinator"
 	"minikv/internal/disks"
@@ -15,6 +16,7 @@ import (
 	"minikv/internal/layout"
 	"minikv/internal/node/admin"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/internal/rpc"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
@@ -148,22 +150,45 @@ func (e eraser) eraseVolumes(ctx context.Context) (result admin.Erased, err erro
 }
 
 func (e eraser) eraseVolume(ctx context.Context, v *localVolume, number uint32, l *metapb.Layout) (left []string, undecided int, err error) {
+	ids, err := e.dropForgotten(ctx, v)
+	if err != nil {
+		return nil, 0, err
+	}
 	strays := 0
-	err = v.DropForgotten(ctx, runResolver{e.leader}, func(id object.BlobID) {
+	for _, id := range ids {
 		if s := layout.Of(l, id); s != nil && slices.Contains(slices.Concat(s.Members, s.Joining, s.Leaving), number) {
 			undecided++
 		} else {
 			strays++
 		}
-	})
-	if err != nil {
-		return nil, 0, err
 	}
 	left, err = v.Erase(ctx)
 	if strays > 0 {
 		left = append(left, fmt.Sprintf("volume %d has %d unreferenced blobs of shards that have moved away, until garbage collection deletes them", number, strays))
 	}
 	return left, undecided, err
+}
+
+// runningWritesWait is how long an erasure waits for the writes that are running when it begins.
+const runningWritesWait = 3 * time.Second
+
+// dropForgotten deletes a volume's unreferenced blobs, and returns those that it must keep because
+// their writes may still be published. It leaves out the writes that began later.
+func (e eraser) dropForgotten(ctx context.Context, v *localVolume) (undecided []object.BlobID, _ error) {
+	earlier := map[object.BlobID]bool{}
+	err := v.DropForgotten(ctx, runResolver{e.leader}, func(id object.BlobID) { earlier[id] = true })
+	if err != nil || len(earlier) == 0 {
+		return nil, err
+	}
+	if err := pace.Sleep(ctx, runningWritesWait); err != nil {
+		return nil, err
+	}
+	err = v.DropForgotten(ctx, runResolver{e.leader}, func(id object.BlobID) {
+		if earlier[id] {
+			undecided = append(undecided, id)
+		}
+	})
+	return undecided, err
 }
 
 // unerasedPaths describes the places on this node that an erasure does not reach: disks that are

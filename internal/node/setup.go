@@ -1,10 +1,11 @@
 package node
 
 import (
-	"context"
+	"cmp"
 
 	"minikv/gateway"
 	"minikv/internal/config"
+	"minikv/internal/node/admin"
 	"minikv/internal/node/setup"
 )
 
@@ -17,17 +18,17 @@ func (n *Node) readSetup() (err error) {
 	if n.plan, err = setup.Of(n.cfg); err != nil {
 		return badSetting("%w", err)
 	}
+	if minio := n.opt.MinIOSettings; minio.DeclaresExpiry {
+		n.plan.UploadExpiry = &minio.UploadExpiry
+	}
 	return nil
 }
 
-// provision returns a function that creates the buckets, users, groups and policies of the plan
-// that do not exist yet.
-func (n *Node) provision(g *gateway.Gateway) func(context.Context) error {
-	if n.plan.Empty() {
-		return func(context.Context) error { return nil }
-	}
+// provision returns the worker that applies the plan.
+func (n *Node) provision(g *gateway.Gateway) gateway.Provisioner {
 	return setup.New(n.plan, setup.Store{
-		Objects: g.Objects, Identities: g.Identities, Callers: g.Callers, Root: n.accounts.Root(),
-		Region: n.cfg.Region, Log: n.log, Did: g.AuditOwnAction, KeepImportedPrivate: n.opt.MinIO != nil,
-	}).Apply
+		Gateway: cmp.Or(n.cfg.Node, admin.Alone), Metadata: g.Origins, Objects: g.Objects, Identities: g.Identities, Settings: g,
+		Root: n.accounts.Root(), Region: n.cfg.Region, Log: n.log, Did: g.AuditOwnAction,
+		StoredName: g.StoredBucketName, KeepImportedPrivate: n.opt.MinIO != nil,
+	})
 }

@@ -69,8 +69,9 @@ func (n *Node) gatewayOptions() gateway.Options {
 		AsMinIO: n.opt.AsMinIO, MinIOSettings: n.opt.MinIOSettings,
 
 		RESTBucket: c.RESTBucket, RESTBucketOnDemand: c.RESTBucketOnDemand, RESTAnonymousRoot: c.Dev,
-		PlaintextBasic: c.PlaintextBasic, PublicMetrics: c.PublicMetrics, Console: n.consoleOptions(), Iceberg: c.Iceberg,
-		DefaultBuckets: c.DefaultBuckets, FormerBuckets: c.Former.Buckets, Provision: n.provision,
+		PlaintextBasic: c.PlaintextBasic, PublicMetrics: c.PublicMetrics, MetricsToken: c.MetricsToken,
+		Console: n.consoleOptions(), Iceberg: c.Iceberg,
+		FormerBuckets: c.Former.Buckets, Provision: n.provision,
 
 		RingSlots: n.ringSlots(), RingKeyPath: n.dir.RingKeyPath(),
 		Encrypt: c.Encrypt, CustomerKeysPlain: c.CustomerKeysPlaintext,
@@ -88,6 +89,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,
 		Waiting: n.waiting, ComesBack: n.reclaimNotice, StatusNotes: n.opt.StatusNotes,
+		IgnoredRestrictions: n.opt.IgnoredRestrictions, LocalSecret: n.opt.LocalSecret,
 	}
 	opt.MinIOKeyName, _, _ = miniofolder.ParseKMSKey(n.opt.MinIOKey.Value) // A malformed value names no key.
 	opt.LDAP = c.LDAP

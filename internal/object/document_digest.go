@@ -14,3 +14,7 @@ func DocumentDigest(text []byte) string {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }
+
+// CopiedPolicyHeader marks a bucket policy that comes from another store. It is stored as it is,
+// even if it has a restriction without an effect, which the status then reports.
+const CopiedPolicyHeader = "Minikv-Copied-Policy"

@@ -147,6 +147,12 @@ var (
 	ProblemPolicyTooWide = newProblem("policy-too-wide", Degraded,
 		"A user, group or role has both a policy from MinIO and the built-in policy that it replaces.",
 		"[Detach the one that was not meant](mc.md#built-in-policies). The message has the command.")
+	ProblemRestrictionIgnored = newProblem("restriction-ignored", Degraded,
+		"A stored policy of root's account has a restriction without an effect, such as a Deny of a misspelled action, or an audit target of MinIO gets no records.",
+		"Correct or remove the statement or the setting that the message names.")
+	ProblemSetupDiffers = newProblem("setup-differs", Degraded,
+		"The store differs from what this gateway's settings declare, and the difference was not applied.",
+		"Run the command in the message, or [make the declaration say what you want](../guides/configuration.md#change-the-declarations).")
 	ProblemClockSkew = newProblem("clock-skew", Degraded,
 		"The clock of a node differs from those of the others.", "Correct the clock.")
 

@@ -129,9 +129,10 @@ type PrimaryRequest struct {
 
 // SwitchRequest makes the standby the primary, without losing a write.
 type SwitchRequest struct {
-	Bucket    string `json:"bucket"`               // name of the bucket
-	TimeoutMs int64  `json:"timeout_ms,omitempty"` // milliseconds after which the switch gives up and the bucket accepts writes again; 60000 if absent
-	Cancel    bool   `json:"cancel,omitempty"`     // instead of switching, make a bucket writable again that an interrupted switch has left read-only
+	Bucket     string `json:"bucket"`                // name of the bucket
+	TimeoutMs  int64  `json:"timeout_ms,omitempty"`  // milliseconds after which the switch gives up and the bucket accepts writes again; 60000 if absent
+	Cancel     bool   `json:"cancel,omitempty"`      // instead of switching, make a bucket writable again that an interrupted switch has left read-only
+	AcceptLoss bool   `json:"accept_loss,omitempty"` // switch even if the standby protects the bucket less
 }
 
 // Check refuses a negative timeout.

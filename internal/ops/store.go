@@ -20,14 +20,16 @@ var (
 
 // StoreSettings are the settings of the whole store.
 type StoreSettings struct {
-	MinIOAccess         bool  `json:"minio_access"`          // whether MinIO's more lenient access rules apply
-	UploadExpirySeconds int64 `json:"upload_expiry_seconds"` // how long a multipart upload is kept after its last part; 0 if it is kept forever
+	MinIOAccess         bool   `json:"minio_access"`              // whether MinIO's more lenient access rules apply
+	UploadExpirySeconds int64  `json:"upload_expiry_seconds"`     // how long a multipart upload is kept after its last part; 0 if it is kept forever
+	AbortedUploads      uint64 `json:"aborted_uploads,omitempty"` // existing uploads that the requested expiry aborts at once
 }
 
 // StoreSetRequest changes the settings of the whole store. An absent field keeps its value.
 type StoreSetRequest struct {
 	MinIOAccess         *bool  `json:"minio_access,omitempty"`          // apply MinIO's more lenient access rules
 	UploadExpirySeconds *int64 `json:"upload_expiry_seconds,omitempty"` // abort multipart uploads this long after their last part; 0 for never
+	DryRun              bool   `json:"dry_run,omitempty"`               // only count the uploads that would be aborted
 }
 
 // uploadExpiryMax keeps the expiry far from the limit of a time.Duration.

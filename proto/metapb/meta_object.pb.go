@@ -10,11 +10,12 @@
 package metapb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -705,11 +706,13 @@ type UploadRow struct {
 	Lock  *Lock   `protobuf:"bytes,13,opt,name=lock,proto3" json:"lock,omitempty"` // the object lock that the completed object gets
 	Seal  *Seal   `protobuf:"bytes,14,opt,name=seal,proto3" json:"seal,omitempty"` // the encryption of each part, and of the completed object
 	// The initiator that listings show. If it is unset, they show the account in initiator.
-	StartedBy     *Principal  `protobuf:"bytes,30,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`
-	Imported      bool        `protobuf:"varint,31,opt,name=imported,proto3" json:"imported,omitempty"`    // the upload belongs to an import; see ImportRow.upload
-	Conditions    *Conditions `protobuf:"bytes,32,opt,name=conditions,proto3" json:"conditions,omitempty"` // must hold at completion, in addition to CompleteUpload.conditions
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StartedBy  *Principal  `protobuf:"bytes,30,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`
+	Imported   bool        `protobuf:"varint,31,opt,name=imported,proto3" json:"imported,omitempty"`    // the upload belongs to an import; see ImportRow.upload
+	Conditions *Conditions `protobuf:"bytes,32,opt,name=conditions,proto3" json:"conditions,omitempty"` // must hold at completion, in addition to CompleteUpload.conditions
+	// The upload got its seal from CopyPart.encrypts_upload, so some parts may be unencrypted.
+	EncryptedLater bool `protobuf:"varint,33,opt,name=encrypted_later,json=encryptedLater,proto3" json:"encrypted_later,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UploadRow) Reset() {
@@ -859,6 +862,13 @@ func (x *UploadRow) GetConditions() *Conditions {
 		return x.Conditions
 	}
 	return nil
+}
+
+func (x *UploadRow) GetEncryptedLater() bool {
+	if x != nil {
+		return x.EncryptedLater
+	}
+	return false
 }
 
 // PartRow is one part of an open multipart upload or of a completed body.
@@ -2788,15 +2798,18 @@ func (x *UploadRef) GetUploadId() []byte {
 }
 
 type PutPart struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Upload        *UploadRef             `protobuf:"bytes,1,opt,name=upload,proto3" json:"upload,omitempty"`
-	Number        uint32                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
-	Etag          []byte                 `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
-	Checksums     []*Checksum            `protobuf:"bytes,5,rep,name=checksums,proto3" json:"checksums,omitempty"`
-	Written       *Written               `protobuf:"bytes,6,opt,name=written,proto3" json:"written,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Upload    *UploadRef             `protobuf:"bytes,1,opt,name=upload,proto3" json:"upload,omitempty"`
+	Number    uint32                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	Size      uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Etag      []byte                 `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
+	Checksums []*Checksum            `protobuf:"bytes,5,rep,name=checksums,proto3" json:"checksums,omitempty"`
+	Written   *Written               `protobuf:"bytes,6,opt,name=written,proto3" json:"written,omitempty"`
+	// The part is the encrypted copy of a stored one, which must still have this ETag.
+	EncryptsPart   bool `protobuf:"varint,7,opt,name=encrypts_part,json=encryptsPart,proto3" json:"encrypts_part,omitempty"`
+	EncryptsUpload bool `protobuf:"varint,8,opt,name=encrypts_upload,json=encryptsUpload,proto3" json:"encrypts_upload,omitempty"` // as in CopyPart
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PutPart) Reset() {
@@ -2871,6 +2884,20 @@ func (x *PutPart) GetWritten() *Written {
 	return nil
 }
 
+func (x *PutPart) GetEncryptsPart() bool {
+	if x != nil {
+		return x.EncryptsPart
+	}
+	return false
+}
+
+func (x *PutPart) GetEncryptsUpload() bool {
+	if x != nil {
+		return x.EncryptsUpload
+	}
+	return false
+}
+
 type CopyPart struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Upload    *UploadRef             `protobuf:"bytes,1,opt,name=upload,proto3" json:"upload,omitempty"`
@@ -2882,9 +2909,11 @@ type CopyPart struct {
 	Checksums []*Checksum            `protobuf:"bytes,7,rep,name=checksums,proto3" json:"checksums,omitempty"`
 	// A new run with the data of the range. It is set if the source's data cannot be shared, because
 	// it is inline or is encrypted differently from the upload.
-	Written       *Written `protobuf:"bytes,8,opt,name=written,proto3" json:"written,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Written *Written `protobuf:"bytes,8,opt,name=written,proto3" json:"written,omitempty"`
+	// Gives the upload SSE-S3 if it is not encrypted, because the source is.
+	EncryptsUpload bool `protobuf:"varint,9,opt,name=encrypts_upload,json=encryptsUpload,proto3" json:"encrypts_upload,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CopyPart) Reset() {
@@ -2971,6 +3000,13 @@ func (x *CopyPart) GetWritten() *Written {
 		return x.Written
 	}
 	return nil
+}
+
+func (x *CopyPart) GetEncryptsUpload() bool {
+	if x != nil {
+		return x.EncryptsUpload
+	}
+	return false
 }
 
 type CompletePart struct {
@@ -5376,6 +5412,7 @@ type ListPartsQuery struct {
 	UploadId      []byte                 `protobuf:"bytes,3,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
 	After         uint32                 `protobuf:"varint,4,opt,name=after,proto3" json:"after,omitempty"`
 	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	Unencrypted   bool                   `protobuf:"varint,6,opt,name=unencrypted,proto3" json:"unencrypted,omitempty"` // list only the parts with unencrypted data, and include their slices
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5443,6 +5480,13 @@ func (x *ListPartsQuery) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListPartsQuery) GetUnencrypted() bool {
+	if x != nil {
+		return x.Unencrypted
+	}
+	return false
 }
 
 type ListPartsAnswer struct {
@@ -6280,7 +6324,7 @@ const file_meta_object_proto_rawDesc = "" +
 	"parts_hold\x18\x05 \x01(\v2\x14.minikv.meta.v1.HoldR\tpartsHold\x123\n" +
 	"\n" +
 	"parts_next\x18\x06 \x01(\v2\x14.minikv.meta.v1.HoldR\tpartsNext\x12\x1b\n" +
-	"\tnext_part\x18\a \x01(\rR\bnextPart\"\x8e\x05\n" +
+	"\tnext_part\x18\a \x01(\rR\bnextPart\"\xb7\x05\n" +
 	"\tUploadRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -6304,7 +6348,8 @@ const file_meta_object_proto_rawDesc = "" +
 	"\bimported\x18\x1f \x01(\bR\bimported\x12:\n" +
 	"\n" +
 	"conditions\x18  \x01(\v2\x1a.minikv.meta.v1.ConditionsR\n" +
-	"conditionsB\b\n" +
+	"conditions\x12'\n" +
+	"\x0fencrypted_later\x18! \x01(\bR\x0eencryptedLaterB\b\n" +
 	"\x06_bytes\"\x87\x02\n" +
 	"\aPartRow\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
@@ -6496,14 +6541,16 @@ const file_meta_object_proto_rawDesc = "" +
 	"\tUploadRef\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
-	"\tupload_id\x18\x03 \x01(\fR\buploadId\"\xe7\x01\n" +
+	"\tupload_id\x18\x03 \x01(\fR\buploadId\"\xc1\x02\n" +
 	"\aPutPart\x121\n" +
 	"\x06upload\x18\x01 \x01(\v2\x19.minikv.meta.v1.UploadRefR\x06upload\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x12\n" +
 	"\x04etag\x18\x04 \x01(\fR\x04etag\x126\n" +
 	"\tchecksums\x18\x05 \x03(\v2\x18.minikv.meta.v1.ChecksumR\tchecksums\x121\n" +
-	"\awritten\x18\x06 \x01(\v2\x17.minikv.meta.v1.WrittenR\awritten\"\xba\x02\n" +
+	"\awritten\x18\x06 \x01(\v2\x17.minikv.meta.v1.WrittenR\awritten\x12)\n" +
+	"\rencrypts_part\x18\a \x01(\bB\x04\x88\xb5\x18\x19R\fencryptsPart\x12-\n" +
+	"\x0fencrypts_upload\x18\b \x01(\bB\x04\x88\xb5\x18\x19R\x0eencryptsUpload\"\xe9\x02\n" +
 	"\bCopyPart\x121\n" +
 	"\x06upload\x18\x01 \x01(\v2\x19.minikv.meta.v1.UploadRefR\x06upload\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12.\n" +
@@ -6512,7 +6559,8 @@ const file_meta_object_proto_rawDesc = "" +
 	"\x06length\x18\x05 \x01(\x04R\x06length\x12\x12\n" +
 	"\x04etag\x18\x06 \x01(\fR\x04etag\x126\n" +
 	"\tchecksums\x18\a \x03(\v2\x18.minikv.meta.v1.ChecksumR\tchecksums\x127\n" +
-	"\awritten\x18\b \x01(\v2\x17.minikv.meta.v1.WrittenB\x04\x88\xb5\x18\x03R\awritten\"p\n" +
+	"\awritten\x18\b \x01(\v2\x17.minikv.meta.v1.WrittenB\x04\x88\xb5\x18\x03R\awritten\x12-\n" +
+	"\x0fencrypts_upload\x18\t \x01(\bB\x04\x88\xb5\x18\x19R\x0eencryptsUpload\"p\n" +
 	"\fCompletePart\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04etag\x18\x02 \x01(\tR\x04etag\x124\n" +
@@ -6714,13 +6762,14 @@ const file_meta_object_proto_rawDesc = "" +
 	"\x0fGetUploadAnswer\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x121\n" +
 	"\x06upload\x18\x02 \x01(\v2\x19.minikv.meta.v1.UploadRowR\x06upload\x12:\n" +
-	"\tcompleted\x18\x03 \x01(\v2\x1c.minikv.meta.v1.CompletedRowR\tcompleted\"\x83\x01\n" +
+	"\tcompleted\x18\x03 \x01(\v2\x1c.minikv.meta.v1.CompletedRowR\tcompleted\"\xa5\x01\n" +
 	"\x0eListPartsQuery\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
 	"\tupload_id\x18\x03 \x01(\fR\buploadId\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\rR\x05after\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"\xc4\x01\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\x12 \n" +
+	"\vunencrypted\x18\x06 \x01(\bR\vunencrypted\"\xc4\x01\n" +
 	"\x0fListPartsAnswer\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x121\n" +
 	"\x06upload\x18\x02 \x01(\v2\x19.minikv.meta.v1.UploadRowR\x06upload\x12-\n" +

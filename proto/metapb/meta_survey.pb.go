@@ -590,6 +590,12 @@ func (s *Survey) inPutPart(x *PutPart) {
 		}
 	}
 	s.inWritten(x.Written)
+	if x.EncryptsPart {
+		s.needs(25)
+	}
+	if x.EncryptsUpload {
+		s.needs(25)
+	}
 }
 
 func (s *Survey) inCopyPart(x *CopyPart) {
@@ -607,6 +613,9 @@ func (s *Survey) inCopyPart(x *CopyPart) {
 	if x.Written != nil {
 		s.needs(3)
 		s.inWritten(x.Written)
+	}
+	if x.EncryptsUpload {
+		s.needs(25)
 	}
 }
 

@@ -16,8 +16,9 @@ import (
 )
 
 const bucketHelp = "Show the settings of a bucket, after changing those that a flag names. Other lifecycle rules and policy " +
-	"statements stay. If one of them, or the bucket's ACL, defeats the change, the command names it and exits with 8.\n\n" +
-	"The command asks before it allows public uploads, and before a new or shorter expiry applies to existing objects. " +
+	"statements stay. If one of them, or the bucket's ACL, defeats the change, the command names it and exits with 8. " +
+	"For a whole bucket, --public off also makes it ignore the public ACLs of its objects.\n\n" +
+	"The command asks before it allows public uploads or deletions, and before a new or shorter expiry applies to existing objects. " +
 	"Without a terminal, these changes need --yes.\n\n" +
 	"With --leading-slashes drop, the key /a in a request means a, as on MinIO. With keep, they are two keys, " +
 	"as on AWS. A bucket cannot begin to drop them while it has a key, version, upload, history entry or " +
@@ -28,7 +29,6 @@ type bucketSettingsCommand struct {
 	e       *env
 	conn    connection
 	slashes ops.BucketSetRequest
-	yes     bool
 }
 
 func newBucket(e *env) *cobra.Command {
@@ -42,7 +42,7 @@ func newBucket(e *env) *cobra.Command {
 	}
 	f := c.Flags()
 	addBucketChangeFlags(f)
-	f.BoolVar(&b.yes, "yes", false, "do not ask before allowing public uploads or expiring existing objects")
+	e.addYesFlag(c, "allowing public uploads or deletions, or expiring existing objects")
 	f.StringVar(&b.slashes.LeadingSlashes, object.SettingSlashes, "", "keep or drop the slashes at the start of a key")
 	f.BoolVar(&b.slashes.Defaults, "defaults", false, "show or change --leading-slashes for new buckets, instead of a bucket")
 	b.conn.add(c, e)
@@ -76,10 +76,7 @@ func (b *bucketSettingsCommand) run(c *cobra.Command, args []string) error {
 	if err := b.print(settings); err != nil {
 		return err
 	}
-	for _, rule := range change.Remaining(settings) {
-		fmt.Fprintln(b.e.err, "minikv: warning: another rule still expires", printable(rule.String()))
-	}
-	if unmet := change.Unmet(settings); len(unmet) > 0 {
+	if unmet := change.Unmet(c.Context(), store.Bucket(name), settings); len(unmet) > 0 {
 		return unmetError(unmet)
 	}
 	return nil
@@ -94,30 +91,17 @@ func (b *bucketSettingsCommand) apply(ctx context.Context, bucket *s3client.Buck
 	if err := change.Check(now); err != nil {
 		return nil, err
 	}
-	warnings, err := change.Warnings(ctx, bucket, now)
+	err = b.e.consent(ctx, func() (loss, error) {
+		consequences, err := change.Consequences(ctx, bucket, now)
+		return loss{count: uint64(len(consequences)), text: strings.Join(consequences, " ")}, err
+	})
 	if err != nil {
-		return nil, err
-	}
-	if err := b.confirm(ctx, strings.Join(warnings, " ")); err != nil {
 		return nil, err
 	}
 	if err := change.Apply(ctx, bucket, now); err != nil {
 		return nil, err
 	}
 	return buckets.Read(ctx, bucket)
-}
-
-func (b *bucketSettingsCommand) confirm(ctx context.Context, warning string) error {
-	switch {
-	case warning == "":
-		return nil
-	case b.yes:
-		_, err := fmt.Fprintln(b.e.err, "minikv: warning:", warning)
-		return err
-	case b.e.interactive():
-		return b.e.confirm(ctx, warning)
-	}
-	return usagef("%s Nothing was changed; add --yes to continue", warning)
 }
 
 func (b *bucketSettingsCommand) print(s *buckets.Settings) error {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"minikv/cmd/minikv/internal/anonymous"
 	"minikv/cmd/minikv/internal/buckets"
+	"minikv/gateway/iam/anonymous"
 	"minikv/internal/units"
 )
 
@@ -17,7 +17,7 @@ func addBucketChangeFlags(f *pflag.FlagSet) {
 	f.String("versioning", "", "on keeps old versions of objects; off suspends that")
 	f.String("expire", "", "delete objects this long after they were written, such as 30d, or off")
 	f.String("expire-noncurrent", "", "delete versions this long after they were replaced or deleted, such as 30d, or off")
-	f.String("public", "", "let everybody download (and list), upload (and delete), or both; or off")
+	f.String("public", "", "what everybody may do: any of download, list, upload and delete, separated by commas; or off")
 	f.Var(new(oneFolder), "folder", "apply the expiry and public access only to this folder")
 }
 
@@ -90,19 +90,15 @@ func versioningChoice(f *pflag.Flag) (*bool, error) {
 	return nil, usagef("--versioning %q: give on or off", f.Value)
 }
 
-// publicMode also accepts the words of mc anonymous and of the setup file.
 func publicMode(f *pflag.Flag) (*anonymous.Mode, error) {
 	if !f.Changed {
 		return nil, nil
 	}
-	word := units.Choice(f.Value.String())
-	switch mode, known := anonymous.Modes[word]; {
-	case word == "both":
-		return &anonymous.Mode{Read: true, Write: true}, nil
-	case known, word == "off":
-		return &mode, nil
+	mode, err := anonymous.ParseMode(units.Choice(f.Value.String()))
+	if err != nil {
+		return nil, usagef("--public: %w", err)
 	}
-	return nil, usagef("--public %q: give download, upload, both or off", f.Value)
+	return &mode, nil
 }
 
 // expiryDays returns 0 for off.

@@ -30,10 +30,10 @@ type transferLimits struct {
 // bulkCommand is what cp, mv, sync, rm and rb share: the flags, guards and output of an
 // objects.Run.
 type bulkCommand struct {
-	doing, done        string // such as "copying" and "copied"
-	quiet, dryRun, yes bool
-	deleteMax          *int64
-	conn               connection
+	doing, done   string // such as "copying" and "copied"
+	quiet, dryRun bool
+	deleteMax     *int64
+	conn          connection
 }
 
 func (p *bulkCommand) addFlags(c *cobra.Command) {
@@ -73,28 +73,19 @@ func (p *bulkCommand) addMaxDeleteFlag(c *cobra.Command) {
 	})
 }
 
-// asks reports whether a likely mistake is a question, and not just a warning.
-func (p *bulkCommand) asks(e *env) bool { return e.interactive() && !p.yes && !p.dryRun }
-
-// confirm asks a user at a terminal. Scripts get a warning, and continue.
-func (p *bulkCommand) confirm(ctx context.Context, e *env, warning string) error {
-	if p.asks(e) {
-		return e.confirm(ctx, warning)
-	}
-	fmt.Fprintln(e.err, "minikv: warning:", warning)
-	return nil
-}
-
 func (p *bulkCommand) guards(e *env, line *progress.Line) objects.Guards {
-	return objects.Guards{
+	g := objects.Guards{
 		DeleteMax: p.deleteMax,
 		// A warning that cannot be written does not stop the work.
 		Warn: func(text string) { _ = line.Print(e.err, "minikv: warning: %s\n", text) },
-		Confirm: func(ctx context.Context, warning string) error {
-			line.End()
-			return p.confirm(ctx, e, warning)
-		},
 	}
+	if !e.yes && !p.dryRun {
+		g.Consent = func(ctx context.Context, count int64, text string) error {
+			line.End()
+			return e.consentTo(ctx, loss{count: uint64(count), text: text})
+		}
+	}
+	return g
 }
 
 func (p *bulkCommand) run(ctx context.Context, e *env, store *objects.Store, do func(context.Context, *objects.Run) error) error {

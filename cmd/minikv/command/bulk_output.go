@@ -44,7 +44,7 @@ func (p *bulkCommand) print(e *env, line *progress.Line, r objects.Result) error
 		what += " (replaced)"
 	case objects.Kept:
 		done, what = "kept", "the existing "+printable(out.Target)
-	case objects.Deleted, objects.Copied:
+	case objects.Deleted:
 		done = string(out.Outcome)
 	}
 	switch {

@@ -86,22 +86,23 @@ func newConvertStart(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "start [BUCKET]", Short: "Start a conversion in the background", Args: atMostOneBucket,
 		Example: "  minikv convert start --limit 100MiB\n  minikv convert start photos --yes --wait",
-		Long: "Show the plan, ask for confirmation on a terminal, and start the conversion. It continues after restarts.\n\n" +
+		Long: "Show the plan, and start the conversion. It continues after restarts. If objects would survive fewer lost disks, the " +
+			"command asks first, or needs --yes.\n\n" +
 			"Earlier metadata backups (minikv backup FILE) lose the converted objects, so the command needs a complete backup " +
 			"in a repository, or --no-backup.",
 	}
 	var q ops.ConvertStartRequest
 	c.Flags().BoolVar(&q.NoBackup, "no-backup", false, "start without a complete backup in a repository")
-	yes := c.Flags().Bool("yes", false, "do not ask, even if the objects will survive fewer lost disks")
+	e.addYesFlag(c, "a conversion after which objects survive fewer lost disks")
 	wait := c.Flags().Bool("wait", false, "wait for the conversion, as minikv convert status --wait does")
 	limit := addConvertLimit(c)
 	runClient(e, c, func(ctx context.Context, cl *client.Client, args []string) error {
 		rate, err := limit()
-		q.Bucket, q.BytesPerSecond = strings.Join(args, ""), *cmp.Or(rate, new(uint64))
-		if err == nil && !*yes {
-			err = e.confirmConversion(ctx, cl, q.Bucket)
-		}
 		if err != nil {
+			return err
+		}
+		q.Bucket, q.BytesPerSecond = strings.Join(args, ""), *cmp.Or(rate, new(uint64))
+		if err := e.consent(ctx, func() (loss, error) { return e.weakenedByConversion(ctx, cl, q.Bucket) }); err != nil {
 			return err
 		}
 		plan, err := callPlanning(ctx, e, cl, ops.ConvertStart, &q)
@@ -112,9 +113,6 @@ func newConvertStart(e *env) *cobra.Command {
 			return e.showConversion(ctx, cl, true)
 		}
 		text := convertPlanText(plan)
-		if e.interactive() && !*yes {
-			text = "" // the question has shown it
-		}
 		if err := e.printResult(plan, "%sThe conversion has started; minikv convert status shows it.\n", text); err != nil || !*wait {
 			return err
 		}
@@ -123,17 +121,13 @@ func newConvertStart(e *env) *cobra.Command {
 	return c
 }
 
-func (e *env) confirmConversion(ctx context.Context, cl *client.Client, bucket string) error {
+func (e *env) weakenedByConversion(ctx context.Context, cl *client.Client, bucket string) (loss, error) {
 	plan, err := callPlanning(ctx, e, cl, ops.ConvertPlan, &ops.ConvertPlanRequest{Bucket: bucket})
-	switch {
-	case err != nil:
-		return err
-	case e.interactive():
-		return e.confirm(ctx, convertPlanText(plan)+"Earlier metadata backups will lose these objects.")
-	case plan.WeakerBytes > 0:
-		return usagef("%s would survive fewer lost disks than they do: see minikv pool list, or add --yes", bytesText(plan.WeakerBytes))
+	if err != nil {
+		return loss{}, err
 	}
-	return nil
+	text := bytesText(plan.WeakerBytes) + " would survive fewer lost disks than they do: see minikv pool list."
+	return loss{count: plan.WeakerBytes, text: text}, nil
 }
 
 // callPlanning calls an operation that plans a conversion, and shows its progress.

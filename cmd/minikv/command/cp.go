@@ -80,11 +80,7 @@ func runCopy(e *env, c *cobra.Command, job *objects.Copy, argsMax int, bulk *bul
 		if job.Target == objects.Stream && !bulk.dryRun {
 			return catObject(ctx, e, store, job.Sources[0])
 		}
-		if job.Delete && job.NoClobber && !bulk.dryRun && !e.spelledOut("--no-clobber") {
-			if err := bulk.confirm(ctx, e, dashNWarning); err != nil {
-				return err
-			}
-		}
+		job.MayMeanDryRun = job.NoClobber && !e.spelledOut("--no-clobber")
 		ctx, stop := cancelOnHangup(ctx)
 		defer stop()
 		if job.Sources[0] == objects.Stream {
@@ -97,9 +93,6 @@ func runCopy(e *env, c *cobra.Command, job *objects.Copy, argsMax int, bulk *bul
 		return bulk.run(ctx, e, store, func(ctx context.Context, r *objects.Run) error { return r.Copy(ctx, job) })
 	})
 }
-
-// dashNWarning is for users of rsync and rclone, in which -n is the dry run.
-const dashNWarning = "Here -n means --no-clobber, not --dry-run, so --delete really deletes what only the target has."
 
 // spelledOut reports whether the command line has the long form of a flag, which pflag does not
 // tell from its letter.

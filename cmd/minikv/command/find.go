@@ -42,7 +42,6 @@ func newFind(e *env) *cobra.Command {
 	typeFlags(c, "time", "after", "before")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		q.Bucket, q.Prefix = object.SplitPath(args[0])
-		e.warnEmpty(c, "after", "before", "min-size", "max-size")
 		least, err1 := sizeFlag("min-size", cmp.Or(minSize, "0"))
 		most, err2 := sizeFlag("max-size", cmp.Or(maxSize, "0"))
 		from, err3 := e.timeFlag("after", after)

@@ -123,6 +123,9 @@ func showKey(e *env, k *identity.AccessKey) error {
 func policyFile(e *env, name string) (string, error) {
 	content, err := readPolicy(e.in, name)
 	text := strings.TrimPrefix(string(content), "\ufeff")
+	if err == nil && text == "" {
+		return "", usagef("the policy in %s is empty", name)
+	}
 	warnOfPolicy(e, text)
 	return text, err
 }

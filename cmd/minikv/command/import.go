@@ -57,6 +57,7 @@ func newImport(e *env) *cobra.Command {
 	conn.describeS3Endpoint(c)
 	other.add(c, "from", "the source")
 	addTransfer(c, &o, &names, &other)
+	e.addYesFlag(c, "an empty source empties its target, or --read-through erases a bucket's soft delete history")
 	f := c.Flags()
 	f.BoolVar(&o.Follow, "follow", false, "keep running and copy changes continuously")
 	through := f.Bool("read-through", false, "serve objects from the source until they are copied, so that clients can switch first; "+
@@ -132,6 +133,7 @@ func newExport(e *env) *cobra.Command {
 	conn.describeS3Endpoint(c)
 	other.add(c, "to", "the target")
 	addTransfer(c, &o, &names, &other)
+	e.addYesFlag(c, "an empty source empties its target")
 	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if o.Buckets, err = parseBucketPairs(names); err != nil {
 			return err
@@ -294,6 +296,12 @@ func runAndReport(ctx context.Context, e *env, o transfer.Options, open func(tra
 		defer exitOnSecondSignal(e)()
 	}
 	o.Tell = func(ev transfer.Event) { _ = j.transferEvent(ev) }
+	if !e.yes {
+		o.Consent = func(ctx context.Context, count int64, text string) error {
+			j.end()
+			return e.consentTo(ctx, loss{count: uint64(count), text: text})
+		}
+	}
 	t, err := open(o)
 	if err != nil {
 		return storeError{err}

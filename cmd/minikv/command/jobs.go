@@ -133,8 +133,13 @@ func newJobStart(e *env) *cobra.Command {
 	c.Flags().Uint32Var(&compact.Volume, "volume", 0, "compact only the volume with this number; 0 means all")
 
 	var backup ops.RepoBackupRequest
-	c = add("backup", "Back up the whole store to its repository", ops.RepoBackup.Spec, func([]string) (any, error) { return backup, nil })
-	addBackupFlags(c, &backup)
+	c = add("backup", "Back up the whole store to its repository", ops.RepoBackup.Spec, func([]string) (any, error) {
+		if backup.DropDamaged && !e.yes {
+			return nil, usagef("a job cannot ask before it deletes damaged backups; add --yes, or run minikv repo backup --drop-damaged")
+		}
+		return backup, nil
+	})
+	addBackupFlags(e, c, &backup)
 
 	c = add("origin-copy BUCKET", "Copy the remaining objects from a bucket's origin", ops.OriginCopy.Spec, func(args []string) (any, error) {
 		return ops.OriginCopyRequest{Bucket: args[0]}, nil

@@ -39,8 +39,8 @@ func newKeyring(e *env) *cobra.Command {
 		Long: "Unlock the key ring with the secret that protected it earlier, for example after a restore " +
 			"on another machine. FILE is a previous ring.key or contains a previous cluster-secret or MINIO_KMS_SECRET_KEY. Use " +
 			"- for standard input.\n\n" +
-			"Afterwards the current secrets unlock the key ring, too. A single server that has neither " +
-			"ring.key nor MINIO_KMS_SECRET_KEY creates a ring.key, with which its volume alone decrypts the store."}
+			"Afterwards the current secrets unlock the key ring, too. A single server creates a ring.key " +
+			"if it has none, unless MINIO_KMS_SECRET_KEY has protected the store."}
 	type unlocked struct{ UnlockedKeys int }
 	runCall(e, unlock, func(ctx context.Context, cl *client.Client, args []string) (unlocked, error) {
 		var a unlocked

@@ -38,9 +38,6 @@ func newLog(e *env) *cobra.Command {
 		if *noFollow && *follow && c.Flags().Changed("follow") {
 			return usagef("--follow and --no-follow contradict each other; use only one")
 		}
-		if err := refuseEmpty(c, "since"); err != nil {
-			return err
-		}
 		since, err := e.timeFlag("since", *sinceText)
 		if err != nil {
 			return err

@@ -21,7 +21,7 @@ func newMv(e *env) *cobra.Command {
 	c.Flags().BoolVarP(&job.Recursive, "recursive", "r", false, "move everything in the folder or directory")
 	bulk := &bulkCommand{doing: "moving", done: "moved"}
 	bulk.addMaxDeleteFlag(c)
-	c.Flags().BoolVar(&bulk.yes, "yes", false, "do not ask on a terminal before a move to a local path that looks like BUCKET/KEY")
+	e.addYesFlag(c, "a move to a new local path that looks like BUCKET/KEY")
 	runCopy(e, c, job, math.MaxInt, bulk)
 	return c
 }

@@ -57,12 +57,8 @@ func newPut(e *env) *cobra.Command {
 			h.Set("Content-Type", contentType)
 		}
 		e.interrupted = printable(args[0]) + " is unchanged, unless all data had already been sent"
-		var body io.Reader = in
-		if size > 0 {
-			body = io.LimitReader(in, size) // The file may be growing.
-		}
 		line := e.progress()
-		stored, err := cl.Put(cmd.Context(), args[0], line.Reader(body, args[0], size), size, h)
+		stored, err := cl.Put(cmd.Context(), args[0], line.Reader(in, args[0], size), size, h)
 		line.End()
 		if err != nil {
 			return err
@@ -105,16 +101,22 @@ func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, 
 	case st.IsDir():
 		err = usagef("%s is a directory", name)
 	case !st.Mode().IsRegular():
-		return struct {
-			io.Reader
-			io.Closer
-		}{objects.ReadStream(ctx, f), f}, -1, nil
+		return fileInput{objects.ReadStream(ctx, f), f}, -1, nil
 	}
 	if err != nil {
 		f.Close()
 		return nil, 0, err
 	}
-	return f, st.Size(), nil
+	body, size, err := objects.FixedLength(f)
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return fileInput{body, f}, size, nil
+}
+
+type fileInput struct {
+	io.Reader
+	io.Closer
 }
 
 func newGet(e *env) *cobra.Command {

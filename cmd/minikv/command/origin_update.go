@@ -23,7 +23,7 @@ func newOriginUpdate(e *env) *cobra.Command {
 			"These differences are listed as kept.\n\n" +
 			"Exits with 2 if it has only shown the plan, and with 8 if differences are kept without --accept-loss changes.",
 	}
-	yes := c.Flags().Bool("yes", false, "apply the plan without asking")
+	e.addYesFlag(c, "applying the plan")
 	accepted := addOriginLosses(c)
 	conn.add(c, e)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -31,10 +31,8 @@ func newOriginUpdate(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if !*yes {
-			if err := confirmUpdate(cmd.Context(), e, cl); err != nil {
-				return err
-			}
+		if err := e.consent(cmd.Context(), func() (loss, error) { return planUpdate(cmd.Context(), e, cl) }); err != nil {
+			return err
 		}
 		e.interrupted = "repeat the command to resume"
 		a, err := runUpdate(cmd.Context(), e, cl, &ops.OriginUpdateRequest{Apply: true, AcceptLoss: *accepted})
@@ -46,14 +44,12 @@ func newOriginUpdate(e *env) *cobra.Command {
 	return c
 }
 
-func confirmUpdate(ctx context.Context, e *env, cl *client.Client) error {
-	if _, err := runUpdate(ctx, e, cl, new(ops.OriginUpdateRequest)); err != nil {
-		return err
+func planUpdate(ctx context.Context, e *env, cl *client.Client) (loss, error) {
+	a, err := runUpdate(ctx, e, cl, new(ops.OriginUpdateRequest))
+	if err != nil {
+		return loss{}, err
 	}
-	if !e.interactive() {
-		return usagef("nothing was changed; to apply this plan, add --yes")
-	}
-	return e.confirm(ctx, "This is the plan.")
+	return loss{count: uint64(a.Changes), text: "This is the plan, and nothing was changed."}, nil
 }
 
 func runUpdate(ctx context.Context, e *env, cl *client.Client, q *ops.OriginUpdateRequest) (*ops.OriginUpdated, error) {

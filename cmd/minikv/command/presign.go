@@ -41,7 +41,6 @@ func newPresign(e *env) *cobra.Command {
 		if *expires < time.Second || *expires > 7*24*time.Hour {
 			return a, usagef("--expires is %s; allowed: 1s to 7d", *expires)
 		}
-		e.warnEmpty(c, "version-id")
 		address := linkAddress(ctx, cl, cmp.Or(*s3URL, os.Getenv("MINIKV_S3_ENDPOINT")))
 		err = callAdmin(ctx, cl, "sts/Presign", request{
 			"Bucket": bucket, "Key": key, "VersionId": *version, "Method": strings.ToUpper(*method), "Download": *download,

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/transfer"
@@ -31,8 +32,11 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 	if err != nil {
 		return storeError{err}
 	}
-	all, err := t.Prepare(ctx)
-	if err != nil {
+	all := t.Pairs()
+	if err := e.consent(ctx, func() (loss, error) { return historyOf(ctx, cl, all) }); err != nil {
+		return err
+	}
+	if err := t.Prepare(ctx); err != nil {
 		return storeError{err}
 	}
 	// Print the known losses before the user switches clients to this store.
@@ -49,10 +53,8 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 		}
 		origin := ops.Origin{Bucket: p.To, Endpoint: at.URL, From: p.From, Region: at.Region}
 		q := ops.OriginRequest{Origin: origin, AccessKey: at.AccessKey, SecretKey: at.SecretKey}
-		if _, err := ops.Call(ctx, cl, ops.OriginSet, &q, nil); client.Unreachable(err) {
-			return storeError{fmt.Errorf("%w; --read-through needs the REST API: set MINIKV_ENDPOINT to its address", err)}
-		} else if err != nil {
-			return err
+		if _, err := ops.Call(ctx, cl, ops.OriginSet, &q, nil); err != nil {
+			return explainUnreachableREST(err)
 		}
 		if err := recordLosses(ctx, cl, p.To, slices.Concat(t.Losses(), t.Postponed()), nil); err != nil {
 			return err
@@ -105,6 +107,33 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 		return err
 	}
 	return differences(report)
+}
+
+func explainUnreachableREST(err error) error {
+	if client.Unreachable(err) {
+		return storeError{fmt.Errorf("%w; --read-through needs the REST API: set MINIKV_ENDPOINT to its address", err)}
+	}
+	return err
+}
+
+// historyOf counts what soft delete keeps in the target buckets, which ends when they get an
+// origin.
+func historyOf(ctx context.Context, cl *client.Client, pairs []transfer.Pair) (l loss, _ error) {
+	status, err := undoStatus(ctx, cl, "")
+	if err != nil {
+		return l, explainUnreachableREST(err)
+	}
+	var names []string
+	for _, b := range status.Buckets {
+		isTarget := b.DeletedMs == 0 && slices.ContainsFunc(pairs, func(p transfer.Pair) bool { return p.To == b.Bucket })
+		if isTarget && b.Objects > 0 {
+			l.count += b.Objects
+			names = append(names, b.Bucket)
+		}
+	}
+	l.text = fmt.Sprintf("A bucket with an origin has no soft delete, so this permanently erases %s of %s.",
+		ops.CountText(l.count, "kept object"), strings.Join(names, ", "))
+	return l, nil
 }
 
 // unrepairedLosses lists the losses in objects copied by the server that the final transfer neither

@@ -269,10 +269,16 @@ func newCompact(e *env) *cobra.Command {
 	c.Flags().Float64Var(&q.Dead, "dead", 0.2, "minimum fraction of deleted data for a segment to be rewritten, 0 to 1")
 	c.Flags().Uint32Var(&q.Volume, "volume", 0, "compact only the volume with this number; 0 means all")
 	c.Flags().BoolVar(&q.Unnamed, "unnamed", false, "after a restore, let volumes delete unreferenced blobs again, as minikv resume does")
+	e.addYesFlag(c, "--unnamed gives up the data that was written after the backup")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		cl, err := conn.open()
 		if err != nil {
 			return err
+		}
+		if q.Unnamed {
+			if err := e.consent(cmd.Context(), func() (loss, error) { return unreferencedData(cmd.Context(), cl) }); err != nil {
+				return err
+			}
 		}
 		e.interrupted = "volumes still compact segments automatically when half of their data is deleted"
 		q.Dead = deadShare(q.Dead)

@@ -112,16 +112,20 @@ func newReplicateRemove(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rm BUCKET [RULE]", Short: "Remove replication rules", Args: argsOf(1, 2),
 		Long: "Remove a rule, the rules of a remote, or all rules of a bucket, and the remotes that no other rule " +
-			"names. Changes that were not sent yet are dropped: run minikv replicate wait first. Nothing is " +
+			"names. Changes that were not sent yet are dropped, so the command then asks first, or needs --yes. Nothing is " +
 			"deleted at the remote.",
 		Example: "  minikv replicate rm photos --all",
 	}
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.All, "all", false, "all rules of the bucket")
+	e.addYesFlag(c, droppingUnsent)
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationRules, error) {
 		q.Bucket, q.ID = args[0], argAt(args, 1)
 		if q.Check() != nil {
 			return nil, usagef("name either a rule or --remote, or use --all; minikv replicate ls lists the rules")
+		}
+		if err := e.consent(ctx, func() (loss, error) { return unsentOfRules(ctx, cl, &q) }); err != nil {
+			return nil, err
 		}
 		return ops.Call(ctx, cl, ops.ReplicateRemove, &q, nil)
 	}, func(a *ops.ReplicationRules) error {
@@ -144,8 +148,12 @@ func newReplicateResync(e *env) *cobra.Command {
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.Delete, "delete", false, "also delete the objects that only the remote has, under rules that replicate deletions")
 	c.Flags().BoolVar(&q.Deep, "deep", false, "also read the data of these objects at the remote, and replace what differs or cannot be read")
+	e.addYesFlag(c, "--delete empties the remote of an empty bucket")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationAnswer, error) {
 		q.Bucket = args[0]
+		if err := e.consent(ctx, func() (loss, error) { return emptiedByResync(ctx, cl, &q) }); err != nil {
+			return nil, err
+		}
 		return ops.Call(ctx, cl, ops.ReplicateResync, &q, nil)
 	}, func(a *ops.ReplicationAnswer) error {
 		for _, r := range a.Replications {

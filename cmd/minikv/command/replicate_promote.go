@@ -42,7 +42,7 @@ func newReplicatePromote(e *env) *cobra.Command {
 	c.Flags().BoolVar(&p.consistent, "consistent", true, "go back to the objects that the primary had at one moment; "+
 		"with --consistent=false, keep all writes that have arrived, in any order")
 	c.Flags().BoolVar(&p.dryRun, "dry-run", false, "only show the moment and the keys")
-	c.Flags().BoolVarP(&p.yes, "yes", "y", false, "do not ask, however many writes the cut sets aside")
+	c.Flags().BoolVarP(&e.yes, "yes", "y", false, "do not ask, however many writes the cut sets aside")
 	bucketCommand{
 		allHelp: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
 		check: func([]string, bool) error {
@@ -89,9 +89,9 @@ func oldPrimaryLines(a *ops.PairAnswer) []string {
 
 // promotion implements minikv replicate promote.
 type promotion struct {
-	e                              *env
-	flags                          *pflag.FlagSet
-	consistent, force, dryRun, yes bool
+	e                         *env
+	flags                     *pflag.FlagSet
+	consistent, force, dryRun bool
 
 	client *client.Client
 	job    *jobPrinter
@@ -201,14 +201,12 @@ func (p *promotion) confirm(ctx context.Context, plan *ops.PromoteConsistentAnsw
 		return err
 	}
 	longest := slices.MaxFunc(plan.Buckets, func(x, y ops.BucketCut) int { return cmp.Compare(setAside(&x), setAside(&y)) })
-	if p.yes || setAside(&longest) <= unattendedCutMax {
-		return nil
-	}
-	what := fmt.Sprintf("sets aside %s of writes in the bucket %s", setAsideText(&longest), longest.Bucket)
-	if p.e.interactive() {
-		return p.e.confirm(ctx, "The cut "+what+". They stay as noncurrent versions.")
-	}
-	return usagef("nothing was changed, because the cut %s: add --yes, or keep all writes that have arrived with --consistent=false", what)
+	return p.e.consentTo(ctx, loss{
+		count: uint64(max(setAside(&longest)-unattendedCutMax, 0)),
+		text: fmt.Sprintf("The cut sets aside %s of writes in the bucket %s. They stay as noncurrent versions.",
+			setAsideText(&longest), longest.Bucket),
+		otherwise: "keep all writes that have arrived with --consistent=false",
+	})
 }
 
 // setAside returns the span of writes that a planned cut sets aside. If the server does not tell,

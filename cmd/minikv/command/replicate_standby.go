@@ -36,7 +36,7 @@ func printfLine(e *env, format string, args ...any) error {
 }
 
 const setupNotesHelp = "For a standby, notes name the differences in the configuration of the two buckets, and the users and " +
-	"keys that the standby lacks. They do not change the exit code."
+	"keys that the standby lacks. Notes do not change the exit code."
 
 func noteLines(notes []string) (lines []string) {
 	for _, note := range notes {
@@ -163,18 +163,20 @@ func newReplicateSwitch(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "switch BUCKET", Short: "Planned failover: let the standby take over, without losing a write",
 		Long: "Run this at the primary. It refuses writes with 403, sends the rest, makes the standby the primary, " +
-			"and becomes its standby. It is refused while changes are parked or objects were left out. If it is " +
+			"and becomes its standby. It is refused while changes are parked or objects were left out, and if the " +
+			"standby protects the bucket less, for example without a Deny or default encryption. If it is " +
 			"interrupted, neither site may accept writes: run it again.\n\n" + setupNotesHelp,
 	}
 	timeout := c.Flags().Duration("timeout", time.Minute, "give up and stay the primary if the standby has not caught up after this time")
 	cancel := c.Flags().Bool("cancel", false, "accept writes again after an interrupted switch, instead of completing it")
+	acceptLoss := c.Flags().Bool("accept-loss", false, "switch even if the standby protects the bucket less")
 	bucketCommand{
 		allHelp: "all buckets that are not yet the standby of their pair",
 		buckets: replicatedBuckets(func(r *ops.Replication) bool {
 			return r.Pair != nil && (r.Pair.Role != ops.RoleStandby || r.Pair.Handover)
 		}),
 		run: func(ctx context.Context, b *bucketRun) error {
-			q := &ops.SwitchRequest{Bucket: b.bucket, TimeoutMs: max(timeout.Milliseconds(), 1), Cancel: *cancel}
+			q := &ops.SwitchRequest{Bucket: b.bucket, TimeoutMs: max(timeout.Milliseconds(), 1), Cancel: *cancel, AcceptLoss: *acceptLoss}
 			a, err := ops.Call(ctx, b.client, ops.ReplicateSwitch, q, nil)
 			if err != nil {
 				return err
@@ -282,9 +284,14 @@ func newReplicateUnpair(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "unpair BUCKET", Short: "End the pair of a primary and its standby", Args: oneArg("bucket"),
 		Long: "Make a primary or a standby an ordinary bucket that accepts writes. It keeps all its objects. Changes " +
-			"that were not sent yet are dropped: run minikv replicate wait first. Run this at both sites.",
+			"that were not sent yet are dropped, so the command then asks first, or needs --yes. Run this at both sites.",
 	}
+	e.addYesFlag(c, droppingUnsent)
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.PairAnswer, error) {
+		isOtherSite := func(r ops.Replication) bool { return r.Pair != nil }
+		if err := e.consent(ctx, func() (loss, error) { return unsentChanges(ctx, cl, args[0], isOtherSite) }); err != nil {
+			return nil, err
+		}
 		return ops.Call(ctx, cl, ops.ReplicateUnpair, &ops.UnpairRequest{Bucket: args[0]}, nil)
 	}, func(a *ops.PairAnswer) error {
 		return printfLine(e, "%s is an ordinary bucket; unpair %s too, unless that is done", a.Bucket, a.URL)

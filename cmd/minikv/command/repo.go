@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -104,7 +103,8 @@ func (r repoEvents) decode(raw json.RawMessage) error {
 	return r.show(event)
 }
 
-func addBackupFlags(c *cobra.Command, q *ops.RepoBackupRequest) {
+func addBackupFlags(e *env, c *cobra.Command, q *ops.RepoBackupRequest) {
+	e.addYesFlag(c, "--drop-damaged deletes backups")
 	c.Flags().BoolVar(&q.Check, "check", false, "read back the whole repository, and copy again what is damaged")
 	c.Flags().BoolVar(&q.DropDamaged, "drop-damaged", false, "if the new backup is complete, delete the older ones that are damaged; implies --check")
 }
@@ -118,12 +118,10 @@ func newRepoBackup(e *env) *cobra.Command {
 			"Exits with 8 if the backup lacks something, or the repository has a problem.",
 	}
 	var q ops.RepoBackupRequest
-	addBackupFlags(c, &q)
-	yes := c.Flags().Bool("yes", false, "do not ask in a terminal before --drop-damaged deletes backups")
+	addBackupFlags(e, c, &q)
 	runClient(e, c, func(ctx context.Context, cl *client.Client, _ []string) error {
 		e.interrupted = "the backup was stopped; earlier backups are not affected"
-		asks := q.DropDamaged && !*yes && !e.json && e.interactive()
-		if asks {
+		if q.DropDamaged && !e.yes {
 			a, err := e.backUp(ctx, cl, &ops.RepoBackupRequest{Check: true})
 			if err != nil {
 				return err
@@ -134,8 +132,9 @@ func newRepoBackup(e *env) *cobra.Command {
 			for _, b := range a.Damaged {
 				q.DropOnly = append(q.DropOnly, b.ID)
 			}
-			if e.confirm(ctx, "This makes another backup, and permanently deletes "+strings.Join(q.DropOnly, ", ")+".") != nil {
-				return cmp.Or(ctx.Err(), errors.New("no damaged backup was deleted"))
+			text := "This makes another backup, and permanently deletes " + strings.Join(q.DropOnly, ", ") + "."
+			if err := e.consentTo(ctx, loss{count: uint64(len(q.DropOnly)), text: text}); err != nil {
+				return fmt.Errorf("no damaged backup was deleted: %w", err)
 			}
 		}
 		a, err := e.backUp(ctx, cl, &q)

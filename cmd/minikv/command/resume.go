@@ -2,8 +2,10 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,13 +25,20 @@ func newResume(e *env) *cobra.Command {
 			"removed after the backup, and set the retention periods and legal holds again that were " +
 			"set after it.\n\n" +
 			"After the command, objects that are due expire, and the data of everything written after " +
-			"the backup is permanently deleted. If objects have been moved out of MinIO's folder since the backup, " +
+			"the backup is permanently deleted. If there is any, the command asks first, or needs --yes. " +
+			"If objects have been moved out of MinIO's folder since the backup, " +
 			"that includes their only copy, so the command is refused without --discard-moved.",
 	}
 	var q ops.ResumeRequest
 	c.Flags().BoolVar(&q.KeepUnreferenced, "keep-unreferenced", false, "resume only expiration, and keep the data that was written after the backup")
 	c.Flags().BoolVar(&q.DiscardMoved, "discard-moved", false, "give up the objects that have been moved out of MinIO's folder since the backup")
+	e.addYesFlag(c, "giving up the data that was written after the backup")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (*ops.ResumeAnswer, error) {
+		if !q.KeepUnreferenced && !q.DiscardMoved {
+			if err := e.consent(ctx, func() (loss, error) { return unreferencedData(ctx, cl) }); err != nil {
+				return nil, err
+			}
+		}
 		return ops.Call(ctx, cl, ops.Resume, &q, nil)
 	}, func(a *ops.ResumeAnswer) error {
 		blobs := "deleted"
@@ -40,6 +49,26 @@ func newResume(e *env) *cobra.Command {
 		return err
 	})
 	return c
+}
+
+// unreferencedData counts the blobs that a restored store keeps until it resumes.
+func unreferencedData(ctx context.Context, cl *client.Client) (loss, error) {
+	status, err := ops.Call(ctx, cl, ops.Status, &ops.None{}, nil)
+	if err != nil || !status.CollectionPaused {
+		return loss{}, err
+	}
+	l := loss{otherwise: "keep the data with minikv resume --keep-unreferenced"}
+	const text = "This permanently deletes the data that was written after the backup: "
+	if slices.ContainsFunc(status.Volumes, func(v ops.StatusVolume) bool { return !v.Up && v.Shards > 0 }) {
+		l.count, l.text = 1, text+"it cannot be counted while a volume is down."
+		return l, nil
+	}
+	a, err := ops.Call(ctx, cl, ops.Verify, new(ops.VerifyRequest), func(json.RawMessage) error { return nil })
+	if err != nil {
+		return l, fmt.Errorf("counting the data that was written after the backup, which --yes skips: %w", err)
+	}
+	l.count, l.text = uint64(a.Orphans), text+ops.CountText(a.Orphans, "blob")+" on the volumes."
+	return l, nil
 }
 
 // pausedAfterRestore is the notice in the help and the output of minikv restore.

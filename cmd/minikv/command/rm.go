@@ -24,7 +24,7 @@ func newRm(e *env) *cobra.Command {
 	bulk.addFlags(c)
 	bulk.addMaxDeleteFlag(c)
 	recursive := c.Flags().BoolP("recursive", "r", false, "delete all objects in the folder or bucket")
-	c.Flags().BoolVar(&bulk.yes, "yes", false, "do not ask on a terminal before emptying a bucket; also spelled --force")
+	e.addYesFlag(c, "emptying a bucket; also spelled --force")
 	acceptFlagSpelling(c, "force", "yes")
 	var filter objects.Filter
 	addFilterFlags(c, &filter)
@@ -37,31 +37,9 @@ func newRm(e *env) *cobra.Command {
 		if err := filter.CheckDeletion(); err != nil {
 			return err
 		}
-		if *recursive && bulk.asks(e) {
-			if err := confirmEmptying(ctx, e, *paths, filter); err != nil {
-				return err
-			}
-		}
 		return bulk.run(ctx, e, store, func(ctx context.Context, r *objects.Run) error {
 			return r.Remove(ctx, *paths, *recursive, filter)
 		})
 	})
 	return c
-}
-
-// confirmEmptying asks about each of the paths that is a whole bucket.
-func confirmEmptying(ctx context.Context, e *env, paths []objects.Path, filter objects.Filter) error {
-	exception := ""
-	if filter.IsSet() {
-		exception = " that are not excluded"
-	}
-	for _, p := range paths {
-		if p.Key != "" {
-			continue
-		}
-		if err := e.confirm(ctx, "This deletes all objects in "+p.String()+exception+"."); err != nil {
-			return err
-		}
-	}
-	return nil
 }

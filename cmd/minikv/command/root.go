@@ -72,6 +72,8 @@ type env struct {
 	out, err io.Writer
 	// json is the value of the --json flag.
 	json bool
+	// yes is the value of the --yes flag of a command that calls consent.
+	yes bool
 
 	args []string // the command line, as it was typed
 
@@ -200,6 +202,7 @@ func newRoot(e *env) *cobra.Command {
 		newJobs(e), newMetrics(e), newSettings(e), newTrace(e), newTop(e), newLog(e),
 		newVolume(e), newPolicy(e), newCert(e), newVersion(e),
 	)
+	root.PersistentPreRunE = refuseEmptyValues
 	acceptSpellings(root)
 	setWrappedHelp(root)
 	completeNames(root)

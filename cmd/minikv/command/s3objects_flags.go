@@ -10,7 +10,7 @@ import (
 )
 
 const filterHelp = "As in aws s3, --exclude and --include match the whole name inside the folder, * also matches " +
-	"slashes, and the last pattern that matches decides. Write a folder as 'NAME/*'."
+	"slashes, and the last pattern that matches decides. As in rsync, excluding a folder excludes its contents, at any depth."
 
 // patternFlag is --exclude or --include. Both add to one filter, because their order matters.
 type patternFlag struct {
@@ -23,7 +23,7 @@ func (patternFlag) Type() string               { return "pattern" }
 func (f patternFlag) Set(pattern string) error { return f.filter.Add(pattern, f.include) }
 
 func addFilterFlags(c *cobra.Command, filter *objects.Filter) {
-	c.Flags().Var(patternFlag{filter, false}, "exclude", "leave out the names that match, such as 'cache/*'; may be repeated")
+	c.Flags().Var(patternFlag{filter, false}, "exclude", "leave out the names and folders that match, such as .git or '*.tmp'; may be repeated")
 	c.Flags().Var(patternFlag{filter, true}, "include", "take the names that match despite an earlier --exclude; may be repeated")
 }
 

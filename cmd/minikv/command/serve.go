@@ -68,6 +68,7 @@ func newServe(e *env) *cobra.Command {
 		err = node.Run(ctx, node.Options{
 			Config: cfg, Fatal: process.Exit, Log: e.err, Reloads: reloads,
 			MinIO: minio.takeover(), StatusNotes: minio.StatusNotes, OnDataDir: minio.OnDataDir,
+			IgnoredRestrictions: minio.IgnoredRestrictions, LocalSecret: minio.LocalSecret,
 			AsMinIO: e.minio != nil, MinIOSettings: minio.Settings, MoreCertificates: minio.MoreCertificates, Listen: minio.Listen,
 			MinIOKey: node.MinIOKey{Value: minio.Secrets.KMSKey, CreatesRingKey: minio.CreatesRingKey, IsMissing: minio.LacksKMSKey},
 			Reload:   func() (*config.Config, error) { return config.Load(cmd.Flags(), os.Environ()) },

@@ -31,7 +31,6 @@ func newSnapshot(e *env) *cobra.Command {
 		if err := object.CheckSnapshotName(args[1]); err != nil {
 			return nil, usagef("%s", errs.Message(err))
 		}
-		e.warnEmpty(add, "at")
 		if err := e.resolveMoments(ctx, cl, args[0], &at); err != nil {
 			return nil, err
 		}

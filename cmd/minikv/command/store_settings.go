@@ -33,6 +33,7 @@ func newStore(e *env) *cobra.Command {
 	}
 	c.Flags().String(minioAccessFlag, "", "on for MinIO's more lenient access rules, off for those of AWS")
 	c.Flags().String(uploadExpiryFlag, "", "abort multipart uploads this long after their last part, such as 24h, or off")
+	e.addYesFlag(c, "a shorter expiry aborts existing uploads")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, _ []string) (*ops.StoreSettings, error) {
 		q, err := storeChange(c)
 		if err != nil {
@@ -43,6 +44,9 @@ func newStore(e *env) *cobra.Command {
 		}
 		if err := q.Check(); err != nil {
 			return nil, usagef("%s", errs.Message(err))
+		}
+		if err := e.consent(ctx, func() (loss, error) { return abortedUploads(ctx, cl, q) }); err != nil {
+			return nil, err
 		}
 		return ops.Call(ctx, cl, ops.StoreSet, q, nil)
 	}, func(s *ops.StoreSettings) error {
@@ -56,6 +60,19 @@ func newStore(e *env) *cobra.Command {
 		return table(e.out, "SETTING VALUE", [][]string{{minioAccessFlag, access}, {uploadExpiryFlag, expiry}})
 	})
 	return c
+}
+
+// abortedUploads counts the existing uploads that q would abort.
+func abortedUploads(ctx context.Context, cl *client.Client, q *ops.StoreSetRequest) (loss, error) {
+	if q.UploadExpirySeconds == nil {
+		return loss{}, nil
+	}
+	trial, err := ops.Call(ctx, cl, ops.StoreSet, &ops.StoreSetRequest{UploadExpirySeconds: q.UploadExpirySeconds, DryRun: true}, nil)
+	if err != nil {
+		return loss{}, err
+	}
+	uploads := ops.CountText(trial.AbortedUploads, "multipart upload")
+	return loss{count: trial.AbortedUploads, text: "This expiry aborts " + uploads + " at once. The parts cannot be restored."}, nil
 }
 
 // storeChange returns the change that the flags request.

@@ -27,8 +27,10 @@ type MinIOServer struct {
 	CreatesRingKey bool    // see node.MinIOKey
 	LacksKMSKey    bool    // see node.MinIOKey.IsMissing
 
-	StatusNotes []string     // see node.Options
-	OnDataDir   func() error // see node.Options
+	StatusNotes         []string     // see node.Options
+	IgnoredRestrictions []string     // see node.Options
+	LocalSecret         string       // see node.Options
+	OnDataDir           func() error // see node.Options
 
 	Settings         gateway.MinIOSettings
 	MoreCertificates []certs.Files // see node.Options

@@ -58,27 +58,6 @@ func (e *env) timeFlag(name, text string) (time.Time, error) {
 	return t.At, nil
 }
 
-// refuseEmpty returns a usage error if one of the named flags was given an empty value, so that an
-// unset shell variable cannot widen a command. It skips names that c does not have.
-func refuseEmpty(c *cobra.Command, names ...string) error {
-	for _, name := range names {
-		if f := c.Flag(name); f != nil && f.Changed && f.Value.String() == "" {
-			return usagef("--%s is empty", name)
-		}
-	}
-	return nil
-}
-
-// warnEmpty is refuseEmpty for flags whose empty value must keep working, because a release accepts
-// it.
-func (e *env) warnEmpty(c *cobra.Command, names ...string) {
-	for _, name := range names {
-		if err := refuseEmpty(c, name); err != nil {
-			fmt.Fprintf(e.err, "minikv: %v, so it is ignored\n", err)
-		}
-	}
-}
-
 // resolveMoments rewrites moments of a bucket, or of all buckets if it is empty, in the forms that
 // servers of every release read. An age stays an age, so that the server's clock decides.
 func (e *env) resolveMoments(ctx context.Context, cl *client.Client, bucket string, moments ...*string) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -140,13 +139,13 @@ func printLine(e *env, item any, format string, args ...any) error {
 }
 
 func newUndoSet(e *env) *cobra.Command {
-	var byDefault, yes bool
+	var byDefault bool
 	c := &cobra.Command{
 		Use: "set [BUCKET] PERIOD", Short: "Set how long deleted and overwritten objects are kept",
 		Long: "Set the soft delete period of a bucket, or with --default the store's default. PERIOD is a duration from 1s " +
 			"to 365d, off, or default for a bucket that follows the default again.\n\n" +
-			"A shorter period erases the older objects within seconds, and off erases all. On a terminal, the command " +
-			"says how many and asks first. Turning soft delete on in an upgraded store raises its format level, so older versions of minikv can no " +
+			"A shorter period erases the older objects within seconds, and off erases all. If there are any, the command " +
+			"asks first, or needs --yes. Turning soft delete on in an upgraded store raises its format level, so older versions of minikv can no " +
 			"longer open it.",
 		Example: "  minikv undo set --default 24h\n  minikv undo set photos 7d\n  minikv undo set scratch off",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -157,7 +156,7 @@ func newUndoSet(e *env) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&byDefault, "default", false, "set the period of all buckets that have none of their own")
-	c.Flags().BoolVar(&yes, "yes", false, "shorten a period without asking")
+	e.addYesFlag(c, "erasing the objects that a shorter period no longer keeps")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
 		period, err := periodArg(args[len(args)-1], byDefault)
 		if err != nil {
@@ -167,10 +166,8 @@ func newUndoSet(e *env) *cobra.Command {
 		if !byDefault {
 			q.Bucket = args[0]
 		}
-		if !yes && e.interactive() {
-			if err := confirmPeriod(ctx, e, cl, *q); err != nil {
-				return nil, err
-			}
+		if err := e.consent(ctx, func() (loss, error) { return erasedByPeriod(ctx, cl, *q) }); err != nil {
+			return nil, err
 		}
 		return ops.Call(ctx, cl, ops.UndoSet, q, nil)
 	}, func(a *ops.UndoStatusAnswer) error {
@@ -194,19 +191,16 @@ func periodArg(text string, ofStore bool) (string, error) {
 	return ops.PeriodText(uint32(period / time.Second)), nil
 }
 
-// confirmPeriod does a dry run of q, and prompts the user for confirmation if q would shorten a
-// soft delete period.
-func confirmPeriod(ctx context.Context, e *env, cl *client.Client, q ops.UndoSetRequest) error {
+// erasedByPeriod counts the history that q would erase.
+func erasedByPeriod(ctx context.Context, cl *client.Client, q ops.UndoSetRequest) (loss, error) {
 	q.DryRun = true
 	a, err := ops.Call(ctx, cl, ops.UndoSet, &q, nil)
-	if responseStatus(err) == http.StatusBadRequest { // servers of earlier releases have no dry run
-		return e.confirm(ctx, "The server cannot count the kept objects that a period of "+q.Period+" permanently erases.")
-	}
 	if err != nil || a.Erased == nil {
-		return err
+		return loss{}, err
 	}
-	return e.confirm(ctx, fmt.Sprintf("This shortens the soft delete period of %d buckets, and permanently erases %d kept objects (%s) now.",
-		a.Erased.Buckets, a.Erased.Objects, bytesText(a.Erased.Bytes)))
+	text := fmt.Sprintf("This shortens the soft delete period of %d buckets, and permanently erases %d kept objects (%s) now.",
+		a.Erased.Buckets, a.Erased.Objects, bytesText(a.Erased.Bytes))
+	return loss{count: a.Erased.Objects, text: text}, nil
 }
 
 func softDeleteText(s *ops.StatusSoftDelete) string {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,8 +35,9 @@ func newUndoPurge(e *env) *cobra.Command {
 			"With --erase, the command returns only when the contents, names and metadata of the objects are gone from " +
 			"the files of all coordinators and volumes. That rewrites all metadata and every segment with deleted data, " +
 			"so it requires root credentials. It names whatever it could not erase, such as an unreachable disk, and " +
-			"then exits with 8; run it again to complete the erasure. It does not overwrite backups, logs, exports or " +
-			"the freed blocks of a disk.",
+			"then exits with 8; run it again with --gone to complete the erasure. It does not overwrite backups, logs, exports or " +
+			"the freed blocks of a disk.\n\n" +
+			"With --erase or --exact, the exit code is 3 if nothing is kept under the name, which may be misspelled.",
 		Example: "  minikv undo purge photos --yes\n  minikv undo purge crm/people/4711.json --exact --erase --yes",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if q.All {
@@ -47,11 +49,11 @@ func newUndoPurge(e *env) *cobra.Command {
 	c.Flags().BoolVar(&q.All, "all", false, "purge all buckets of the store")
 	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
 	c.Flags().BoolVar(&erase, "erase", false, "also remove the objects from the store's files, and wait for that")
-	c.Flags().BoolVar(&gone, "gone", false, "with --erase: accept a deleted bucket of which nothing is kept any more")
+	c.Flags().BoolVar(&gone, "gone", false, "with --erase or --exact: accept a key or a deleted bucket of which nothing is kept any more")
 	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are permanently erased; without it, the command only describes them")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (a purgeOutput, err error) {
-		if gone && !erase {
-			return a, usagef("--gone needs --erase")
+		if gone && !erase && !q.Exact {
+			return a, usagef("--gone needs --erase or --exact")
 		}
 		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
 			return a, err
@@ -64,22 +66,43 @@ func newUndoPurge(e *env) *cobra.Command {
 		} else {
 			a.UndoPurgeAnswer, err = ops.Call(ctx, cl, ops.UndoPurge, q, nil)
 		}
-		// What remains only sets the exit code. PostRunE returns that error, so that the result is
-		// printed first.
-		switch {
-		case err != nil:
-		case erase && len(a.Erase.Left) > 0:
-			incomplete = leftOutError{"the erasure is not complete: resolve what is left, and run the command again"}
-		case a.Left > 0, erase && q.Prefix != "" && a.Erase.Hidden > 0:
-			incomplete = leftOutError{"some of the objects are still kept"}
-		case erase && q.Prefix != "" && len(a.Erase.Shared) > 0:
-			incomplete = leftOutError{"other keys still have some of the data: delete and purge them too"}
+		if err == nil {
+			// PostRunE returns this error, so that the result is printed first.
+			incomplete = a.shortfall(q, gone)
 		}
 		return a, err
 	}, func(a purgeOutput) error { return printPurged(e, q, a) })
 	c.PostRunE = func(*cobra.Command, []string) error { return incomplete }
 	return c
 }
+
+// shortfall returns an error unless the data that q names is certain to be gone.
+func (a purgeOutput) shortfall(q *ops.UndoPurgeRequest, gone bool) error {
+	erased := cmp.Or(a.Erase, new(ops.UndoEraseAnswer))
+	namesKeys := q.Exact || (a.Erase != nil && q.Prefix != "")
+	switch {
+	case len(erased.Left) > 0 || erased.Undecided > 0:
+		return leftOutError{"the erasure is not complete: resolve what is left, and " + repeatErasure}
+	case a.Left > 0 || erased.Hidden > 0:
+		return leftOutError{"some of the objects are still kept"}
+	case q.Prefix != "" && len(erased.Shared) > 0:
+		return leftOutError{"other keys still have some of the data: delete and purge them too"}
+	case namesKeys && a.Objects == 0 && !gone:
+		return nothingKeptError(q.Bucket + "/" + q.Prefix)
+	}
+	return nil
+}
+
+const repeatErasure = "run the command again with --gone"
+
+// nothingKeptError names the keys of a purge that has found nothing.
+type nothingKeptError string
+
+func (e nothingKeptError) Error() string {
+	return fmt.Sprintf("soft delete kept nothing of %q: check the spelling, and that it is deleted; if it was removed earlier, add --gone", string(e))
+}
+
+func (nothingKeptError) ExitCode() (int, exitRank) { return ExitNotFound, rankResult }
 
 // purgePlan describes what a purge would erase. A prefix also matches the folders whose names begin
 // with it, so the plan names them.
@@ -122,14 +145,12 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	switch {
 	case responseStatus(err) == http.StatusForbidden:
 		return a, fmt.Errorf("nothing was purged: --erase rewrites the files of the whole store, and requires root credentials: %w", err)
-	case responseStatus(err) == http.StatusNotImplemented, responseStatus(err) == http.StatusNotFound:
-		return a, leftOutError{"nothing was purged: the gateway or the leader runs a version of minikv without --erase; upgrade it (see minikv node list)"}
 	case err != nil:
 		return a, fmt.Errorf("nothing was purged: %w", err)
 	case before.Paused:
 		return a, leftOutError{"nothing was purged: " + before.Left[0]}
 	}
-	e.interrupted = "the erasure is not complete; run the command again"
+	e.interrupted = "the erasure is not complete; " + repeatErasure
 	j.progress("purging")
 	a.UndoPurgeAnswer, err = ops.Call(ctx, cl, ops.UndoPurge, q, nil)
 	switch missing := responseStatus(err) == http.StatusNotFound; {
@@ -140,7 +161,7 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	case err != nil:
 		return a, err
 	case a.Objects == 0:
-		a.Notes = append(a.Notes, "soft delete kept nothing under this name, so check its spelling; copies of objects that were removed earlier cannot be found")
+		a.Notes = append(a.Notes, "copies of objects that were removed earlier cannot be found")
 	}
 	request.DryRun = false
 	a.Erase, err = ops.Call(ctx, cl, ops.UndoErase, request, func(event json.RawMessage) error {
@@ -154,7 +175,7 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 		for _, text := range slices.Concat(a.Notes, before.Shared) {
 			fmt.Fprintf(e.err, "note: %s\n", text)
 		}
-		return a, fmt.Errorf("purged %d objects, but the erasure is not complete; run the command again: %w", a.Objects, err)
+		return a, fmt.Errorf("purged %d objects, but the erasure is not complete; %s: %w", a.Objects, repeatErasure, err)
 	}
 	a.Erase.Shared = before.Shared
 	return a, nil
@@ -182,7 +203,7 @@ func printPurged(e *env, q *ops.UndoPurgeRequest, a purgeOutput) (err error) {
 	if r == nil {
 		return err
 	}
-	if len(r.Left) == 0 {
+	if len(r.Left) == 0 && r.Undecided == 0 {
 		line("erased from the files of %d coordinators and %d volumes", r.Coordinators, r.Volumes)
 	}
 	for _, text := range r.Left {
@@ -198,7 +219,7 @@ func printPurged(e *env, q *ops.UndoPurgeRequest, a purgeOutput) (err error) {
 		line("stays: %d versions of deleted keys; delete them by their version ids, and run the command again", r.Hidden)
 	}
 	if r.Undecided > 0 {
-		line("note: %d blobs of failed or running writes belong to no object, and stay until garbage collection", r.Undecided)
+		line("left: %d blobs of failed or running writes may have the same data, until those end or garbage collection deletes them", r.Undecided)
 	}
 	line("note: backups, logs, audit logs, job reports, exports, removed disks and freed blocks of the file system or SSD are not overwritten")
 	line("note: earlier metadata backups may refer to deleted data that is now gone: take a new one")

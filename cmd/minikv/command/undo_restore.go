@@ -82,9 +82,6 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 	c.Flags().BoolVar(&yes, "yes", false, "carry out the plan")
 	c.Flags().BoolVar(&detach, "no-wait", false, "with --yes, start the job without waiting for it")
 	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if err := refuseEmpty(cmd, "to", "since", "until", "key", "user", "group"); err != nil {
-			return err
-		}
 		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
 			return err
 		}

@@ -30,11 +30,13 @@ type plan struct {
 	file     map[string]string // the settings in minikv's configuration file, by variable name
 	// fromFile marks the settings that came from the configuration file. They are not put into the
 	// environment, so that SIGHUP can reload them.
-	fromFile map[string]bool
-	notes    []string  // warnings to log at startup
-	ignored  []string  // what MinIO would use, but a store with the legacy rules does not
-	takeover *takeover // nil unless the directories are, or were, MinIO's drives
-	kms      kmsPlan
+	fromFile    map[string]bool
+	notes       []string  // warnings to log at startup
+	ignored     []string  // what MinIO would use, but a store with the legacy rules does not
+	unenforced  []string  // see gateway.Options.IgnoredRestrictions
+	localSecret string    // see gateway.Options
+	takeover    *takeover // nil unless the directories are, or were, MinIO's drives
+	kms         kmsPlan
 	// knownDirs has the directories that request no bucket; see bucketdirs.go.
 	knownDirs map[string]bool
 

@@ -52,9 +52,12 @@ func (p *plan) setRootCredentials() error {
 	if err := config.Check("root-password", root.Password.Value); err != nil {
 		return usagef("%s: %w", root.Password.Source, err)
 	}
-	if root.IsWellKnown() {
-		p.note("the root password is the well-known default %s: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD "+
-			"before others can reach this server", root.Password.Value)
+	if root.IsDefault() {
+		p.localSecret = root.Password.Value
+		p.note("the default credentials %s / %s work only from this machine or container; for other clients, "+
+			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", root.User.Value, root.Password.Value)
+	} else if root.IsWellKnown() {
+		p.note("the root password is the well-known default %s: choose another before others can reach this server", root.Password.Value)
 	}
 	p.settings[rootUser], p.settings[rootPassword] = root.User.Value, root.Password.Value
 	return nil

@@ -107,7 +107,7 @@ func (p *plan) run() int {
 	if err != nil {
 		log = zap.NewNop() // minikv serve reports the invalid format.
 	}
-	for _, n := range slices.Concat(p.notes, p.statusNotes()) {
+	for _, n := range slices.Concat(p.notes, p.statusNotes(), p.unenforced) {
 		log.Warn(n)
 	}
 	_ = log.Sync()
@@ -120,7 +120,8 @@ func (p *plan) run() int {
 		args = append(args, "--data", p.disks[i])
 	}
 	server := command.MinIOServer{
-		StatusNotes: p.statusNotes(), OnDataDir: p.recordRules,
+		StatusNotes: p.statusNotes(), OnDataDir: p.markDirectories,
+		IgnoredRestrictions: p.unenforced, LocalSecret: p.localSecret,
 		CreatesRingKey: !p.kms.only, LacksKMSKey: p.kms.missing,
 		Settings: p.storeSettings, MoreCertificates: p.moreCerts, Listen: p.listen,
 	}
@@ -130,6 +131,14 @@ func (p *plan) run() int {
 		server.ShareElsewhere = t.shareElsewhere(p.dataDirs())
 	}
 	return server.Main(args)
+}
+
+// markDirectories runs once the store's directories exist.
+func (p *plan) markDirectories() error {
+	if p.takeover != nil {
+		p.takeover.markDrives(p.dataDirs())
+	}
+	return p.recordRules()
 }
 
 func logFormat() string { return cmp.Or(strings.ToLower(os.Getenv("MINIKV_LOG_FORMAT")), "console") }

@@ -15,8 +15,8 @@ const (
 	newStoreFile = "MINIO-NEW"
 )
 
-// planStoreSettings reads the expiry of abandoned uploads. The variable applies to any store, and
-// the value on MinIO's drives only to a new one.
+// planStoreSettings reads the expiry of abandoned uploads. The variable is a declaration for any
+// store. The value on MinIO's drives applies only to a new one.
 func (p *plan) planStoreSettings() {
 	var err error
 	p.storeSettings.OnStored = p.unmarkNewStore
@@ -24,7 +24,7 @@ func (p *plan) planStoreSettings() {
 		if p.storeSettings.UploadExpiry, err = storesettings.ParseUploadExpiry(text); err != nil {
 			p.note("ignoring %s: %v", uploadExpiryVariable, err) // MinIO starts with values such as 0.
 		}
-		p.storeSettings.OverridesExpiry = err == nil
+		p.storeSettings.DeclaresExpiry = err == nil
 		return
 	}
 	if text, source := p.minioSetting(uploadExpiryVariable); text != "" {

@@ -19,8 +19,8 @@ const (
 	// minioSystemDir is the subdirectory that every drive of MinIO has.
 	minioSystemDir = ".minio.sys"
 	storeDir       = env.StoreDir
-	// elsewhereFile is the only file in the storeDir of a drive that shares its file system with an
-	// earlier one. If the store gets lost, it prevents a second takeover, which would look complete.
+	// elsewhereFile is the only file in the storeDir of a drive that does not hold the store. If the
+	// store gets lost or is no longer named, it prevents a second takeover, which would look complete.
 	elsewhereFile = "STORE-IS-ON-ANOTHER-DRIVE"
 )
 
@@ -71,7 +71,7 @@ func (p *plan) planTakeover(paths []string) (stores []string, err error) {
 		}
 		if first && named == nil {
 			if stores = t.placeStore(p.sharesDisks()); stores == nil {
-				return nil, errStoreMissing
+				return nil, errStoreMissing(paths)
 			}
 		}
 		if !folder.IsMoved() {
@@ -111,8 +111,17 @@ func (p *plan) namedStores(drives []string) (named []string) {
 	return nil
 }
 
-var errStoreMissing = fmt.Errorf("minikv has taken over these drives, but the directory %s with its store is missing from the first of them. Mount or restore it. "+
-	"To start afresh from MinIO's files, without anything that was written since, remove %[1]s from every drive", storeDir)
+func errStoreMissing(drives []string) error {
+	const afresh = "To start afresh from MinIO's files, without anything that was written since, remove " + storeDir + " from every drive"
+	for _, drive := range drives {
+		if stores, err := os.ReadFile(filepath.Join(drive, storeDir, elsewhereFile)); err == nil {
+			return fmt.Errorf("minikv has taken over these drives, but its store is missing; it was in %s. "+
+				"Mount or restore it, and name it in MINIKV_DATA if it is not on the drives. %s", strings.Join(strings.Fields(string(stores)), ", "), afresh)
+		}
+	}
+	return fmt.Errorf("minikv has taken over these drives, but the directory %s with its store is missing from the first of them. "+
+		"Mount or restore it. %s", storeDir, afresh)
+}
 
 // findStores sets t.drives, and returns the directories in which the store is or may be.
 func (t *takeover) findStores(paths, named []string) (stores []string, err error) {
@@ -134,6 +143,8 @@ func (t *takeover) findStores(paths, named []string) (stores []string, err error
 			stores = append(stores, path)
 			continue
 		case exists(filepath.Join(own, elsewhereFile)) && slices.ContainsFunc(named, isStore): // The user has moved the store.
+		case exists(filepath.Join(own, elsewhereFile)) && named != nil:
+			return nil, errStoreMissing(paths)
 		case named != nil && hasStoreDir(path) && !slices.ContainsFunc(named, func(n string) bool { return absolute(n) == absolute(own) }):
 			return nil, usagef("%s exists, but MINIKV_DATA or MINIKV_DISKS_PATHS names %s as the store. Remove the setting, or move the store there", own, named[0])
 		case !exists(filepath.Join(own, elsewhereFile)):
@@ -150,7 +161,7 @@ func (t *takeover) findStores(paths, named []string) (stores []string, err error
 	case named != nil:
 		return named, nil
 	case begun && !slices.ContainsFunc(stores, exists):
-		return nil, errStoreMissing
+		return nil, errStoreMissing(paths)
 	}
 	return stores, nil
 }
@@ -192,6 +203,24 @@ func (t *takeover) claimDir(dir string) error {
 		}
 	}
 	return vfs.SyncDir(vfs.OS(), filepath.Dir(dir))
+}
+
+// markDrives notes on the writable drives that the store is in other directories.
+func (t *takeover) markDrives(stores []string) {
+	var absolutes []string
+	for _, store := range stores {
+		absolutes = append(absolutes, absolute(store))
+	}
+	for _, drive := range t.drives {
+		own := filepath.Join(drive, storeDir)
+		if !miniofolder.IsDrive(drive) || exists(own) || os.Mkdir(own, 0o700) != nil {
+			continue
+		}
+		if vfs.AtomicWriteFile(vfs.OS(), filepath.Join(own, elsewhereFile), []byte(strings.Join(absolutes, "\n")+"\n"), 0o600) != nil {
+			_ = os.RemoveAll(own) // On a full drive, an empty directory would pass for the store's.
+		}
+		_ = vfs.SyncDir(vfs.OS(), drive) // The next start marks the drive again.
+	}
 }
 
 // shareElsewhere returns the fraction of the drives that share no file system with the stores.

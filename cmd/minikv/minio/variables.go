@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"minikv/cmd/minikv/minio/env"
+	"minikv/gateway/iam/anonymous"
 	"minikv/internal/notifyconfig"
 	"minikv/internal/object"
 )
@@ -16,7 +17,7 @@ import (
 var usedVariables = regexp.MustCompile(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
 	`^MINIO_(ADDRESS|CONSOLE_ADDRESS|CERTS_DIR|VOLUMES|CONFIG_ENV_FILE|BROWSER|SCHEME|API_PORT_NUMBER|CONSOLE_PORT_NUMBER|` +
 	`SERVER_URL|BROWSER_REDIRECT|BROWSER_REDIRECT_URL|BROWSER_SESSION_DURATION|REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|STORAGE_CLASS_STANDARD|KMS_AUTO_ENCRYPTION|` +
-	`DISTRIBUTED_(MODE_ENABLED|NODES)|ARGS|ENDPOINTS|DATA_DIR|CONFIG|API_ROOT_ACCESS|API_STALE_UPLOADS_EXPIRY|COMPRESS|COMPRESS(ION)?_(ENABLE|ALLOW_ENCRYPTION))$`)
+	`AUDIT_.*|DISTRIBUTED_(MODE_ENABLED|NODES)|ARGS|ENDPOINTS|DATA_DIR|CONFIG|API_ROOT_ACCESS|API_STALE_UPLOADS_EXPIRY|COMPRESS|COMPRESS(ION)?_(ENABLE|ALLOW_ENCRYPTION))$`)
 
 // serviceLinkVariables matches the variables that Docker links and Kubernetes set for a service
 // named minio.
@@ -30,7 +31,6 @@ var unsupportedVariables = []struct{ prefix, instead string }{
 	{ldapPrefix, "minikv has no such LDAP setting, and ignores it (docs/guides/ldap.md)"},
 	{"MINIO_IDENTITY_", "users and identity providers are configured with `minikv` or `aws iam` (docs/guides/temporary-credentials.md)"},
 	{"MINIO_POLICY_PLUGIN_", "minikv evaluates policies itself"},
-	{"MINIO_AUDIT_", "for an audit log, set MINIKV_AUDIT_FILE or MINIKV_AUDIT_WEBHOOK (docs/guides/audit-log.md)"},
 	{"MINIO_LOGGER_", "the log goes to standard error"},
 	{"MINIO_COMPRESS", "minikv has no lists of extensions or MIME types: it detects data that does not compress (docs/guides/compression.md)"},
 }
@@ -70,6 +70,7 @@ func (p *plan) translate() {
 	}
 	p.translateConsole()
 	p.translateLDAP()
+	p.translateAudit()
 	var unused, unknown []string
 	byReason := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(v)) {
@@ -140,7 +141,7 @@ func (p *plan) defaultBuckets() (names, all []string, err error) {
 		}
 		switch access {
 		case "download", "upload", "public":
-			entry = name + ":" + access
+			entry = name + ":" + strings.Join(anonymous.MinIOModes[access].Words(), ":")
 		case "", "none", "private":
 			entry = name
 		default:

@@ -93,10 +93,14 @@ func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
 	return r.fitEncryption(ctx, p, o)
 }
 
-// fitEncryption gives a source object the encryption that its copy will have. It returns
-// errCannotEncrypt if the copy would lose its encryption, unless that loss is accepted.
+// fitEncryption gives a source object the encryption that its copy will have. It returns an
+// error if the copy would lose its encryption or its KMS key, unless that loss is accepted.
 func (r *run) fitEncryption(ctx context.Context, p *pair, o *Object) error {
 	want := o.Encryption
+	if _, isFolder := r.to.(*Folder); isFolder && want.Algorithm != "" && !r.accepts(propertyEncryption) {
+		p.writeLosses.add(propertyEncryption, o.Key, "encrypted objects are not exported, because files are not encrypted")
+		return errCannotEncrypt
+	}
 	// The unencrypted object predates the bucket's SSE-KMS default, which would change its ETag.
 	// SSE-S3 does not.
 	if want.Algorithm == "" && p.defaultsToKMS {
@@ -109,6 +113,10 @@ func (r *run) fitEncryption(ctx context.Context, p *pair, o *Object) error {
 	if got.Algorithm == "" && o.Encryption.Algorithm != "" && !r.accepts(propertyEncryption) {
 		p.writeLosses.add(propertyEncryption, o.Key, "encrypted objects are not copied, because the target cannot encrypt: "+Plain(got.refusal))
 		return errCannotEncrypt
+	}
+	if got.Algorithm != "" && got.Key != want.Key && !r.accepts(propertyKMSKey) {
+		p.writeLosses.add(propertyKMSKey, o.Key, "objects are not copied, because "+r.missingKey(want.Key, got))
+		return errLacksKey
 	}
 	o.Encryption = got.Encryption
 	if got.kms() && o.parts() > 0 {

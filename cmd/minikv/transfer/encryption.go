@@ -31,8 +31,11 @@ const (
 
 func (e Encryption) kms() bool { return strings.HasPrefix(e.Algorithm, algorithmKMS) }
 
-// kmsKeyPath is the path of minikv's admin call that describes a KMS key.
-const kmsKeyPath = "minikv-kms-key"
+// These are the paths of minikv's admin calls for KMS keys.
+const (
+	kmsKeyPath    = "minikv-kms-key" // describes a key, or creates one of MinIO
+	createKeyPath = "minikv-create-kms-key"
+)
 
 // keyName returns the name of the KMS key that an ARN, alias or ID refers to. Keys are matched by
 // name, because ARNs and IDs differ between servers.
@@ -73,9 +76,9 @@ type encryptionChoice struct {
 }
 
 // encryptionFor finds out how the target can encrypt an object. It prefers the KMS key of the same
-// name, and falls back to the target's default key. It tests each candidate by starting and
-// aborting a multipart upload to key, and caches the result for the whole bucket. A read-only run
-// assumes that the target supports want.
+// name, which it creates if it can, and falls back to the target's default key. It tests each
+// candidate by starting and aborting a multipart upload to key, and caches the result for the whole
+// bucket. A read-only run assumes that the target supports want.
 func (r *run) encryptionFor(ctx context.Context, p *pair, key string, want Encryption) (encryptionChoice, error) {
 	to, ok := r.to.(*S3)
 	p.encryptionsMu.Lock()
@@ -96,6 +99,9 @@ func (r *run) encryptionFor(ctx context.Context, p *pair, key string, want Encry
 	var found encryptionChoice
 	for _, choice := range choices {
 		err := to.tryEncryption(ctx, p.to, key, choice)
+		if s3client.Code(err) == "KMS.NotFoundException" && choice.Key != "" && r.createsKey(ctx, to, choice.Key) {
+			err = to.tryEncryption(ctx, p.to, key, choice)
+		}
 		if err == nil {
 			found.Encryption = choice
 			break
@@ -117,6 +123,19 @@ func (r *run) encryptionFor(ctx context.Context, p *pair, key string, want Encry
 	}
 	p.encryptions[want] = found
 	return found, nil
+}
+
+// createsKey creates a KMS key that a minikv store lacks, and reports whether it has.
+func (r *run) createsKey(ctx context.Context, to *S3, name string) bool {
+	if to.product() != productMinikv {
+		return false
+	}
+	call := minioadmin.Call{Method: http.MethodPut, Path: createKeyPath, Query: url.Values{"id": {name}}}
+	if from, ok := r.from.(*S3); ok && from.product() == productMinIO {
+		call.Path = kmsKeyPath // As on MinIO, the key needs no permission.
+	}
+	err := to.admin(ctx, call, nil)
+	return err == nil || Status(err) == http.StatusConflict // The transfer of another bucket may have created it.
 }
 
 func (s *S3) tryEncryption(ctx context.Context, bucket, key string, e Encryption) error {
@@ -150,7 +169,11 @@ func (s *S3) keyID(e Encryption) *string {
 	return optionalString(e.Key)
 }
 
-var errCannotEncrypt = errors.New("it is encrypted at the source, and the target cannot encrypt it; --accept-loss encryption copies it unencrypted")
+// These errors say why an object is left out.
+var (
+	errCannotEncrypt = errors.New("it is encrypted at the source, and the target cannot encrypt it; --accept-loss encryption copies it unencrypted")
+	errLacksKey      = errors.New("the target lacks its KMS key; --accept-loss kms-key encrypts it with another key")
+)
 
 func (r *run) encryptionObstacle(ctx context.Context, p *pair, o *Object) string {
 	if got, err := r.encryptionFor(ctx, p, o.Key, o.Encryption); err == nil && got.Algorithm == "" {
@@ -169,7 +192,7 @@ func (r *run) keyObstacle(ctx context.Context, p *pair, o *Object) string {
 
 func (r *run) missingKey(name string, got encryptionChoice) string {
 	reason := fmt.Sprintf("the target cannot use the KMS key %s: %s", name, Plain(got.refusal))
-	if got.Algorithm != "" {
+	if got.Algorithm != "" && r.accepts(propertyKMSKey) {
 		reason += "; it encrypts with its own key instead"
 	}
 	if to, ok := r.to.(*S3); ok && to.product() == productMinikv {

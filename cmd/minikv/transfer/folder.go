@@ -106,7 +106,7 @@ func OpenFolder(path string) (*Folder, error) {
 
 // CreateFolder returns a Folder to export buckets to. It creates the directory if necessary.
 func CreateFolder(path string) (*Folder, error) {
-	return &Folder{root: path}, os.MkdirAll(path, 0o777)
+	return &Folder{root: path}, os.MkdirAll(path, 0o700)
 }
 
 func (a *manifest) name() string {
@@ -152,7 +152,7 @@ func (f *Folder) dir(bucket string) string {
 // directory that has other files and no manifest.
 func (f *Folder) Make(_ context.Context, bucket string, _ Bucket) error {
 	dir := f.dir(bucket)
-	if err := os.MkdirAll(dir, 0o777); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	if a, err := f.readManifest(dir); a != nil || err != nil {

@@ -106,7 +106,7 @@ func replaceFile(name string, text []byte) error {
 }
 
 func createTemp(dir string) (*os.File, error) {
-	return os.OpenFile(filepath.Join(dir, tempPrefix+rand.Text()), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o666)
+	return os.OpenFile(filepath.Join(dir, tempPrefix+rand.Text()), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 }
 
 func syncDir(path string) error {

@@ -125,10 +125,10 @@ func (f *Folder) makeDir(bucket, key string) (string, error) {
 				path += dirSuffix
 				continue
 			}
-			err := os.Mkdir(path, 0o777)
+			err := os.Mkdir(path, 0o700)
 			if errors.Is(err, syscall.EEXIST) && !isDir(path) { // A file has taken the name.
 				path += dirSuffix
-				err = os.Mkdir(path, 0o777)
+				err = os.Mkdir(path, 0o700)
 			}
 			if errors.Is(err, syscall.EEXIST) {
 				continue

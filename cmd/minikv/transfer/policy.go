@@ -105,6 +105,11 @@ func isMinIO(s Store) bool {
 	return (ok && server.product() == productMinIO) || isDrives(s)
 }
 
+func isMinikv(s Store) bool {
+	server, ok := s.(*S3)
+	return ok && server.product() == productMinikv
+}
+
 func (r *run) policyObstacle(p *pair, text string) string {
 	_, statements := statementsOf(text)
 	for _, s := range statements {

@@ -92,6 +92,7 @@ const (
 	propertyVersions          = "versions"
 	propertyMetadata          = "metadata"
 	propertyEncryption        = "encryption"
+	propertyKMSKey            = "kms-key"
 	propertyTags              = "tags"
 	propertyACL               = "acl"
 	propertyVersioning        = "versioning"
@@ -141,7 +142,7 @@ func init() {
 		{name: propertyEncryption, title: "the encryption", object: &objectProperty{
 			code: "x", value: encryptedOf, obstacle: (*run).encryptionObstacle, check: checkPlaintext, optional: true, keepIfRemoved: true,
 		}},
-		{name: "kms-key", title: "the KMS key", object: &objectProperty{
+		{name: propertyKMSKey, title: "the KMS key", object: &objectProperty{
 			code: "k", value: func(o *Object) string { return o.Encryption.Key }, obstacle: (*run).keyObstacle, optional: true, keepIfRemoved: true,
 		}},
 		{name: propertyTags, title: "the tags", object: &objectProperty{

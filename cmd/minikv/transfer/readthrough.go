@@ -7,27 +7,34 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
-// Prepare is the first step of a read-through migration. It creates the missing target buckets,
-// copies the users and the settings that clients need, and returns all bucket pairs.
-func (t *Transfer) Prepare(ctx context.Context) (all []Pair, err error) {
+// Pairs returns the buckets of the transfer.
+func (t *Transfer) Pairs() (all []Pair) {
+	for _, p := range t.r.buckets() {
+		all = append(all, Pair{p.from, p.to})
+	}
+	return all
+}
+
+// Prepare is the first step of a read-through migration. It creates the missing target buckets, and
+// copies the users and the settings that clients need.
+func (t *Transfer) Prepare(ctx context.Context) error {
 	r := t.r
 	r.readThrough = true
 	if err := r.syncUsers(ctx); err != nil {
-		return nil, err
+		return err
 	}
 	for _, p := range r.buckets() {
 		if err := r.prepare(ctx, p); err != nil {
-			return nil, fmt.Errorf("bucket %s: %w", p.to, err)
+			return fmt.Errorf("bucket %s: %w", p.to, err)
 		}
 		p.prepared = true
-		all = append(all, Pair{p.from, p.to})
 	}
 	for _, p := range r.buckets() {
 		if err := r.syncSettings(ctx, p, beforeOrigin); err != nil {
-			return nil, fmt.Errorf("bucket %s: %w", p.to, err)
+			return fmt.Errorf("bucket %s: %w", p.to, err)
 		}
 	}
-	return all, nil
+	return nil
 }
 
 // Losses returns the losses that are known so far. After Prepare, the server copies the objects,

@@ -28,6 +28,9 @@ type Options struct {
 
 	// Tell, if not nil, is called with each Event of the run. The calls are never concurrent.
 	Tell func(Event)
+	// Consent, if not nil, is called before an empty source deletes count objects in its target. An
+	// error ends the run.
+	Consent func(ctx context.Context, count int64, text string) error
 }
 
 // Pair holds the names of a bucket in the source and in the target.
@@ -189,6 +192,11 @@ func (r *run) confirm(ctx context.Context, p *pair) error {
 // for the difference between full and quick passes.
 func (r *run) syncOnce(ctx context.Context, full bool) error {
 	r.done.Store(0)
+	for _, p := range r.buckets() {
+		if err := r.guardEmptySource(ctx, p); err != nil {
+			return fmt.Errorf("bucket %s: %w", p.from, err)
+		}
+	}
 	if err := r.syncUsers(ctx); err != nil {
 		return err
 	}

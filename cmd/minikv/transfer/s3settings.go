@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"minikv/gateway/minioadmin"
+	"minikv/internal/object"
 	"minikv/internal/s3client"
 )
 
@@ -82,6 +83,8 @@ func (s *S3) configure(ctx context.Context, bucket string, prop *property, text 
 		return errUnsupported
 	case of.write != nil:
 		return of.write(s, ctx, bucket, text)
+	case text != "" && prop.name == propertyPolicy:
+		return s.put(ctx, bucket, "", query, text, http.Header{object.CopiedPolicyHeader: {"true"}})
 	case text != "":
 		return s.put(ctx, bucket, "", query, text, nil)
 	case of.reset != "":

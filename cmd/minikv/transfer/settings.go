@@ -62,7 +62,13 @@ func (r *run) prepare(ctx context.Context, p *pair) error {
 			return err
 		}
 	}
+	isNewFromMinIOServer := p.absent && isMinIO(r.from) && !isDrives(r.from) && isMinikv(r.to)
 	p.absent = false
+	if isNewFromMinIOServer {
+		if err := r.ignorePublicACLs(ctx, p); err != nil && !isRefusal(err) {
+			return err
+		}
+	}
 	if err := r.syncSettings(ctx, p, beforeObjects); err != nil {
 		return err
 	}

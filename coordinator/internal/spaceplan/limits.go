@@ -49,6 +49,8 @@ const (
 
 // Freeing space while writes are refused.
 const (
+	// CommandWait is how long a client is expected to repeat a command that has found no room.
+	CommandWait = busyPeriod
 	// fullWait is how long dropped data gets to be freed, before more is dropped.
 	fullWait = 3 * time.Second
 	// freedShare is the part of the capacity, as a divisor, by which the room must grow in fullWait to

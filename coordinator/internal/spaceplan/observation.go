@@ -24,7 +24,10 @@ type Observation struct {
 	Paused bool
 	// Backlog is true while the collector is behind with the deletion queue.
 	Backlog bool
-	Backup  Backup
+	// CommandWaits is true for CommandWait after the coordinator's full disk has held up a command
+	// for which the history can make room.
+	CommandWaits bool
+	Backup       Backup
 
 	Disk     func() Disk
 	Database func() Database

@@ -28,6 +28,12 @@ func (o Observation) IsFreeing(lacking uint64, garbage func() int64) bool {
 	return o.FreeingBytes()+uint64(garbage()) >= lacking
 }
 
+// HistoryCanFree reports whether the rows of the history take the bytes that the coordinator's disk
+// lacks.
+func (o Observation) HistoryCanFree(lacking uint64) bool {
+	return metadataFactor*o.History().Metadata >= lacking
+}
+
 // IsLow reports whether gateways and volumes need the outlook although no volume is full.
 func (s Status) IsLow() bool { return s.Rooms != nil && (s.Rooms.LimitsObjects() || s.Hurry) }
 

@@ -17,8 +17,8 @@ import (
 //     (Planner.ForWrites).
 //  4. Once writes wait, a backup also loses the data that it has yet to copy, before more history
 //     goes (Planner.ForWrites).
-//  5. While writes are refused, the oldest history of all buckets is dropped, in steps that double
-//     (Planner.ForFullDisk).
+//  5. While writes wait on a full disk, the oldest history of all buckets is dropped, in steps that
+//     double. Without a write, only what crowds out a compaction goes (Planner.ForFullDisk).
 //
 // Steps 2 to 5 are not taken for a volume which reports that deletes free no space, as under a
 // snapshot of its file system, nor for the metadata, which is likely to be on that file system.
@@ -191,8 +191,8 @@ func (p *Planner) chargeWriters(forWaiting, lacking meta.Space) meta.Writes {
 	return debts
 }
 
-// ForFullDisk drops history, even below the soft delete limit, while writes are refused for lack of
-// space and there is no garbage to free instead.
+// ForFullDisk drops history, even below the soft delete limit, while writes wait on a full disk
+// and there is no garbage to free instead.
 func (p *Planner) ForFullDisk(o Observation) Action {
 	if o.Rooms.dropsInVain() {
 		p.fullPercent = 0
@@ -209,7 +209,11 @@ func (p *Planner) ForFullDisk(o Observation) Action {
 		return Action{}
 	}
 	a := Action{Kind: DropOldest, Reason: VolumesAreFull}
-	if p.doublesShare(o) {
+	writeWaits := o.Rooms.WritesWait() || o.CommandWaits
+	if !writeWaits && !p.busy {
+		p.fullPercent = 0
+	}
+	if writeWaits && p.doublesShare(o) {
 		a.Amount = shareOfHistory(o, p.fullPercent, metadataFull)
 	}
 	if metadataFull {

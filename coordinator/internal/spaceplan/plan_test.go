@@ -78,8 +78,20 @@ func TestActionsNameTheirReasons(t *testing.T) {
 	require.Equal(t, MetadataIsLow, s.ForWrites(s.begin(roomy, inline)).Reason)
 
 	s = newTestStore()
-	s.votersFull = true
+	s.votersFull, s.CommandWaits = true, true
 	require.Equal(t, MetadataIsFull, s.ForFullDisk(s.begin(roomy, inline)).Reason)
+}
+
+func TestFullDiskCostsNoHistoryWhileNoWriteWaits(t *testing.T) {
+	s, full := newTestStore(), &coordpb.VolumeRoom{Bytes: -mib}
+	s.votersFull = true
+	for range 10 {
+		o := s.begin(full, meta.Space{})
+		require.Zero(t, s.ForWrites(o))
+		require.Zero(t, s.ForFullDisk(o))
+	}
+	s.CommandWaits = true
+	require.EqualValues(t, testDisk/100, s.ForFullDisk(s.begin(full, meta.Space{})).Wanted().Volumes, "it starts with the smallest share")
 }
 
 func TestPausedStoreGivesUpDataOnlyForWritesThatWaitOrFail(t *testing.T) {
@@ -140,7 +152,7 @@ func TestStoreWithRoomNeedsNoCostlyInputsForWrites(t *testing.T) {
 }
 
 func TestNothingIsPlannedWithoutHistoryOrBetweenTwoTrims(t *testing.T) {
-	s, full := newTestStore(), &coordpb.VolumeRoom{Bytes: -mib}
+	s, full := newTestStore(), &coordpb.VolumeRoom{Bytes: -mib, WaitingBytes: mib}
 	o := s.begin(full, meta.Space{Volumes: mib})
 	require.Equal(t, DropOldest, s.ForFullDisk(o).Kind)
 	require.Zero(t, s.ForFullDisk(o))

@@ -24,7 +24,7 @@ auth:
   # characters or more). Needed with tools that only render charts, such as Argo CD.
   existingSecret: ""
 
-# Buckets, users, groups and policies to provision. Each start creates those that are missing. See
+# Buckets, users, groups and policies to provision. A start applies what has changed. See
 # "Provision buckets and users at startup" in docs/guides/configuration.md.
 setup: {}                 # {buckets: [photos, {name: logs, versioned: true}]}
 
@@ -85,7 +85,7 @@ ingress:
   tlsSecretName: ""
 
 serviceMonitor:
-  enabled: false          # for the Prometheus operator; /metrics is then open to the whole cluster
+  enabled: false          # for the Prometheus operator, which gets a token for /metrics
   interval: 30s
   labels: {}
 prometheusRule:

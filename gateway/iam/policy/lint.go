@@ -20,24 +20,17 @@ type Problem struct {
 // The argument others lists the store's actions besides those of S3 and of MinIO's admin API. Lint
 // returns nil for invalid JSON, which the parser rejects anyway.
 func Lint(text []byte, others []string) []Problem {
-	root, err := parseJSON(text)
-	if err != nil {
-		return nil
-	}
-	l := linter{actions: slices.Concat(prefixed("s3:", actionNames), foreignActions, undoActions, others)}
-	statements := root.field("Statement")
-	if statements.kind == '{' {
-		statements.list = []node{statements}
-	}
-	for i, n := range statements.list {
-		l.where = fmt.Sprintf("statement %d", i+1)
-		if sid := n.field("Sid").text; sid != "" {
-			l.where = fmt.Sprintf("statement %q", sid)
-		}
+	l := linter{actions: knownActions(others)}
+	for i, n := range statementNodes(string(text)) {
+		l.where = statementName(n, i)
 		l.current = n
 		l.statement(n)
 	}
 	return l.found
+}
+
+func knownActions(others []string) []string {
+	return slices.Concat(prefixed("s3:", actionNames), foreignActions, undoActions, others)
 }
 
 // field returns the named member of a JSON object, or the zero node.
@@ -120,11 +113,7 @@ const typoMax = 2
 // Other services may have actions that minikv lacks, so for them only a near miss is reported.
 func (l *linter) action(action string) {
 	lower := strings.ToLower(action)
-	p, err := parsePattern(lower, true, false)
-	if err != nil || slices.ContainsFunc(l.actions, func(known string) bool {
-		steps := stepsMax
-		return p.match(strings.ToLower(known), &steps)
-	}) {
+	if matchesAction(action, l.actions) {
 		return
 	}
 	similar, distance := nearest(action, l.actions)
@@ -133,17 +122,41 @@ func (l *linter) action(action string) {
 	}
 }
 
+// matchesAction reports whether a pattern matches a known action. It leaves an invalid pattern to
+// the parser.
+func matchesAction(action string, known []string) bool {
+	if slices.Contains(known, action) {
+		return true
+	}
+	p, err := parsePattern(strings.ToLower(action), true, false)
+	return err != nil || slices.ContainsFunc(known, func(name string) bool {
+		steps := stepsMax
+		return p.match(strings.ToLower(name), &steps)
+	})
+}
+
 // key checks the spelling of a condition key. Outside the aws: and s3: namespaces, it reports only
 // near misses and keys that are specific to MinIO.
 func (l *linter) key(key string) {
 	name := KeyName(key)
-	service, _, _ := strings.Cut(name, ":")
-	switch {
-	case KnownKey(name):
-		return
-	case name == "aws:groups" || service == "jwt" || service == "ldap" || service == "svc":
+	if !KnownKey(name) && isMinIOKey(name) {
 		l.report(false, "the condition key %s is specific to MinIO and never has a value here", key)
-		return
+	} else if similar := misspelledKey(key); similar != "" {
+		l.report(!slices.Contains(tagKeys, name+"/"), "invalid condition key '%s'; did you mean %s?", key, similar)
+	}
+}
+
+func isMinIOKey(name string) bool {
+	service, _, _ := strings.Cut(name, ":")
+	return name == "aws:groups" || service == "jwt" || service == "ldap" || service == "svc"
+}
+
+// misspelledKey returns the condition key that was probably meant, or "".
+func misspelledKey(key string) string {
+	name := KeyName(key)
+	service, _, _ := strings.Cut(name, ":")
+	if KnownKey(name) || isMinIOKey(name) {
+		return ""
 	}
 	known := slices.Concat(keyNames, foreignKeys)
 	_, tag, _ := strings.Cut(key, "/")
@@ -155,8 +168,9 @@ func (l *linter) key(key string) {
 		}
 	}
 	if similar, distance := nearest(key, known); distance > 0 && (distance <= typoMax || service == "aws" || service == "s3") {
-		l.report(!slices.Contains(tagKeys, name+"/"), "invalid condition key '%s'; did you mean %s?", key, similar)
+		return similar
 	}
+	return ""
 }
 
 // resourceActions returns the S3 actions that can apply to at least one of a statement's resources.

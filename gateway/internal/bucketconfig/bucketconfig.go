@@ -38,7 +38,37 @@ func ParseMinIOPolicy(bucket object.Bucket, text []byte) (documents.Document, er
 	if valid || len(text) > policy.BytesMax {
 		return d, err
 	}
+	if name := minioadmin.UnknownElement(text); name != "" {
+		return nil, s3.NewError(s3.CodeMalformedPolicy, minioadmin.UnknownElementMessage(name))
+	}
 	return t.ParseAsMinIO(minioadmin.ConvertBucketPolicy(text))
+}
+
+// WidenRestrictions applies minioadmin.WidenRestrictions to a policy, which may be nil.
+func WidenRestrictions(d documents.Document) (documents.Document, error) {
+	p, ok := d.(*documents.Policy)
+	if !ok {
+		return d, nil
+	}
+	return documents.TypeOf("policy").Parse(minioadmin.WidenRestrictions(p.Text()))
+}
+
+// CheckRestrictions refuses a bucket policy that adds a restriction without an effect to the stored
+// one.
+func CheckRestrictions(ctx context.Context, identities *identity.Directory, o *objects.Objects, row *metapb.BucketRow, p *documents.Policy) error {
+	settings, err := o.SettingsOf(ctx, row)
+	if err != nil {
+		return err
+	}
+	var earlier []string
+	if rules := settings.Bucket.Rules; rules != nil && rules.Policy != nil {
+		earlier = []string{string(rules.Policy.Text()), string(minioadmin.WidenRestrictions(rules.Policy.Text()))}
+	}
+	ignored, err := identities.IgnoredInBucketPolicy(ctx, string(p.Text()), earlier...)
+	if err != nil || ignored == nil {
+		return err
+	}
+	return s3.NewError(s3.CodeMalformedPolicy, ignored.Message)
 }
 
 // CheckLoggingTarget refuses a target bucket that cannot receive the access logs of source. The

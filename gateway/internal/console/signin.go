@@ -181,6 +181,9 @@ func (c *call) checkCredentials(form *signInForm) (*user, error) {
 	case found == nil && !opened:
 		return nil, errStarting
 	case found.Holds(cmp.Or(form.SecretKey, form.Password)):
+		if err := c.Admit(found); err != nil {
+			return nil, err
+		}
 		expires := time.Now().Add(c.s.cfg.SessionDuration).UnixMilli()
 		return &user{found: found, binding: c.binding, session: session{AccessKey: found.AccessKey, Expires: expires}}, nil
 	case form.User == "":

@@ -129,7 +129,10 @@ func (c *call) findFree(overwrite bool) (*table, error) {
 	if t.exists() && !replaces {
 		return nil, alreadyExists(string(t.entry.Kind), t.id)
 	}
-	return t, nil
+	if t.exists() {
+		return t, nil
+	}
+	return t, c.checkHasNoTwin(c.id)
 }
 
 func (c *call) register() (any, error) {
@@ -222,6 +225,9 @@ func (c *call) tryRename(destination iceberg.Identifier) error {
 	}
 	if to.exists() {
 		return alreadyExists(string(to.entry.Kind), to.id)
+	}
+	if err := c.checkHasNoTwin(destination); err != nil {
+		return err
 	}
 	// The old entry is emptied. If it were deleted, an undelete would give the table two names.
 	b := batch{c: c}

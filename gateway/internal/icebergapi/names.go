@@ -89,6 +89,32 @@ func ambiguousDrop(a, b iceberg.Identifier) error {
 		"Write a space as %%20 and a plus sign as %%2B, or rename one of them.", fullName(a), fullName(b))
 }
 
+// checkHasNoTwin refuses a new name if one exists that differs only in spaces and plus signs,
+// because a Java client would get the wrong one.
+func (c *call) checkHasNoTwin(id iceberg.Identifier) error {
+	for _, swap := range []*strings.Replacer{strings.NewReplacer(" ", "+"), strings.NewReplacer("+", " ")} {
+		twin := iceberg.Identifier{Namespace: slices.Clone(id.Namespace), Name: swap.Replace(id.Name)}
+		if id.Name == "" {
+			for i, level := range twin.Namespace {
+				twin.Namespace[i] = swap.Replace(level)
+			}
+		}
+		isRenamed := twin.Name != "" && twin.Key() == c.id.Key()
+		if fullName(twin) == fullName(id) || isRenamed {
+			continue
+		}
+		p, err := c.presenceOf(twin)
+		if err != nil {
+			return err
+		}
+		if p == present {
+			return badRequest("%q cannot be created beside %q, because Java clients write both in the same way. Choose another name.",
+				fullName(id), fullName(twin))
+		}
+	}
+	return nil
+}
+
 func fullName(id iceberg.Identifier) string {
 	if id.Name == "" {
 		return id.Namespace.String()

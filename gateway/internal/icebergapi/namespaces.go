@@ -121,6 +121,9 @@ func (c *call) createNamespace() (any, error) {
 		if s.Row != nil {
 			return nil, alreadyExists("namespace", n)
 		}
+		if err := c.checkHasNoTwin(iceberg.Identifier{Namespace: n}); err != nil {
+			return nil, err
+		}
 		ops := []objects.BatchOp{s.replace(text)}
 		if len(n) > 1 {
 			add, err := c.addToNamespace(n.Parent())

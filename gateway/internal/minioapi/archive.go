@@ -40,6 +40,7 @@ var transferCalls = map[string]transferCall{
 	"import-bucket-metadata": {http.MethodPut, (*call).importBuckets, false},
 	"minikv-sync-iam":        {http.MethodPut, (*call).syncIAM, false},
 	"minikv-kms-key":         {"", (*call).kmsKey, true},
+	"minikv-create-kms-key":  {http.MethodPut, (*call).createKMSKey, true},
 	"minikv-import-record":   {"", (*call).importRecord, true},
 	"minikv-storage-rules":   {"", (*call).storageRules, true},
 	"minikv-leading-slashes": {"", (*call).leadingSlashes, true},

@@ -261,7 +261,10 @@ func parseBucketFile(bucket object.Bucket, t *documents.Type, text []byte) (docu
 	if err == nil && d == nil { // Removing the bucket's policy needs another permission.
 		return nil, s3.NewError(s3.CodeMalformedPolicy, "The policy has no statement with an effect.")
 	}
-	return d, err
+	if err != nil {
+		return nil, err
+	}
+	return bucketconfig.WidenRestrictions(d)
 }
 
 func (c *call) setLockFile(bucket object.Bucket, text []byte) error {

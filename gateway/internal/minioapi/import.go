@@ -79,8 +79,17 @@ func (c *call) kmsKey(query url.Values, _ []byte) error {
 	if c.HTTP.Method == http.MethodPut {
 		return c.importKMSKey(query.Get("id"))
 	}
-	ask := c.IdentityAsk(c.conditionKey, func(q any) error { return identity.FillMinIO(url.Values{"KeyId": {query.Get("id")}}, nil, q) })
-	answer, err := c.Port.Identities.Do(c.HTTP.Context(), identity.KMS, "DescribeKey", ask)
+	return c.callKMS("DescribeKey", url.Values{"KeyId": {query.Get("id")}})
+}
+
+// createKMSKey creates a key as minikv kms add does.
+func (c *call) createKMSKey(query url.Values, _ []byte) error {
+	return c.callKMS("CreateKey", url.Values{"Name": {query.Get("id")}})
+}
+
+func (c *call) callKMS(action string, fields url.Values) error {
+	ask := c.IdentityAsk(c.conditionKey, func(q any) error { return identity.FillMinIO(fields, nil, q) })
+	answer, err := c.Port.Identities.Do(c.HTTP.Context(), identity.KMS, action, ask)
 	if err != nil {
 		return request.IdentityError(err)
 	}

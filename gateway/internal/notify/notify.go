@@ -190,7 +190,7 @@ func (s *Service) Test(ctx context.Context, id string) error {
 	}
 	if s.isolated() {
 		return errs.E("notify.Test", errs.InvalidRequest,
-			"the store was restored from a repository, and contacts no notification target until you run minikv resume")
+			"the store was restored from a repository, and contacts no notification target until you run minikv resume --yes")
 	}
 	return t.Send(ctx, testEvent("", rand.Text(), ""))
 }

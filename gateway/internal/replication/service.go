@@ -107,7 +107,7 @@ const clientsMax = 64
 // certificates.
 func (s *Service) httpClient(caCert string) (*http.Client, error) {
 	if s.meta.Layout().GetCluster().GetIsolated() {
-		return nil, errs.E("", errs.InvalidRequest, "the store was restored from a repository, and contacts no other site until you run minikv resume")
+		return nil, errs.E("", errs.InvalidRequest, "the store was restored from a repository, and contacts no other site until you run minikv resume --yes")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

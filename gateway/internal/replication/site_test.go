@@ -103,11 +103,14 @@ func newSite(t *testing.T, address string, network *reach.Client, level uint32) 
 		Account: iam.Account{AccessKey: accessKey, CanonicalID: "root-id", AccountID: "111111111111", Root: true}, SecretKey: secretKey,
 	}}, nil)
 	g, err := gateway.Open(t.Context(), gateway.Options{
-		Accounts: accounts, Connect: gateway.Connected(s.meta, s), DefaultBuckets: []string{bucket}, CustomerKeysPlain: true, LifecycleDay: day,
+		Accounts: accounts, Connect: gateway.Connected(s.meta, s), CustomerKeysPlain: true, LifecycleDay: day,
 		RingSlots: []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}},
 	})
 	require.NoError(t, err)
 	t.Cleanup(g.Close)
+	ask := objects.Ask{Who: iam.Service, Action: iam.CreateBucket, Bucket: bucket}
+	_, err = g.Objects.CreateBucket(t.Context(), ask, &metapb.CreateBucket{Owner: "root-id", Region: "us-east-1"}, nil)
+	require.NoError(t, err)
 	s.config = replication.Config{
 		Meta: checkpoints{s.meta, &s.losesProgress}, Objects: g.Objects, Keys: g.Keys, Ring: g.Ring, Accounts: accounts.Directory(),
 		Reach: network, Root: "root-id", Region: "us-east-1",

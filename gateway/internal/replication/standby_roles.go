@@ -400,9 +400,8 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 	var began time.Time
 	var notes []string
 	if pairing.Sends(t.State()) {
-		// If this exchange fails, handOver reports the failure.
-		if t.State().Role == pairing.Primary && t.meet(ctx) == nil {
-			notes = t.setupNotes(ctx)
+		if notes, err = t.compareBeforeSwitch(ctx, q); err != nil {
+			return nil, err
 		}
 		if began, err = t.handOver(ctx); err != nil {
 			return nil, t.abortSwitch(ctx, err)
@@ -418,6 +417,23 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 		a.ReadOnlyMs = time.Since(began).Milliseconds()
 	}
 	return a, nil
+}
+
+// compareBeforeSwitch returns notes on the differences between the sites. It refuses a switch that
+// would weaken the bucket's protection, unless that is accepted or the switch has begun.
+func (t *site) compareBeforeSwitch(ctx context.Context, q *ops.SwitchRequest) (notes []string, _ error) {
+	if t.State().Role != pairing.Primary {
+		return nil, nil
+	}
+	if err := t.meet(ctx); err != nil {
+		return nil, t.abortSwitch(ctx, err)
+	}
+	if t.State().Role == pairing.Primary && !q.AcceptLoss {
+		if err := t.checkProtection(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return t.setupNotes(ctx), nil
 }
 
 // awaitNewPrimary returns an error unless the other site confirms its role. While the handover is

@@ -127,13 +127,7 @@ func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) 
 	if err != nil {
 		return nil, err
 	}
-	// The bucket's name and the ids of its account may differ between the sites, so they are replaced
-	// by placeholders.
-	local := []string{":::" + b.Name, ":::BUCKET", b.Owner, "OWNER"}
-	if owner := s.accounts.ByID(b.Owner); owner != nil {
-		local = append(local, ":"+owner.AccountID+":", ":ACCOUNT:")
-	}
-	texts, neutral := map[string]string{}, strings.NewReplacer(local...)
+	texts, neutral := map[string]string{}, s.neutralizer(b)
 	for _, d := range stored.GetDocuments() {
 		switch {
 		case documents.TypeOf(d.Name) == nil, d.Name == documents.ImportRecordName:
@@ -163,6 +157,16 @@ func (s *Service) settingFingerprints(ctx context.Context, b *metapb.BucketRow) 
 	return all, nil
 }
 
+// neutralizer replaces the bucket's name and the ids of its account, which may differ between the
+// sites, by placeholders.
+func (s *Service) neutralizer(b *metapb.BucketRow) *strings.Replacer {
+	local := []string{":::" + b.Name, ":::BUCKET", b.Owner, "OWNER"}
+	if owner := s.accounts.ByID(b.Owner); owner != nil {
+		local = append(local, ":"+owner.AccountID+":", ":ACCOUNT:")
+	}
+	return strings.NewReplacer(local...)
+}
+
 // canonical returns a JSON document in a normalized form, and any other document unchanged.
 func canonical(document []byte) string {
 	var v any
@@ -184,6 +188,11 @@ func (s *Service) AnswerCompare(ctx context.Context, b *metapb.BucketRow, q *sta
 		here[string(i.fingerprint(b))] = true
 	}
 	a := &standbypb.Response{Lacking: slices.DeleteFunc(q.Identities, func(f []byte) bool { return here[string(f)] })}
+	p, err := s.protectionOf(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	a.Protection = p.fingerprints()
 	a.Settings, err = s.settingFingerprints(ctx, b)
 	return a, err
 }

@@ -53,8 +53,11 @@ type upload struct {
 	// if the store has no timelines.
 	position string
 
-	parts   []*metapb.PartRow // empty if the object is sent in one request
-	dropped []string          // features that this attempt leaves out
+	parts []*metapb.PartRow // empty if the object is sent in one request
+	// lacking has the features that the remote was known to lack at the start. Later findings of other
+	// uploads would hide what has caused a refusal.
+	lacking []string
+	dropped []string // features that this attempt leaves out in addition
 }
 
 // run sends the version with its headers, tags, lock and checksum, in the same parts as it has
@@ -73,11 +76,17 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 	if u.parts, err = partsOf(ctx, u.obj); err != nil {
 		return done, err
 	}
+	for feature := range u.missingFeatures.Range {
+		u.lacking = append(u.lacking, feature.(string))
+	}
 	for {
 		done, err = u.remoteBucket.Upload(ctx, u.attempt())
 		feature := u.suspectFeature(err)
 		if feature == "" {
 			break
+		}
+		if feature == featureEncryption { // Nothing else was left, so the others get a new trial.
+			u.dropped = nil
 		}
 		u.dropped = append(u.dropped, feature)
 	}
@@ -159,8 +168,7 @@ func allParts(ctx context.Context, obj *objects.Object) (parts []*metapb.PartRow
 
 // uses reports whether the next attempt includes an optional feature.
 func (u *upload) uses(feature string) bool {
-	_, lacks := u.missingFeatures.Load(feature)
-	return !lacks && !slices.Contains(u.dropped, feature)
+	return !slices.Contains(u.lacking, feature) && !slices.Contains(u.dropped, feature)
 }
 
 func (u *upload) classFeature() string {
@@ -198,10 +206,10 @@ func (u *upload) suspectFeature(err error) string {
 		// The remaining errors name no feature, so the features in use are suspected one by one.
 	case !u.checksum().IsZero():
 		return u.checksumFeature()
-	case u.remote.AllowUnencrypted && u.obj.Row.Seal != nil && u.uses(featureEncryption):
-		return featureEncryption
 	case status == http.StatusNotImplemented && u.condition != s3client.Condition{} && u.uses(featureConditions):
 		return featureConditions
+	case u.remote.AllowUnencrypted && u.obj.Row.Seal != nil && u.uses(featureEncryption):
+		return featureEncryption
 	}
 	return ""
 }

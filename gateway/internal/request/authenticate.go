@@ -28,6 +28,9 @@ func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service
 	if auth.Type != sigv4.Classify(signed) || !accepted(auth.Type, found != nil) {
 		return s3.NewError(s3.CodeAccessDenied, "")
 	}
+	if err := r.Admit(found); err != nil {
+		return err
+	}
 	r.Auth = auth
 	if found != nil {
 		r.setCaller(found)
@@ -65,6 +68,9 @@ func (r *Request) AuthenticateSecret(accessKey, secret string) (ok bool, err err
 	if err != nil || !found.Holds(secret) {
 		return false, err
 	}
+	if err := r.Admit(found); err != nil {
+		return false, err
+	}
 	r.setCaller(found)
 	return true, nil
 }
@@ -77,8 +83,20 @@ func (r *Request) AuthenticateBearer(token string) (ok bool, err error) {
 	if err != nil || found == nil {
 		return false, err
 	}
+	if err := r.Admit(found); err != nil {
+		return false, err
+	}
 	r.setCaller(found)
 	return true, nil
+}
+
+// Admit refuses the default credentials of MinIO's images, unless the client is local.
+func (r *Request) Admit(found *callers.Found) error {
+	if !r.pipeline.Callers.IsLocalOnly(found) || r.IsLocal() {
+		return nil
+	}
+	return s3.NewError(s3.CodeAccessDenied, "The default credentials work only from the server's own machine or container. "+
+		"Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD for the server.")
 }
 
 // setCaller records the authenticated caller in the request and in its context, so that later

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"time"
 
 	"minikv/gateway/facts"
@@ -62,6 +63,15 @@ func IdentityError(err error) error {
 func (r *Request) OnLoopback() bool {
 	local, ok := r.HTTP.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	return ok && loopback(local.String()) && loopback(r.HTTP.RemoteAddr)
+}
+
+// forwardingHeaders are those with which a proxy describes its client.
+var forwardingHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"}
+
+// IsLocal reports whether the client is on this machine, as opposed to a proxy on it.
+func (r *Request) IsLocal() bool {
+	isSet := func(name string) bool { return r.HTTP.Header[name] != nil }
+	return r.OnLoopback() && !slices.ContainsFunc(forwardingHeaders, isSet)
 }
 
 func loopback(addr string) bool {

@@ -83,6 +83,11 @@ func (c *call) setDocument(t *documents.Type, read func() (documents.Document, e
 	if err := bucketconfig.Prepare(c.HTTP.Context(), c.s.identity, c.bucket, d); err != nil {
 		return err
 	}
+	if p, ok := d.(*documents.Policy); ok && !c.copiesPolicy() {
+		if err := bucketconfig.CheckRestrictions(c.HTTP.Context(), c.s.identity, c.s.objects, permit.Bucket(), p); err != nil {
+			return err
+		}
+	}
 	if to, ok := d.(documents.Logging); ok {
 		if err := bucketconfig.CheckLoggingTarget(c.HTTP.Context(), c.s.objects, to, permit.Bucket()); err != nil {
 			return err

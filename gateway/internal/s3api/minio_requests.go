@@ -10,6 +10,7 @@ import (
 	"minikv/gateway/internal/bucketconfig"
 	"minikv/gateway/minioadmin"
 	"minikv/gateway/s3"
+	"minikv/internal/object"
 	"minikv/sigv4"
 )
 
@@ -163,9 +164,18 @@ func (c *call) parsePolicy(t *documents.Type, body []byte) (documents.Document, 
 			return t.ParseAsMinIO(minioadmin.TranslateBucketPolicy(body))
 		}
 	}
-	// Without the setting, the store refuses what may be a typo.
-	if settings.MinIOAccess || (c.s.asMinIO && minioadmin.LikelyMistakes(body) == nil) {
-		return bucketconfig.ParseMinIOPolicy(c.bucket, body)
+	if !settings.MinIOAccess && !c.s.asMinIO {
+		return t.Parse(body)
 	}
-	return t.Parse(body)
+	// Without the setting, the store refuses what may be a typo.
+	if !settings.MinIOAccess && minioadmin.HasUnknownNames(body) {
+		return t.Parse(body)
+	}
+	d, err := bucketconfig.ParseMinIOPolicy(c.bucket, body)
+	if err != nil || c.copiesPolicy() {
+		return d, err
+	}
+	return bucketconfig.WidenRestrictions(d)
 }
+
+func (c *call) copiesPolicy() bool { return c.HTTP.Header.Get(object.CopiedPolicyHeader) != "" }

@@ -2,6 +2,7 @@ package softdelete
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"strings"
@@ -63,6 +64,17 @@ func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 	}
 	a.Erased = erased
 	return a, nil
+}
+
+// SetDefault sets the store's soft delete period as root, and returns the number of kept objects
+// that this erases.
+func SetDefault(ctx context.Context, meta metadata.Store, now time.Time, period time.Duration, dryRun bool) (erased uint64, _ error) {
+	u := undo{ctx: ctx, meta: meta, now: now, spec: ops.UndoSet.Spec}
+	a, err := u.set(&ops.UndoSetRequest{Period: ops.PeriodText(uint32(period / time.Second)), DryRun: dryRun})
+	if err != nil || a.Erased == nil {
+		return 0, err
+	}
+	return a.Erased.Objects, nil
 }
 
 // authorizePeriod authorizes a change of the soft delete period of a bucket, or of the store if

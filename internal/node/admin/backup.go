@@ -69,7 +69,7 @@ func describeBackups(a *ops.StatusAnswer, backups *ops.RepoStatusAnswer) {
 	if backups != nil {
 		a.Backup = backups
 		if a.CollectionPaused {
-			a.Notes = append(a.Notes, "the store was restored: no backup in its repository expires until you run minikv resume")
+			a.Notes = append(a.Notes, "the store was restored: no backup in its repository expires until you run minikv resume --yes")
 		}
 		(&report{append(a.Problems, backups.Problems...)}).conclude(a)
 	}
@@ -80,12 +80,12 @@ func describeBackups(a *ops.StatusAnswer, backups *ops.RepoStatusAnswer) {
 func expiryNotes(a *ops.StatusAnswer, now time.Time) (notes []string) {
 	if a.ExpiryPaused {
 		notes = append(notes,
-			"the store was restored: nothing expires (lifecycle rules, TTLs, incomplete uploads) until you run minikv resume",
+			"the store was restored: nothing expires (lifecycle rules, TTLs, incomplete uploads) until you run minikv resume --yes",
 			"the restore brought back the access keys, users, KMS keys, sessions (temporary credentials), policies and lifecycle rules of the "+
 				"backup, and lost the retentions and legal holds that were set after it: check them first")
 	}
 	if a.CollectionPaused {
-		notes = append(notes, "the store was restored: unreferenced blobs, such as those written after the backup, are kept until you run minikv resume")
+		notes = append(notes, "the store was restored: unreferenced blobs, such as those written after the backup, are kept until you run minikv resume --yes")
 	}
 	if l := a.Lifecycle; l != nil && l.Bucket != "" && now.Sub(time.UnixMilli(l.StartedMs)) > 24*time.Hour {
 		notes = append(notes, fmt.Sprintf("lifecycle rules are behind schedule: the pass that began %s has not finished, and is at bucket %s",

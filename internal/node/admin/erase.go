@@ -94,7 +94,7 @@ func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, progress ops
 		return err
 	}
 	if e.answer.Paused = l.GetCluster().GetKeep(); e.answer.Paused {
-		e.answer.Left = []string{"the store was restored from a backup, and deletes nothing until you run minikv resume"}
+		e.answer.Left = []string{"the store was restored from a backup, and deletes nothing until you run minikv resume --yes"}
 		return nil
 	}
 	if q.DryRun {

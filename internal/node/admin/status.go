@@ -146,7 +146,7 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 	describeCompression(a, cfg)
 	a.CollectionPaused = layout.GetCluster().GetKeep() && !layout.GetCluster().GetLoading()
 	if layout.GetCluster().GetIsolated() {
-		a.Notes = append(a.Notes, "the store was restored: it contacts no standby, remote or notification target until you run minikv resume")
+		a.Notes = append(a.Notes, "the store was restored: it contacts no standby, remote or notification target until you run minikv resume --yes")
 	}
 	a.Notes = append(a.Notes, expiryNotes(a, time.Now())...)
 	for _, r := range replies {

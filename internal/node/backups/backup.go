@@ -80,7 +80,7 @@ func (s *Service) backup(ctx context.Context, q *ops.RepoBackupRequest, progress
 func (s *Service) makeBackup(ctx context.Context, q *ops.RepoBackupRequest, progress ops.Progress,
 	percent float64) (answer *ops.RepoBackupAnswer, err error) {
 	if q.DropDamaged && s.cluster().GetKeep() {
-		return nil, errs.E("", errs.Conflict, "the store was restored, and deletes no backup until you run minikv resume")
+		return nil, errs.E("", errs.Conflict, "the store was restored, and deletes no backup until you run minikv resume --yes")
 	}
 	err = s.perform(ctx, progress, func(ctx context.Context, a *activity) error {
 		r, err := s.open(ctx)

@@ -77,6 +77,12 @@ func (s *Service) load(ctx context.Context, a *activity, r *repo.Repository, m *
 	if err := completeRingKeys(ctx, r, m, databaseOf(db)); err != nil {
 		return nil, err
 	}
+	// A single server without ring.key had MinIO's KMS key.
+	if ring := summary.Outer.Ring; len(ring) > 0 && m.Settings["cluster-secret"] == "" {
+		if err := s.Ring().CheckStaysOffVolume(ring[len(ring)-1]); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.Ring().ImportKeys(summary.Outer.Ring, m.RingKeys); err != nil {
 		return nil, err
 	}

@@ -51,6 +51,7 @@ func withLayout(opt disks.Options) disks.Options {
 	if opt.Logf == nil {
 		opt.Logf = func(string, ...any) {}
 	}
+	opt.Secrets = secretNames
 	opt.ProtectFiles = func(fs vfs.FS, dir string) error { return protectSecrets(fs, dir, opt.Logf) }
 	if opt.Fatal == nil {
 		opt.Fatal = func(error) {} // the call that hit the failure still returns an error

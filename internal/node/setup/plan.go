@@ -1,14 +1,19 @@
-// Package setup provisions the buckets, users, groups and policies that the settings declare, at
-// each start of a gateway. Of parses the settings into a Plan, and Worker.Apply applies it.
+// Package setup applies what the settings of a gateway declare: buckets, users, groups, policies
+// and some settings of the store. Of parses the settings into a Plan, and Worker.Apply applies it.
 //
-// Applying a plan only adds what is missing: a whole bucket or user, or a property that an existing
-// one lacks, such as versioning or a policy. An existing value that differs from the plan is logged
-// and left unchanged, and nothing is removed. Any number of gateways may therefore apply a plan
-// concurrently, and a gateway that is interrupted continues at its next start.
+// A changed declaration is applied once, and an unchanged one undoes nothing. To tell the two
+// apart, the store has a record of each gateway's last declaration (record.go). decide.go has the
+// rules, and identities.go, bucket.go and settings.go turn a Plan into the items that they judge.
+// Every step can be repeated, so gateways may apply their plans concurrently, and an interrupted
+// one continues at its next start.
 package setup
 
 import (
+	"slices"
+	"time"
+
 	"minikv/gateway/documents"
+	"minikv/gateway/iam/anonymous"
 	"minikv/internal/config"
 	"minikv/proto/metapb"
 )
@@ -19,7 +24,16 @@ type Plan struct {
 	Groups   []Group
 	Users    []User
 	Buckets  []Bucket
+
+	// These settings of the store are nil unless they are declared.
+	SoftDeletePeriod, UploadExpiry *time.Duration
 }
+
+// The sources of declarations. A setting of the store is its own source.
+const (
+	sourceSetup          = "setup"
+	sourceDefaultBuckets = "default-buckets"
+)
 
 // Policy is a managed IAM policy.
 type Policy struct{ Name, Document string }
@@ -40,28 +54,39 @@ type User struct {
 // Bucket is a bucket that root owns, with its configuration.
 type Bucket struct {
 	config.Bucket
+	Public       anonymous.Mode
 	Retention    *metapb.LockDefault // the default retention of new objects, or nil
 	Documents    documents.Set
 	QuotaBytes   uint64
 	QuotaObjects uint64
+
+	source string
 }
 
-// Of returns the plan that the settings declare: the setup setting, and the default buckets that
-// have options. Errors in the setup file name the file and the line.
+// Of returns the plan that the settings declare. Errors in the setup file name the file and the
+// line.
 func Of(c *config.Config) (*Plan, error) {
 	p, err := Read(c.Setup)
 	if err != nil {
 		return nil, err
 	}
 	for _, b := range c.SpecialBuckets {
-		if err := p.add(Bucket{Bucket: b}); err != nil {
+		if err := p.add(Bucket{Bucket: b, source: sourceDefaultBuckets}); err != nil {
 			return nil, err
 		}
+	}
+	for _, name := range c.DefaultBuckets {
+		if !p.hasBucket(name) {
+			p.Buckets = append(p.Buckets, Bucket{Bucket: config.Bucket{Name: name}, source: sourceDefaultBuckets})
+		}
+	}
+	isPeriod := func(e config.Effective) bool { return e.Key == softDeleteSetting && e.Source != "default" }
+	if slices.ContainsFunc(c.Effective(), isPeriod) {
+		p.SoftDeletePeriod = &c.SoftDelete
 	}
 	return p, nil
 }
 
-// Empty reports whether the plan has nothing to create.
-func (p *Plan) Empty() bool {
-	return len(p.Policies)+len(p.Groups)+len(p.Users)+len(p.Buckets) == 0
+func (p *Plan) hasBucket(name string) bool {
+	return slices.ContainsFunc(p.Buckets, func(b Bucket) bool { return b.Name == name })
 }

@@ -63,7 +63,8 @@ func TestPlansAreTakenAsWritten(t *testing.T) {
 	for _, empty := range []string{"", "\n", "# nothing\n", "buckets:\n"} {
 		p, err := Read(empty)
 		require.NoError(t, err, "%q", empty)
-		require.True(t, p.Empty())
+		require.Empty(t, p.Buckets)
+		require.Empty(t, p.Users)
 	}
 	_, err = Of(&config.Config{Setup: "buckets: [photos]\n", SpecialBuckets: []config.Bucket{{Name: "photos", Versioned: true}}})
 	require.ErrorContains(t, err, "allowed: each bucket once, in setup or, with options, in default-buckets")

@@ -1,13 +1,13 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"minikv/gateway/documents"
+	"minikv/gateway/iam/anonymous"
 	"minikv/gateway/s3"
 	"minikv/internal/config"
 	"minikv/proto/metapb"
@@ -23,8 +23,8 @@ const (
 
 func (p *Plan) readBucket(f *file) func(*yaml.Node) {
 	return func(at *yaml.Node) {
-		x := Bucket{Documents: documents.Set{}}
-		var name, anonymous string
+		x := Bucket{Documents: documents.Set{}, source: sourceSetup}
+		var name, public string
 		var versioned, locked bool
 		if n := f.resolve(at); n.Kind == yaml.ScalarNode {
 			name = n.Value
@@ -33,7 +33,7 @@ func (p *Plan) readBucket(f *file) func(*yaml.Node) {
 				"name":          f.text(&name, "name"),
 				"versioned":     f.boolean(&versioned, "versioned"),
 				"locked":        f.boolean(&locked, "locked"),
-				"anonymous":     f.text(&anonymous, "anonymous"),
+				"anonymous":     f.text(&public, "anonymous"),
 				"quota":         f.size(&x.QuotaBytes),
 				"quota_objects": f.count(&x.QuotaObjects, "quota_objects"),
 				"policy":        func(at *yaml.Node) { f.document(at, &x, "policy", []byte(f.json(at)), "a policy") },
@@ -53,13 +53,7 @@ func (p *Plan) readBucket(f *file) func(*yaml.Node) {
 			f.fail(at, "bucket %q; allowed: 3 to 63 lower-case letters, digits, hyphens and periods", name)
 			return
 		}
-		if anonymous = strings.ToLower(anonymous); anonymous != "" {
-			if !slices.Contains(config.Anonymous, anonymous) {
-				f.fail(at, "bucket %q: anonymous is %q; allowed: %s", name, anonymous, strings.Join(config.Anonymous, ", "))
-				return
-			}
-			b.Anonymous = anonymous
-		}
+		b.Anonymous = cmp.Or(public, b.Anonymous)
 		b.Locked = b.Locked || locked
 		b.Versioned = b.Versioned || versioned || locked
 		x.Bucket = b
@@ -69,10 +63,9 @@ func (p *Plan) readBucket(f *file) func(*yaml.Node) {
 	}
 }
 
-// add adds a bucket to the plan, and converts its anonymous access to a policy. It returns an error
-// if the plan already has a bucket with that name.
+// add adds a bucket to the plan. It returns an error if the plan already has one of that name.
 func (p *Plan) add(b Bucket) error {
-	if slices.ContainsFunc(p.Buckets, func(o Bucket) bool { return o.Name == b.Name }) {
+	if p.hasBucket(b.Name) {
 		return fmt.Errorf("bucket %q appears twice; allowed: each bucket once, in setup or, with options, in default-buckets", b.Name)
 	}
 	if b.Documents == nil {
@@ -82,11 +75,10 @@ func (p *Plan) add(b Bucket) error {
 		if b.Documents["policy"] != nil {
 			return fmt.Errorf("bucket %q: both anonymous and policy are set; allowed: one of them", b.Name)
 		}
-		d, err := documents.TypeOf("policy").Parse([]byte(AnonymousPolicy(b.Name, b.Anonymous)))
-		if err != nil {
-			return err
+		var err error
+		if b.Public, err = anonymous.ParseMode(b.Anonymous); err != nil {
+			return fmt.Errorf("bucket %q: anonymous: %w", b.Name, err)
 		}
-		b.Documents["policy"] = d
 	}
 	for name, d := range b.Documents {
 		if validator, ok := d.(documents.Choosy); ok {

@@ -2,13 +2,14 @@ package buckets
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/internal/anonymous"
 	"minikv/gateway/documents"
+	"minikv/gateway/iam/anonymous"
 	"minikv/internal/s3client"
 )
 
@@ -45,15 +46,15 @@ func (c *Change) Check(now *Settings) error {
 			return fmt.Errorf("reading the %s: %w", name, err)
 		}
 	}
-	opens := c.Public != nil && (c.Public.Read || c.Public.Write)
+	opens := c.Public != nil && !c.Public.IsOff()
 	if opens && now.blockedBy != "" {
 		return fmt.Errorf("%s keeps the bucket from being public; turn it off first, with an S3 client", now.blockedBy)
 	}
 	return nil
 }
 
-// Warnings returns the consequences that the user should confirm, as sentences.
-func (c *Change) Warnings(ctx context.Context, b *s3client.Bucket, now *Settings) (all []string, _ error) {
+// Consequences returns the losses to which the user must consent, as sentences.
+func (c *Change) Consequences(ctx context.Context, b *s3client.Bucket, now *Settings) (all []string, _ error) {
 	for _, e := range c.Expiry {
 		expiresAsSoon := func(old Expiry) bool {
 			sparesMore := old.Keep > 0 && old.Prefix != e.Prefix
@@ -70,8 +71,11 @@ func (c *Change) Warnings(ctx context.Context, b *s3client.Bucket, now *Settings
 			all = append(all, warning)
 		}
 	}
-	if c.Public != nil && c.Public.Write {
-		all = append(all, fmt.Sprintf("Everybody will be able to upload, overwrite and delete objects in %s/%s.", b.Name, c.Prefix))
+	if c.Public != nil && c.Public.Upload {
+		all = append(all, fmt.Sprintf("Everybody will be able to upload and overwrite objects in %s/%s.", b.Name, c.Prefix))
+	}
+	if c.Public != nil && c.Public.Delete {
+		all = append(all, fmt.Sprintf("Everybody will be able to delete objects in %s/%s.", b.Name, c.Prefix))
 	}
 	return all, nil
 }
@@ -87,8 +91,18 @@ func (c *Change) Apply(ctx context.Context, b *s3client.Bucket, now *Settings) e
 			return fmt.Errorf("setting the %s: %w", name, err)
 		}
 	}
+	if !c.closes() || c.Prefix != "" || now.ignoresPublicACLs {
+		return nil
+	}
+	// For a caller who may not do this, Unmet checks the objects.
+	if err := ignorePublicACLs(ctx, b); err != nil && s3client.Code(err) != "AccessDenied" {
+		return fmt.Errorf("set the policy, but objects can still be public by their ACLs: %w", err)
+	}
 	return nil
 }
+
+// closes reports whether c turns public access off.
+func (c *Change) closes() bool { return c.Public != nil && c.Public.IsOff() }
 
 func (c *Change) apply(ctx context.Context, b *s3client.Bucket, now *Settings, name string) error {
 	switch name {
@@ -134,39 +148,30 @@ func (c *Change) editPolicy(bucket string, old []byte) ([]byte, error) {
 	return []byte(text), err
 }
 
-// Remaining lists the rules that still expire a part of the keys whose expiry was turned off.
-func (c *Change) Remaining(after *Settings) (all []Expiry) {
-	for _, other := range after.Expiry {
-		turnsOff := func(e Expiry) bool {
-			overlaps := strings.HasPrefix(other.Prefix, e.Prefix) || strings.HasPrefix(e.Prefix, other.Prefix)
-			return e.Days == 0 && e.Noncurrent == other.Noncurrent && overlaps && !other.covers(e)
-		}
-		if slices.ContainsFunc(c.Expiry, turnsOff) {
-			all = append(all, other)
-		}
-	}
-	return all
-}
-
 // Unmet lists the other rules, statements and ACLs that defeat the change after it was applied.
-func (c *Change) Unmet(after *Settings) (all []string) {
-	for _, e := range c.Expiry {
-		for _, other := range after.Expiry {
-			if other.covers(e) && (e.Days == 0 || other.Days < e.Days) {
-				all = append(all, "expiry of "+other.String())
-			}
+func (c *Change) Unmet(ctx context.Context, b *s3client.Bucket, after *Settings) (all []string) {
+	for _, other := range after.Expiry {
+		if slices.ContainsFunc(c.Expiry, other.defeats) {
+			all = append(all, "expiry of "+other.String())
 		}
 	}
 	if c.Public == nil {
 		return all
 	}
-	wanted := map[string]bool{
-		anonymous.List: c.Public.Read, anonymous.Download: c.Public.Read, anonymous.Upload: c.Public.Write, anonymous.Delete: c.Public.Write,
-	}
+	wanted := c.Public.Words()
 	for _, a := range after.Public {
-		if a.Reaches(c.Prefix) && slices.ContainsFunc(a.Actions, func(action string) bool { return !wanted[action] }) {
+		if a.Reaches(c.Prefix) && slices.ContainsFunc(a.Actions, func(action string) bool { return !slices.Contains(wanted, action) }) {
 			all = append(all, "public access to "+a.String())
 		}
+	}
+	if !c.closes() || after.ignoresPublicACLs {
+		return all
+	}
+	switch err := checkObjectACLs(ctx, b, c.Prefix); {
+	case errors.As(err, new(publicObjectError)):
+		all = append(all, err.Error())
+	case err != nil:
+		all = append(all, "any public ACLs of objects, which cannot be read: "+err.Error())
 	}
 	return all
 }

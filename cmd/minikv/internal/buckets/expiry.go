@@ -49,6 +49,15 @@ func (e Expiry) covers(other Expiry) bool {
 	return e.Noncurrent == other.Noncurrent && !e.Filtered && strings.HasPrefix(other.Prefix, e.Prefix)
 }
 
+// defeats reports whether e expires something sooner than change asks for.
+func (e Expiry) defeats(change Expiry) bool {
+	if change.Days > 0 {
+		return e.covers(change) && e.Days < change.Days
+	}
+	overlaps := strings.HasPrefix(e.Prefix, change.Prefix) || strings.HasPrefix(change.Prefix, e.Prefix)
+	return e.Noncurrent == change.Noncurrent && overlaps
+}
+
 func parseRules(text []byte) (*lifecycle.Rules, error) {
 	rules := new(lifecycle.Rules)
 	return rules, decodeXML(text, rules)
@@ -56,19 +65,7 @@ func parseRules(text []byte) (*lifecycle.Rules, error) {
 
 // scopeOf returns an Expiry with only the fields that say which keys a rule selects.
 func scopeOf(r *lifecycle.Rule) Expiry {
-	scope := Expiry{Rule: r.ID}
-	if r.Prefix != nil {
-		scope.Prefix = *r.Prefix
-	}
-	for f := r.Filter; f != nil; f = f.And {
-		if f.Prefix != nil {
-			scope.Prefix = *f.Prefix
-		}
-		if len(f.Tags) > 0 || f.Above != nil || f.Below != nil {
-			scope.Filtered = true
-		}
-	}
-	return scope
+	return Expiry{Rule: r.ID, Prefix: r.KeyPrefix(), Filtered: r.IsFiltered()}
 }
 
 func expiriesOf(rules *lifecycle.Rules) []Expiry {

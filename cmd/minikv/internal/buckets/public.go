@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"minikv/cmd/minikv/internal/anonymous"
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
+	"minikv/gateway/iam/anonymous"
 	"minikv/gateway/s3"
 )
 
@@ -55,6 +55,7 @@ func (s *Settings) describePublic() error {
 	if rules.Restricted || rules.NotPublic {
 		s.blockedBy = "the public access block"
 	}
+	s.ignoresPublicACLs = rules.Enforced || rules.IgnorePublic
 	s.Public = []anonymous.Access{}
 	if rules.Restricted && rules.Public() {
 		s.Notes = append(s.Notes, "the policy or ACL grants public access, but the public access block withholds it")
@@ -73,7 +74,7 @@ func (s *Settings) notePublicLimits(rules *iam.Rules, grants *anonymous.Grants) 
 	if len(s.Public) > 0 && rules.RequesterPays {
 		s.Notes = append(s.Notes, "Requester Pays limits the public access to signed requests")
 	}
-	if !rules.Enforced && !rules.IgnorePublic {
+	if !s.ignoresPublicACLs {
 		s.Notes = append(s.Notes, "an object can also be public by its own ACL, which is not shown")
 	}
 }

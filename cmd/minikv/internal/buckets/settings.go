@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/internal/anonymous"
+	"minikv/gateway/iam/anonymous"
 	"minikv/internal/s3client"
 )
 
@@ -43,6 +43,8 @@ type Settings struct {
 	denied map[string]error  // by subresource
 	// blockedBy names the setting that keeps a public policy from working, if there is one.
 	blockedBy string
+	// ignoresPublicACLs says that no object is public by its own ACL.
+	ignoresPublicACLs bool
 }
 
 // Read describes a bucket, as far as the caller may read its settings. It fails if that is none.

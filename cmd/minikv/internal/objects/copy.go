@@ -30,7 +30,7 @@ func (r *Run) Copy(ctx context.Context, c *Copy) error {
 			return err
 		}
 	}
-	if err := r.confirmMoveOut(ctx, c); err != nil {
+	if err := r.guardMoveOut(ctx, c); err != nil {
 		return err
 	}
 	switch {
@@ -49,8 +49,6 @@ func (r *Run) copier(c *Copy) work {
 	return func(ctx context.Context, item *Result) error {
 		err := r.copyIfNeeded(ctx, c, item)
 		switch {
-		case item.spared:
-			item.Outcome = Copied
 		case c.Mode == Move && err == nil:
 			return r.finishMove(ctx, item)
 		case c.Mode == Move && s3client.Code(err) == "QuotaExceeded" && r.canRename(ctx, c, item):
@@ -115,12 +113,13 @@ func (r *Run) transfer(ctx context.Context, c *Copy, item *Result) error {
 	if c.NoClobber {
 		h.Set("If-None-Match", "*")
 	}
-	err := CopyOnServer(ctx, r.client.SDK, item.Source, item.Target, h, &r.encryption)
+	etag, err := CopyOnServer(ctx, r.client.SDK, item.Source, item.Target, h, &r.encryption)
 	if item.Size > CopyBytesMax && s3client.Status(err) == http.StatusBadRequest {
 		return r.relay(ctx, c, item)
 	}
 	if err == nil {
 		r.count(item, item.Size)
+		r.record.add(item, state{size: item.Size, etag: etag})
 	}
 	// The copy also has a condition on its source.
 	if c.NoClobber && s3client.Status(err) == http.StatusPreconditionFailed && r.targetExists(ctx, item) {
@@ -143,12 +142,17 @@ func (c *Copy) headerFor(target Path) http.Header {
 // uploadOf returns the upload of an object that has the headers h, unless c replaces them.
 func (c *Copy) uploadOf(item *Result, h http.Header) Upload {
 	maps.Copy(h, c.headerFor(item.Target))
-	return Upload{Size: item.Size, Header: h, IfAbsent: c.NoClobber}
+	u := Upload{Size: item.Size, Header: h, IfAbsent: c.NoClobber}
+	if c.Mode == Sync {
+		u.Checksum = syncChecksum
+	}
+	return u
 }
 
-func (r *Run) put(ctx context.Context, c *Copy, item *Result, body io.Reader, h http.Header) error {
+func (r *Run) put(ctx context.Context, c *Copy, item *Result, body io.Reader, h http.Header) (etag string, err error) {
 	u := c.uploadOf(item, h)
-	return c.explainExisting(u.Send(ctx, r.client.SDK, item.Target, r.metered(body, item)))
+	etag, err = u.Send(ctx, r.client.SDK, item.Target, r.metered(body, item))
+	return etag, c.explainExisting(err)
 }
 
 // explainExisting returns errExists for an upload that has failed because of NoClobber.
@@ -182,5 +186,9 @@ func (r *Run) relay(ctx context.Context, c *Copy, item *Result) error {
 	if err := r.encryption.ForUpload(ctx, r.client.SDK, from, item.Target, out, h); err != nil {
 		return err
 	}
-	return ExplainKey(r.put(ctx, c, item, out.Body, h), h)
+	etag, err := r.put(ctx, c, item, out.Body, h)
+	if err == nil {
+		r.record.add(item, state{size: item.Size, etag: etag})
+	}
+	return ExplainKey(err, h)
 }

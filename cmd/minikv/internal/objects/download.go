@@ -37,7 +37,7 @@ func (r *Run) download(ctx context.Context, c *Copy, item *Result) error {
 	case !c.intoFolder():
 		return WriteFile(name, body, perm, nil)
 	}
-	return file.write(body, perm, func(root *os.Root, part string) error {
+	err = file.write(body, perm, func(root *os.Root, part string) error {
 		if replaces { // the umask may have removed some
 			if err := root.Chmod(part, perm); err != nil {
 				return err
@@ -51,6 +51,18 @@ func (r *Run) download(ctx context.Context, c *Copy, item *Result) error {
 		}
 		return c.rename(root, part, file.rel)
 	})
+	if err == nil && c.Mode == Sync && plainETag(out.ETag) == item.seen.etag {
+		r.recordDownload(item)
+	}
+	return err
+}
+
+// recordDownload need not wait until the file is settled: any write replaces the object's time.
+func (r *Run) recordDownload(item *Result) {
+	written, err := regularFileState(item.Target.Key)
+	if err == nil && written.modified.Equal(item.seen.modified) {
+		r.record.add(item, written)
+	}
 }
 
 // locate returns the place to which a download is written.

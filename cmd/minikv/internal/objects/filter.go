@@ -10,7 +10,8 @@ import (
 )
 
 // Filter selects files and objects by their names inside a folder, as --exclude and --include of
-// aws s3 do: the last pattern that matches decides, and a name that none matches is included.
+// aws s3 do: the last pattern that matches decides, and a name that none matches is included. As in
+// rsync, an exclusion that matches a folder also matches its contents.
 type Filter struct {
 	rules []rule
 	// root is the absolute path of the local directory, if any, with a final slash. A pattern that
@@ -22,7 +23,7 @@ type rule struct {
 	pattern string
 	matcher *regexp.Regexp
 	include bool
-	folder  string // the pattern as the name of a folder, between slashes
+	folder  *regexp.Regexp // matches the paths of the folders that the rule excludes; nil if none
 }
 
 // patternToken matches a set such as [!a-z], or else one character.
@@ -41,24 +42,44 @@ func (f *Filter) Add(pattern string, include bool) error {
 	}
 	namesFolder := strings.HasSuffix(pattern, "/") && !strings.HasSuffix(pattern, "*/") // "*/" selects folder markers
 	if namesFolder || strings.HasPrefix(pattern, "./") {
-		return errors.New("the pattern matches no file; write it without ./, and a folder as 'NAME/*'")
+		return errors.New("the pattern matches no file; write it without ./ and without a final slash")
 	}
-	matcher, err := regexp.Compile(`(?s)^` + patternToken.ReplaceAllStringFunc(pattern, translateToken) + `$`)
+	matcher, err := regexp.Compile(`(?s)^` + translate(pattern) + `$`)
 	if err != nil {
 		return fmt.Errorf("the pattern is not valid: %w", err)
 	}
-	f.rules = append(f.rules, rule{pattern, matcher, include, asFolder(pattern)})
+	r := rule{pattern: pattern, matcher: matcher, include: include}
+	if expression := folderExpression(pattern); expression != "" && !include {
+		if r.folder, err = regexp.Compile(expression); err != nil {
+			return fmt.Errorf("the pattern is not valid: %w", err)
+		}
+	}
+	f.rules = append(f.rules, r)
 	return nil
 }
 
-func asFolder(pattern string) string {
-	if strings.HasPrefix(pattern, "/") {
-		return contentsSuffix.ReplaceAllString(pattern, "") + "/"
-	}
-	if strings.HasPrefix(pattern, "**/") { // In rsync and git, that includes the top.
+// folderExpression returns a regular expression for the folders that a pattern names, or "". These
+// are NAME, */NAME and **/NAME/* at any depth, and /NAME and /NAME/* at the top.
+func folderExpression(pattern string) string {
+	above := `(.*/)?`
+	switch {
+	case strings.HasPrefix(pattern, "/"):
+		above, pattern = "", contentsSuffix.ReplaceAllString(pattern, "")
+	case strings.HasPrefix(pattern, "**/"):
 		pattern = contentsSuffix.ReplaceAllString(pattern, "")
+	case contentsSuffix.MatchString(pattern): // NAME/* is the way to exclude only the top folder.
+		return ""
 	}
-	return "/" + anyDepthPrefix.ReplaceAllString(pattern, "") + "/"
+	pattern = anyDepthPrefix.ReplaceAllString(pattern, "")
+	if pattern == "" {
+		return ""
+	}
+	// A folder's name can look like a pattern, as [id] does.
+	return `(?s)^` + above + `(` + translate(pattern) + `|` + regexp.QuoteMeta(pattern) + `)$`
+}
+
+func translate(pattern string) string {
+	return patternToken.ReplaceAllStringFunc(pattern, translateToken)
 }
 
 func translateToken(token string) string {
@@ -89,60 +110,34 @@ func (f Filter) CheckDeletion() error {
 	return nil
 }
 
+// selects reports whether the filter picks out some names, instead of only leaving some out.
+func (f Filter) selects() bool {
+	return slices.ContainsFunc(f.rules, func(r rule) bool { return r.include })
+}
+
 func (f Filter) excludes(name string) bool {
 	for _, r := range slices.Backward(f.rules) {
-		if r.matcher.MatchString(f.subject(r, name)) {
+		if r.matcher.MatchString(f.subject(r, name)) || f.excludesFolderAbove(r, name) {
 			return !r.include
 		}
 	}
 	return false
 }
 
-// checkFolderNotMeant returns an error if an exclusion is the whole path of a folder above name. A
-// sync refuses these, and spares the other folders of namedFolder.
-func (f Filter) checkFolderNotMeant(name string) error {
-	for _, r := range f.rules {
-		if !r.include && strings.HasPrefix(f.subject(r, name), r.pattern+"/") {
-			return usagef("--exclude %q does not match what is in that folder; write %q", r.pattern, r.pattern+"/*")
+func (f Filter) excludesFolderAbove(r rule, name string) bool {
+	if r.folder == nil {
+		return false
+	}
+	isAnchored := strings.HasPrefix(r.pattern, "/")
+	for i, c := range name {
+		if c != '/' {
+			continue
+		}
+		if r.folder.MatchString(f.subject(r, name[:i])) || (isAnchored && r.folder.MatchString("/"+name[:i])) {
+			return true
 		}
 	}
-	return nil
-}
-
-// namedFolder finds a folder above name that an exclusion names, although its pattern matches
-// nothing in it. Other tools exclude such a folder, or the user has meant them to. A later
-// inclusion still decides.
-func (f Filter) namedFolder(name string) (pattern, folder string, found bool) {
-	for _, r := range slices.Backward(f.rules) {
-		if r.matcher.MatchString(f.subject(r, name)) {
-			break
-		}
-		if folder, found := r.folderAbove(f.root, name); found && !r.include {
-			return r.pattern, folder, true
-		}
-	}
-	return "", "", false
-}
-
-// folderAbove returns the prefix of name that the pattern spells out: as NAME, */NAME or **/NAME/*
-// at any depth, as /NAME or /NAME/* at the top, or as an absolute path.
-func (r rule) folderAbove(root, name string) (folder string, found bool) {
-	if !strings.HasPrefix(r.pattern, "/") {
-		before, _, found := strings.Cut("/"+name, r.folder)
-		return (before + r.folder)[1:], found
-	}
-	if r.folder == "/" { // The pattern /* selects keys with a leading slash.
-		return "", false
-	}
-	if strings.HasPrefix("/"+name, r.folder) {
-		return r.folder[1:], true
-	}
-	return strings.TrimPrefix(r.folder, root), strings.HasPrefix(root+name, r.folder)
-}
-
-// literalPattern returns a pattern that matches only text.
-func literalPattern(text string) string {
-	return strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]").Replace(text)
+	return false
 }
 
 // excludesAllIn reports whether every possible name in a directory is certain to be excluded.
@@ -153,7 +148,8 @@ func (f Filter) excludesAllIn(dir string) bool {
 		if r.include && overlap(literal, prefix) {
 			return false
 		}
-		if !r.include && strings.HasSuffix(r.pattern, "*") && r.matcher.MatchString(prefix) {
+		matchesAll := !r.include && strings.HasSuffix(r.pattern, "*") && r.matcher.MatchString(prefix)
+		if matchesAll || f.excludesFolderAbove(r, dir+"/") {
 			return true
 		}
 	}

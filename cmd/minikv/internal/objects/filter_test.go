@@ -9,7 +9,7 @@ import (
 
 func TestPatternsHaveTheSyntaxOfFnmatch(t *testing.T) {
 	for _, c := range []struct{ pattern, match, other string }{
-		{"*.txt", "a/\n.txt", "a.TXT"}, {"?", "ä", "ab"}, {"a", "a", "a/b"}, {"[a-c]", "b", "-"},
+		{"*.txt", "a/\n.txt", "a.TXT"}, {"?", "ä", "ab"}, {"a", "a", "b/a"}, {"[a-c]", "b", "-"},
 		{"[!a]", "/", "a"}, {"[^a]", "^", "b"}, {"[]]", "]", "["}, {"[!]]", "a", "]"},
 		{"[!]", "[!]", "!"}, {"[a", "[a", "a"}, {`\*`, `\a`, "*"}, {"{a,b}", "{a,b}", "a"},
 	} {
@@ -20,28 +20,27 @@ func TestPatternsHaveTheSyntaxOfFnmatch(t *testing.T) {
 	}
 }
 
-func TestExclusionsNameFoldersWithoutMatchingTheirContents(t *testing.T) {
-	for _, c := range []struct{ pattern, name, folder string }{
-		{"keep", "keep/x", "keep/"}, {"keep", "a/keep/b/x", "a/keep/"}, {"keep", "keep/", "keep/"}, {"a/b", "x/a/b/c", "x/a/b/"},
-		{"**/keep", "a/keep/x", "a/keep/"}, {"**/keep/**", "keep/x", "keep/"}, {"[old]", "[old]/x", "[old]/"},
-		{"/keep", "keep/x", "keep/"}, {"/keep/*", "keep/x", "keep/"}, {"/a/b/**", "a/b/c/x", "a/b/"}, {"/top/keep", "keep/x", "keep/"},
-
-		{"keep", "a/keep", ""}, {"keep", "keeper/x", ""}, {"keep", "upkeep/x", ""}, {"keep/*", "a/keep/x", ""},
-		{"/keep/*", "a/keep/x", ""}, {"*/keep/*", "keep/x", ""}, {"*.tmp", "a.tmp/x", ""}, {"*/", "a/x", ""},
+func TestExcludingAFolderExcludesItsContents(t *testing.T) {
+	for excluded, cases := range map[bool][][2]string{
+		true: {
+			{"keep", "keep/x"}, {"keep", "a/keep/b/x"}, {"keep", "keep/"}, {"a/b", "x/a/b/c"}, {"*-raw", "2026-raw/x"},
+			{"*.egg-info", "src/a.egg-info/x"}, {"tmp?", "a/tmp1/x"}, {"*/keep", "keep/x"}, {"**/keep", "a/keep/x"},
+			{"**/keep/**", "keep/x"}, {"[old]", "[old]/x"}, {"/keep", "keep/x"}, {"/keep/*", "keep/x"}, {"/a/b/**", "a/b/c/x"},
+			{"/top/keep", "keep/x"},
+		},
+		false: {
+			{"keep", "a/keep"}, {"keep", "keeper/x"}, {"keep", "upkeep/x"}, {"keep/*", "a/keep/b/x"}, {"/keep/*", "a/keep/x"},
+			{"*/keep/*", "keep/x"}, {"*/", "a/x"}, {"/top", "a/x"},
+		},
 	} {
-		f := Filter{root: "/top/"}
-		require.NoError(t, f.Add(c.pattern, false))
-		_, folder, found := f.namedFolder(c.name)
-		require.Equal(t, c.folder != "", found, c)
-		require.Equal(t, c.folder, folder, c)
+		for _, c := range cases {
+			f := Filter{root: "/top/"}
+			require.NoError(t, f.Add(c[0], false))
+			require.Equal(t, excluded, f.excludes(c[1]), c)
 
-		require.NoError(t, f.Add("*", true))
-		_, _, found = f.namedFolder(c.name)
-		require.False(t, found, "a later inclusion decides: %v", c)
-
-		var advised Filter
-		require.NoError(t, advised.Add(literalPattern(folder)+"*", false))
-		require.True(t, advised.excludes(c.name), c)
+			require.NoError(t, f.Add("*", true))
+			require.False(t, f.excludes(c[1]), "a later inclusion decides: %v", c)
+		}
 	}
 }
 
@@ -51,6 +50,7 @@ func FuzzFilter(f *testing.F) {
 	f.Add("a/*", "a/b/c", "a/b", "c")
 	f.Add("a/*", "b/*", "a", "c")
 	f.Add("a?", "b", "a", "c")
+	f.Add("a", "b/a/c", "b/a", "c")
 	f.Fuzz(func(t *testing.T, exclude, include, dir, name string) {
 		var filter Filter
 		if filter.Add(exclude, false) != nil || filter.Add(include, true) != nil || !utf8.ValidString(dir) {

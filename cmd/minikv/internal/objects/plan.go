@@ -39,7 +39,9 @@ type Copy struct {
 	NoClobber bool
 	// Delete makes a Sync delete what only the target has.
 	Delete bool
-	// Checksum makes a Sync rely only on ETags, and never on times.
+	// MayMeanDryRun says that NoClobber was given as -n.
+	MayMeanDryRun bool
+	// Checksum makes a Sync compare contents, even if its record shows them to be equal.
 	Checksum bool
 	// ReportReplaced looks each target up, to tell whether the copy replaces it.
 	ReportReplaced bool
@@ -182,7 +184,7 @@ func (r *Run) planCopies(ctx context.Context, c *Copy) plan {
 }
 
 // admit returns the copy of an entry of the source folder, unless it is left out.
-func (r *Run) admit(c *Copy, filter Filter, e entry) (item Result, ok bool) {
+func (r *Run) admit(c *Copy, e entry) (item Result, ok bool) {
 	if c.leavesOut(e) {
 		return item, false
 	}
@@ -190,13 +192,7 @@ func (r *Run) admit(c *Copy, filter Filter, e entry) (item Result, ok bool) {
 		r.warnOnce(e.Key, "%q is an unfinished download, and is left out", e.Path)
 		return item, false
 	}
-	item = c.item(e)
-	if c.Mode == Move {
-		item.spared = r.spares(filter, e.name, keepsSource)
-	} else {
-		r.spares(filter, e.name, copiesThem)
-	}
-	return item, true
+	return c.item(e), true
 }
 
 func (r *Run) planSource(ctx context.Context, c *Copy, from Path, start starter) error {
@@ -206,7 +202,7 @@ func (r *Run) planSource(ctx context.Context, c *Copy, from Path, start starter)
 	}
 	if c.Recursive {
 		return r.walk(ctx, from, filter, func(e entry) error {
-			item, ok := r.admit(c, filter, e)
+			item, ok := r.admit(c, e)
 			if !ok {
 				return nil
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/http"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -22,7 +23,6 @@ type state struct {
 	id         fileID
 	changed    time.Time // the ctime, which a program cannot set back
 	hardLinked bool
-	placed     *placement // set by the walk of a directory
 }
 
 type fileID struct{ device, inode uint64 }
@@ -48,13 +48,35 @@ func regularFileState(name string) (state, error) {
 	case st.Mode&unix.S_IFMT != unix.S_IFREG:
 		return state{}, errSpecialFile
 	}
+	return fileState(&st), nil
+}
+
+func openFileState(f *os.File) (state, error) {
+	var st unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+		return state{}, &fs.PathError{Op: "stat", Path: f.Name(), Err: err}
+	}
+	return fileState(&st), nil
+}
+
+func fileState(st *unix.Stat_t) state {
 	return state{
 		size:       st.Size,
 		modified:   time.Unix(st.Mtim.Unix()),
 		id:         fileID{uint64(st.Dev), st.Ino},
 		changed:    time.Unix(st.Ctim.Unix()),
 		hardLinked: st.Nlink > 1,
-	}, nil
+	}
+}
+
+// isSettled reports whether a write from now on is certain to change the state. File systems take
+// their times from a coarse clock, and some keep only even seconds.
+func (s state) isSettled() bool {
+	tick := 100 * time.Millisecond
+	if s.changed.Nanosecond() == 0 {
+		tick = 2 * time.Second
+	}
+	return time.Since(s.changed) > tick
 }
 
 func (s *Store) stateOf(ctx context.Context, p Path) (state, error) {

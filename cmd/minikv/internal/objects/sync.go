@@ -34,6 +34,7 @@ type syncRun struct {
 	unmatched map[string]entry // entries of the target that the source is not known to have
 	unlisted  map[string]bool  // entries of the source that may hide others, such as links
 	hasFiles  bool             // the source has more than folder markers and excluded names
+	consented int64            // deletions to which the user has agreed
 }
 
 // sync copies what differs. It deletes last, and only if nothing has failed: an extra entry of the
@@ -46,9 +47,14 @@ func (r *Run) sync(ctx context.Context, c *Copy) (err error) {
 	if s.unmatched, err = r.listTarget(ctx, c.Target, s.filter); err != nil {
 		return fmt.Errorf("listing %q: %w", c.Target, err)
 	}
-	err = r.each(ctx, r.copier(c), func(start starter) error {
-		return r.walk(ctx, c.Sources[0], s.filter, func(e entry) error { return s.startCopy(e, start) })
-	})
+	if err := s.guardDashN(ctx); err != nil {
+		return err
+	}
+	r.record = r.openRecord(c)
+	err = r.each(ctx, r.copier(c), s.copies(ctx))
+	if !r.DryRun {
+		_ = r.record.save(err == nil) // Without the record, the next run only reads or copies more.
+	}
 	switch {
 	case err != nil && c.Delete:
 		return fmt.Errorf("nothing was deleted: %w", err)
@@ -62,13 +68,19 @@ func (r *Run) sync(ctx context.Context, c *Copy) (err error) {
 	return s.deleteExtras(ctx)
 }
 
+func (s *syncRun) copies(ctx context.Context) plan {
+	return func(start starter) error {
+		return s.walk(ctx, s.job.Sources[0], s.filter, func(e entry) error { return s.startCopy(e, start) })
+	}
+}
+
 func (s *syncRun) startCopy(e entry, start starter) error {
 	if e.err != nil {
 		s.unlisted[e.name] = true
 	}
 	old, exists := s.unmatched[e.name]
 	delete(s.unmatched, e.name)
-	item, ok := s.admit(s.job, s.filter, e)
+	item, ok := s.admit(s.job, e)
 	if !ok {
 		return nil
 	}
@@ -89,9 +101,6 @@ func (s *syncRun) removePartials() {
 			continue
 		}
 		delete(s.unmatched, name)
-		if _, _, spared := s.filter.namedFolder(name); spared {
-			continue
-		}
 		if s.DryRun {
 			s.warnOnce(e.Key, "would remove the unfinished download %q, unless it is still running", e.Path)
 			continue
@@ -106,19 +115,9 @@ func (s *syncRun) removePartials() {
 }
 
 func (s *syncRun) deleteExtras(ctx context.Context) error {
-	for name := range s.unmatched {
-		if err := s.filter.checkFolderNotMeant(name); err != nil && !isBelowAny(name, s.unlisted) {
-			return fmt.Errorf("nothing was deleted: %w", err)
-		}
-	}
 	items, count := s.deletions()
-	if err := s.checkDeletions(count); err != nil {
+	if err := s.guardEmptySource(ctx, count); err != nil {
 		return err
-	}
-	if count > 0 && !s.hasFiles {
-		if err := s.confirmEmptySource(ctx, s.job, count); err != nil {
-			return err
-		}
 	}
 	s.update(func(t *Totals) { t.Deleting = true })
 	return s.each(ctx, s.removeUnchanged, planOf(items))
@@ -152,7 +151,7 @@ func (r *Run) listTarget(ctx context.Context, target Path, filter Filter) (entri
 func (s *syncRun) deletions() (items []Result, count int64) {
 	for _, name := range slices.Sorted(maps.Keys(s.unmatched)) {
 		e := s.unmatched[name]
-		if e.isMarker() || isBelowAny(name, s.unlisted) || s.spares(s.filter, name, sparesThem) {
+		if e.isMarker() || isBelowAny(name, s.unlisted) || (e.isPartial() && e.err == nil) {
 			continue
 		}
 		if e.err == nil {

@@ -16,6 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/encoding/httpbinding"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"minikv/internal/s3client"
 )
 
 // CopyBytesMax is the size of the largest object that every server copies in one request. minikv
@@ -46,8 +48,8 @@ func (u Upload) options() []func(*s3.Options) {
 	return options
 }
 
-// Send uploads body to p.
-func (u Upload) Send(ctx context.Context, client *s3.Client, p Path, body io.Reader) error {
+// Send uploads body to p, and returns the ETag of the object.
+func (u Upload) Send(ctx context.Context, client *s3.Client, p Path, body io.Reader) (string, error) {
 	client = s3.New(client.Options(), u.options()...)
 	if u.OnePart {
 		return u.putOnePart(ctx, client, p, body)
@@ -60,45 +62,54 @@ func (u Upload) Send(ctx context.Context, client *s3.Client, p Path, body io.Rea
 	if u.Size > 0 {
 		in.ContentLength = &u.Size // The size lets the SDK choose large enough parts.
 	}
-	_, err := t.UploadObject(ctx, in)
-	return err
+	out, err := t.UploadObject(ctx, in)
+	if err != nil {
+		return "", err
+	}
+	return plainETag(out.ETag), nil
 }
+
+func plainETag(quoted *string) string { return s3client.PlainETag(aws.ToString(quoted)) }
 
 // putOnePart uploads in a single request. Signing reads the body twice, so a stream is first
 // written to a temporary file.
-func (u Upload) putOnePart(ctx context.Context, client *s3.Client, p Path, body io.Reader) error {
+func (u Upload) putOnePart(ctx context.Context, client *s3.Client, p Path, body io.Reader) (string, error) {
 	if _, ok := body.(io.Seeker); !ok {
 		f, err := os.CreateTemp("", "mc-upload-")
 		if err != nil {
-			return err
+			return "", err
 		}
 		defer f.Close()
 		if err := os.Remove(f.Name()); err != nil {
-			return err
+			return "", err
 		}
 		size, err := io.Copy(f, body)
 		if err != nil {
-			return err
+			return "", err
 		}
 		body = io.NewSectionReader(f, 0, size)
 	}
 	in := &s3.PutObjectInput{Bucket: &p.Bucket, Key: &p.Key, Body: body, ChecksumAlgorithm: types.ChecksumAlgorithm(u.Checksum)}
-	_, err := client.PutObject(ctx, in)
-	return err
+	out, err := client.PutObject(ctx, in)
+	if err != nil {
+		return "", err
+	}
+	return plainETag(out.ETag), nil
 }
 
 // CopyOnServer copies an object within one store with CopyObject. S3 can only keep or replace all
 // headers, so it reads the source's headers and sends them again, combined with those of extra.
-func CopyOnServer(ctx context.Context, client *s3.Client, from, to Path, extra http.Header, e *Encryption) error {
+// It returns the ETag of the copy.
+func CopyOnServer(ctx context.Context, client *s3.Client, from, to Path, extra http.Header, e *Encryption) (string, error) {
 	source, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &from.Bucket, Key: &from.Key, VersionId: Optional(from.Version)})
 	if err != nil {
-		return err
+		return "", err
 	}
 	h := StoredHeaders(source.ResultMetadata)
 	name := httpbinding.EscapePath(from.Bucket+"/"+from.Key, false)
 	maps.Copy(h, extra)
 	if err := e.keepKey(ctx, client, from, to, ruleOf(source.ServerSideEncryption, source.SSEKMSKeyId), h); err != nil {
-		return err
+		return "", err
 	}
 	if from.Version != "" {
 		name += "?versionId=" + url.QueryEscape(from.Version)
@@ -113,6 +124,9 @@ func CopyOnServer(ctx context.Context, client *s3.Client, from, to Path, extra h
 	if h.Get(TaggingHeader) != "" {
 		in.TaggingDirective = types.TaggingDirectiveReplace
 	}
-	_, err = client.CopyObject(ctx, in, withHeaders(h))
-	return ExplainKey(err, h)
+	out, err := client.CopyObject(ctx, in, withHeaders(h))
+	if err != nil || out.CopyObjectResult == nil {
+		return "", ExplainKey(err, h)
+	}
+	return plainETag(out.CopyObjectResult.ETag), nil
 }

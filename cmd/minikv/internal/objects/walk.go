@@ -48,7 +48,6 @@ func walkDirectory(ctx context.Context, top Path, filter Filter, do func(entry) 
 	if !st.IsDir() {
 		return usagef("%q is not a directory; leave out --recursive", top)
 	}
-	directories := newPlacements(top.Key)
 	return fs.WalkDir(os.DirFS(top.Key), ".", func(name string, d fs.DirEntry, unreadable error) error {
 		if unreadable == nil && d.IsDir() {
 			if name == "." {
@@ -57,13 +56,11 @@ func walkDirectory(ctx context.Context, top Path, filter Filter, do func(entry) 
 			if filter.excludesAllIn(name) {
 				return fs.SkipDir
 			}
-			directories.enter(name)
 			return ctx.Err()
 		}
 		e := entry{Path: Path{Key: top.folder().Key + name}, name: name, err: unreadable}
 		if unreadable == nil {
 			e.state, e.err = regularFileState(e.Key)
-			e.placed = directories.of(name)
 			e.excluded = filter.excludes(name) || (e.err != nil && filter.excludesAllIn(name))
 		}
 		if !utf8.ValidString(name) {

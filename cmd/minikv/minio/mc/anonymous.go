@@ -10,8 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/anonymous"
-	"minikv/gateway/minioadmin"
+	"minikv/gateway/iam/anonymous"
 )
 
 const accessWords = "none, download, upload or public"
@@ -20,7 +19,7 @@ const accessWords = "none, download, upload or public"
 // "policy".
 func (s *session) anonymous() *cobra.Command {
 	set := func(ctx context.Context, args []string) error {
-		if _, ok := anonymous.Modes[args[0]]; !ok {
+		if _, ok := anonymous.MinIOModes[args[0]]; !ok {
 			return fmt.Errorf("unknown permission `%s`; allowed: %s", args[0], accessWords)
 		}
 		return s.forEachArg(ctx, args[1:], "set anonymous access of", func(ctx context.Context, p place) error {
@@ -55,9 +54,6 @@ func (s *session) anonymous() *cobra.Command {
 					return err
 				}
 				s.printResult(fields{"operation": "set-json", "bucket": p.arg}, "Access permission for `%s` is set from `%s`", p.arg, args[0])
-				if parts := minioadmin.LikelyMistakes(b); parts != nil {
-					s.warn("As on MinIO, these parts of the policy have no effect: %s", strings.Join(parts, ", "))
-				}
 				s.warnAboutPolicy(ctx, p)
 				return nil
 			})
@@ -74,7 +70,7 @@ func (s *session) anonymous() *cobra.Command {
 		})), "policy")
 	help := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error { // Also accept the old form, "mc policy download x/b".
-		if _, ok := anonymous.Modes[firstArg(args)]; ok && len(args) == 2 {
+		if _, ok := anonymous.MinIOModes[firstArg(args)]; ok && len(args) == 2 {
 			return set(c.Context(), args)
 		}
 		return help(c, args)
@@ -149,7 +145,7 @@ func (p *place) setAnonymousAccess(ctx context.Context, word string) error {
 	if err != nil {
 		return err
 	}
-	may := anonymous.Modes[word]
+	may := anonymous.MinIOModes[word]
 	text, err := g.Set(may)
 	if err != nil {
 		return err
@@ -161,7 +157,7 @@ func (p *place) setAnonymousAccess(ctx context.Context, word string) error {
 	if _, err := p.store.s3.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: &p.bucket, Policy: &text}); err != nil {
 		return err
 	}
-	if open := g.StillPublic(); !may.Read && !may.Write && len(open) > 0 {
+	if open := g.StillPublic(); may.IsOff() && len(open) > 0 {
 		return fmt.Errorf("Its own grants are removed, but the policy still allows anonymous access through %s; "+
 			"set that prefix to none too, or replace the policy with `mc anonymous set-json`", strings.Join(open, ", "))
 	}

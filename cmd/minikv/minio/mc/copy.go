@@ -37,7 +37,8 @@ func (b *batch) copy(ctx context.Context, j job) error {
 	bothRemote := j.from.store != nil && j.to.store != nil
 	sameStore := bothRemote && j.from.store.URL == j.to.store.URL && j.from.store.AccessKey == j.to.store.AccessKey
 	if sameStore && j.from.bytes <= objects.CopyBytesMax && b.checksum == "" {
-		return objects.CopyOnServer(ctx, j.to.store.s3, j.from.path(), j.to.path(), b.headers, &b.encryption)
+		_, err := objects.CopyOnServer(ctx, j.to.store.s3, j.from.path(), j.to.path(), b.headers, &b.encryption)
+		return err
 	}
 	body, h, err := b.read(ctx, j, sameStore)
 	if err != nil {

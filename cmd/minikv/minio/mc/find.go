@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/wildcard"
 	"minikv/internal/units"
+	"minikv/internal/wildcard"
 )
 
 // search holds the flags and the state of one find command.

@@ -246,7 +246,7 @@ func (s *session) removeRule() *cobra.Command {
 func (s *session) importRules() *cobra.Command {
 	run := func(ctx context.Context, args []string) error {
 		return s.forEachArg(ctx, args, "import rules to", func(ctx context.Context, p place) error {
-			all, err := s.parseRules(s.in)
+			all, err := parseRules(s.in)
 			if err != nil {
 				return err
 			}

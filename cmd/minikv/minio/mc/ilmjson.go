@@ -22,10 +22,12 @@ var singularElements = []string{"Transition", "NoncurrentVersionTransition"}
 // ways that S3 cannot.
 var minioOnly = []string{"expiredobjectallversions", "allversionsexpiration", "delmarkerexpiration"}
 
+// minioNotes lists, in lower case, the elements that MinIO writes for information.
+var minioNotes = []string{"updatedat", "expiryupdatedat", "xmlname"}
+
 // parseRules parses lifecycle rules in the JSON format of MinIO's mc. It refuses MinIO's
-// extensions, and unknown elements in a filter. It warns about other unknown elements, which
-// MinIO's mc also ignores.
-func (s *session) parseRules(r io.Reader) ([]types.LifecycleRule, error) {
+// extensions, and unknown elements, without which a rule could expire more objects.
+func parseRules(r io.Reader) ([]types.LifecycleRule, error) {
 	var document struct{ Rules []map[string]any }
 	d := json.NewDecoder(r)
 	d.UseNumber()
@@ -53,16 +55,13 @@ func (s *session) parseRules(r io.Reader) ([]types.LifecycleRule, error) {
 		if err := convert(rule, &kept); err != nil {
 			return nil, err
 		}
-		for name, value := range given {
-			if unknown := missingElements(value, kept["Filter"]); strings.EqualFold(name, "Filter") && len(unknown) > 0 {
-				return nil, fmt.Errorf("the Filter of rule %d has the unknown element %q; without it the rule would apply to more objects", n+1, unknown[0])
-			}
-		}
 		for _, name := range missingElements(given, kept) {
 			if slices.Contains(minioOnly, strings.ToLower(name)) {
 				return nil, fmt.Errorf("rule %d has %s, which only MinIO supports; use NoncurrentVersionExpiration and ExpiredObjectDeleteMarker", n+1, name)
 			}
-			s.warn("rule %d has the unknown element %s, which is ignored", n+1, name)
+			if !slices.Contains(minioNotes, strings.ToLower(name)) {
+				return nil, fmt.Errorf("rule %d has the unknown element %s; correct its spelling, or remove it", n+1, name)
+			}
 		}
 		completeRule(rule)
 	}

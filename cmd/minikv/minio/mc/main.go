@@ -21,6 +21,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"minikv/cmd/minikv/internal/emptyflags"
 	"minikv/cmd/minikv/minio/env"
 	"minikv/internal/buildinfo"
 	"minikv/internal/pace"
@@ -31,6 +32,11 @@ const (
 	exitOK    = 0
 	exitError = 1
 )
+
+// harmlessIfEmpty has the flags whose empty value does not widen a command.
+const harmlessIfEmpty emptyflags.Set = `
+	access-key api attr checksum config-dir description exec id limit-download limit-upload lookup output print region resolve
+	secret-key storage-class alias/set/path config/host/add/path cp/tags mv/tags mirror/tags pipe/tags`
 
 // session holds the streams and the global flags of one invocation of mc.
 type session struct {
@@ -96,7 +102,12 @@ func (s *session) root() *cobra.Command {
 		_ = f.MarkHidden(name) // The flag exists, so this cannot fail.
 	}
 	s.network.add(f)
-	root.PersistentPreRunE = func(*cobra.Command, []string) error { return s.network.parse() }
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		if err := emptyflags.Check(c, harmlessIfEmpty); err != nil {
+			return err
+		}
+		return s.network.parse()
+	}
 	root.AddCommand(
 		s.aliasCommand(), s.configCommand(), s.readyCommand(), s.pingCommand(),
 		s.mb(), s.rb(), s.anonymous(), s.version(), s.tag(), s.quota(), s.ilm(), s.retention(), s.encrypt(), s.event(),

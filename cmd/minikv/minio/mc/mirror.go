@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/wildcard"
+	"minikv/internal/wildcard"
 )
 
 // mirrorCommand holds the flags and the state of one mirror command.

@@ -1,7 +1,6 @@
 package mc
 
 import (
-	"io"
 	"regexp"
 	"strings"
 	"testing"
@@ -10,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http/httpguts"
 
-	"minikv/cmd/minikv/internal/wildcard"
+	"minikv/internal/wildcard"
 )
 
 func FuzzWildcard(f *testing.F) {
@@ -49,10 +48,10 @@ func FuzzParseAttr(f *testing.F) {
 	})
 }
 
-func TestUnknownFilterElementsAreRefused(t *testing.T) {
-	for _, filter := range []string{`{"Prefx":"logs/"}`, `{"And":{"Prefix":"a","Tagz":[{"Key":"k"}]}}`} {
-		_, err := (&session{err: io.Discard}).parseRules(strings.NewReader(`{"Rules":[{"Filter":` + filter + `,"Expiration":{"Days":1}}]}`))
-		require.ErrorContains(t, err, "would apply to more objects")
+func TestUnknownElementsOfARuleAreRefused(t *testing.T) {
+	for _, filter := range []string{`"Fliter":{"Prefix":"a"}`, `"Filter":{"Prefx":"a"}`, `"Filter":{"And":{"Prefix":"a","Tagz":[{"Key":"k"}]}}`} {
+		_, err := parseRules(strings.NewReader(`{"Rules":[{` + filter + `,"Expiration":{"Days":1}}]}`))
+		require.ErrorContains(t, err, "has the unknown element")
 	}
 }
 
@@ -62,10 +61,9 @@ func FuzzParseRules(f *testing.F) {
 	f.Add(`{"Rules":[{"ID":"a","Status":"Enabled","Filter":{"Tag":{"Key":"k","Value":""}},"Expiration":{"Days":1,"Date":"0001-01-01T00:00:00Z"}}]}`)
 	f.Add(`{"Rules":[{"Status":"Enabled","Transition":{"Days":0,"StorageClass":"STANDARD_IA"}},null]}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		s := &session{err: io.Discard}
-		all, _ := s.parseRules(strings.NewReader(text))
+		all, _ := parseRules(strings.NewReader(text))
 		reimport := func(rule types.LifecycleRule) types.LifecycleRule {
-			again, err := s.parseRules(strings.NewReader(`{"Rules":[` + string(formatRule(rule)) + `]}`))
+			again, err := parseRules(strings.NewReader(`{"Rules":[` + string(formatRule(rule)) + `]}`))
 			require.NoError(t, err)
 			return again[0]
 		}

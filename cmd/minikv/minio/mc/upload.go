@@ -115,7 +115,8 @@ func (u *uploadFlags) put(ctx context.Context, p place, body io.Reader, size int
 	// S3 requires a digest for an upload that sets an object lock.
 	md5 := u.md5 || h.Get(lockModeHeader) != "" || h.Get(legalHoldHeader) != ""
 	upload := objects.Upload{Size: size, Header: h, Checksum: u.checksum, MD5: md5, OnePart: u.onePart}
-	return upload.Send(ctx, p.store.s3, p.path(), body)
+	_, err := upload.Send(ctx, p.store.s3, p.path(), body)
+	return err
 }
 
 // putFile uploads a regular file, which may be growing.

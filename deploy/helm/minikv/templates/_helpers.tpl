@@ -112,10 +112,7 @@ that more nodes leave those that run alone.
 {{- $own = merge $own (dict "s3-url" (printf "%s://%s" $scheme (first .Values.ingress.hosts))) }}
 {{- end }}
 {{- $backup := include "minikv.backup" . | fromYaml }}
-{{- $own = merge $own ($backup.settings | default dict) }}
-{{- if .Values.serviceMonitor.enabled }}
-{{- $own = merge $own (dict "public-metrics" true) }}
-{{- end -}}
+{{- $own = merge $own ($backup.settings | default dict) -}}
 - name: MINIKV_NODE
   valueFrom: {fieldRef: {fieldPath: metadata.name}}
 - name: MINIKV_ZONE

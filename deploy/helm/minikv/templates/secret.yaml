@@ -12,7 +12,22 @@ type: Opaque
 data:
   MINIKV_ROOT_USER: {{ .Values.auth.rootUser | b64enc }}
   MINIKV_ROOT_PASSWORD: {{ if .Values.auth.rootPassword }}{{ .Values.auth.rootPassword | b64enc }}{{ else }}{{ $kept.MINIKV_ROOT_PASSWORD | default (randAlphaNum 40 | b64enc) }}{{ end }}
-  MINIKV_CLUSTER_SECRET: {{ $kept.MINIKV_CLUSTER_SECRET | default (randAlphaNum 40 | b64enc) }}
+  {{- with $kept.MINIKV_CLUSTER_SECRET }}
+  MINIKV_CLUSTER_SECRET: {{ . }}
+  {{- end }}
+---
+# The cluster secret unlocks the stored keys. Kubernetes refuses a rendering that has another one.
+{{- $own := (lookup "v1" "Secret" .Release.Namespace (print $name "-cluster")).data | default dict }}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-cluster
+  labels: {{- include "minikv.labels" . | nindent 4 }}
+  annotations: {helm.sh/resource-policy: keep}
+type: Opaque
+immutable: true
+data:
+  MINIKV_CLUSTER_SECRET: {{ $own.MINIKV_CLUSTER_SECRET | default $kept.MINIKV_CLUSTER_SECRET | default (randAlphaNum 40 | b64enc) }}
 {{- end }}
 {{- with .Values.setup }}
 ---
@@ -24,4 +39,17 @@ metadata:
 type: Opaque
 data:
   MINIKV_SETUP: {{ toYaml . | b64enc }}
+{{- end }}
+{{- if .Values.serviceMonitor.enabled }}
+{{- $metrics := print (include "minikv.name" .) "-metrics" }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $metrics }}
+  labels: {{- include "minikv.labels" . | nindent 4 }}
+type: Opaque
+immutable: true
+data:
+  MINIKV_METRICS_TOKEN: {{ ((lookup "v1" "Secret" .Release.Namespace $metrics).data | default dict).MINIKV_METRICS_TOKEN | default (randAlphaNum 40 | b64enc) }}
 {{- end }}

@@ -16,6 +16,8 @@ spec:
   endpoints:
     - port: rest
       path: /metrics
+      authorization:
+        credentials: {name: {{ include "minikv.name" . }}-metrics, key: MINIKV_METRICS_TOKEN}
       interval: {{ .Values.serviceMonitor.interval }}
       {{- if include "minikv.tls" . }}
       scheme: https

@@ -112,6 +112,12 @@ spec:
           args: [serve]
           {{- end }}
           envFrom:
+            {{- if .Values.serviceMonitor.enabled }}
+            - secretRef: {name: {{ $name }}-metrics}
+            {{- end }}
+            {{- if not .Values.auth.existingSecret }}
+            - secretRef: {name: {{ $name }}-cluster}
+            {{- end }}
             - secretRef: {name: {{ include "minikv.secret" . }}}
             {{- if .Values.setup }}
             - secretRef: {name: {{ $name }}-setup}

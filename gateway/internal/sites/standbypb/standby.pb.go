@@ -11,12 +11,14 @@
 package standbypb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	metapb "minikv/proto/metapb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
+	metapb "minikv/proto/metapb"
 )
 
 const (
@@ -457,7 +459,9 @@ type Response struct {
 	KmsKeys []string `protobuf:"bytes,10,rep,name=kms_keys,json=kmsKeys,proto3" json:"kms_keys,omitempty"`
 	Lacking [][]byte `protobuf:"bytes,11,rep,name=lacking,proto3" json:"lacking,omitempty"` // for COMPARE, the sender's identities that the responder lacks
 	// For COMPARE, fingerprints of the configuration of the responder's bucket, by setting name.
-	Settings      map[string][]byte `protobuf:"bytes,12,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Settings map[string][]byte `protobuf:"bytes,12,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// For COMPARE, fingerprints of what protects the responder's bucket, and of its public grants.
+	Protection    *Protection `protobuf:"bytes,13,opt,name=protection,proto3" json:"protection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -576,6 +580,65 @@ func (x *Response) GetSettings() map[string][]byte {
 	return nil
 }
 
+func (x *Response) GetProtection() *Protection {
+	if x != nil {
+		return x.Protection
+	}
+	return nil
+}
+
+type Protection struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Restrictions  [][]byte               `protobuf:"bytes,1,rep,name=restrictions,proto3" json:"restrictions,omitempty"`
+	PublicGrants  [][]byte               `protobuf:"bytes,2,rep,name=public_grants,json=publicGrants,proto3" json:"public_grants,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Protection) Reset() {
+	*x = Protection{}
+	mi := &file_standby_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Protection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Protection) ProtoMessage() {}
+
+func (x *Protection) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Protection.ProtoReflect.Descriptor instead.
+func (*Protection) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Protection) GetRestrictions() [][]byte {
+	if x != nil {
+		return x.Restrictions
+	}
+	return nil
+}
+
+func (x *Protection) GetPublicGrants() [][]byte {
+	if x != nil {
+		return x.PublicGrants
+	}
+	return nil
+}
+
 var File_standby_proto protoreflect.FileDescriptor
 
 const file_standby_proto_rawDesc = "" +
@@ -621,7 +684,7 @@ const file_standby_proto_rawDesc = "" +
 	"identities\x12\x18\n" +
 	"\areplace\x18\x15 \x01(\bR\areplace\x12\x16\n" +
 	"\x06source\x18\x16 \x01(\tR\x06source\x12!\n" +
-	"\fchange_index\x18\x17 \x01(\x04R\vchangeIndex\"\xa9\x04\n" +
+	"\fchange_index\x18\x17 \x01(\x04R\vchangeIndex\"\xe8\x04\n" +
 	"\bResponse\x12/\n" +
 	"\x05state\x18\x01 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x12\x1f\n" +
 	"\vobject_lock\x18\x02 \x01(\bR\n" +
@@ -636,10 +699,17 @@ const file_standby_proto_rawDesc = "" +
 	"\bkms_keys\x18\n" +
 	" \x03(\tR\akmsKeys\x12\x18\n" +
 	"\alacking\x18\v \x03(\fR\alacking\x12E\n" +
-	"\bsettings\x18\f \x03(\v2).minikv.standby.v1.Response.SettingsEntryR\bsettings\x1a;\n" +
+	"\bsettings\x18\f \x03(\v2).minikv.standby.v1.Response.SettingsEntryR\bsettings\x12=\n" +
+	"\n" +
+	"protection\x18\r \x01(\v2\x1d.minikv.standby.v1.ProtectionR\n" +
+	"protection\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01*\x95\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"U\n" +
+	"\n" +
+	"Protection\x12\"\n" +
+	"\frestrictions\x18\x01 \x03(\fR\frestrictions\x12#\n" +
+	"\rpublic_grants\x18\x02 \x03(\fR\fpublicGrants*\x95\x01\n" +
 	"\tOperation\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\f\n" +
 	"\bDESCRIBE\x10\x01\x12\b\n" +
@@ -669,49 +739,51 @@ func file_standby_proto_rawDescGZIP() []byte {
 }
 
 var file_standby_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_standby_proto_goTypes = []any{
 	(Operation)(0),              // 0: minikv.standby.v1.Operation
 	(*Report)(nil),              // 1: minikv.standby.v1.Report
 	(*Request)(nil),             // 2: minikv.standby.v1.Request
 	(*Response)(nil),            // 3: minikv.standby.v1.Response
-	nil,                         // 4: minikv.standby.v1.Response.SettingsEntry
-	(*metapb.LogPosition)(nil),  // 5: minikv.meta.v1.LogPosition
-	(*metapb.WorkerRow)(nil),    // 6: minikv.meta.v1.WorkerRow
-	(*metapb.LeftOut)(nil),      // 7: minikv.meta.v1.LeftOut
-	(*metapb.PairState)(nil),    // 8: minikv.meta.v1.PairState
-	(*metapb.Replica)(nil),      // 9: minikv.meta.v1.Replica
-	(*metapb.Attributes)(nil),   // 10: minikv.meta.v1.Attributes
-	(*metapb.Seal)(nil),         // 11: minikv.meta.v1.Seal
-	(*metapb.Checksum)(nil),     // 12: minikv.meta.v1.Checksum
-	(*metapb.CompletePart)(nil), // 13: minikv.meta.v1.CompletePart
-	(*metapb.VersionEntry)(nil), // 14: minikv.meta.v1.VersionEntry
+	(*Protection)(nil),          // 4: minikv.standby.v1.Protection
+	nil,                         // 5: minikv.standby.v1.Response.SettingsEntry
+	(*metapb.LogPosition)(nil),  // 6: minikv.meta.v1.LogPosition
+	(*metapb.WorkerRow)(nil),    // 7: minikv.meta.v1.WorkerRow
+	(*metapb.LeftOut)(nil),      // 8: minikv.meta.v1.LeftOut
+	(*metapb.PairState)(nil),    // 9: minikv.meta.v1.PairState
+	(*metapb.Replica)(nil),      // 10: minikv.meta.v1.Replica
+	(*metapb.Attributes)(nil),   // 11: minikv.meta.v1.Attributes
+	(*metapb.Seal)(nil),         // 12: minikv.meta.v1.Seal
+	(*metapb.Checksum)(nil),     // 13: minikv.meta.v1.Checksum
+	(*metapb.CompletePart)(nil), // 14: minikv.meta.v1.CompletePart
+	(*metapb.VersionEntry)(nil), // 15: minikv.meta.v1.VersionEntry
 }
 var file_standby_proto_depIdxs = []int32{
-	5,  // 0: minikv.standby.v1.Report.position:type_name -> minikv.meta.v1.LogPosition
-	5,  // 1: minikv.standby.v1.Report.held:type_name -> minikv.meta.v1.LogPosition
-	5,  // 2: minikv.standby.v1.Report.checked:type_name -> minikv.meta.v1.LogPosition
-	6,  // 3: minikv.standby.v1.Report.worker:type_name -> minikv.meta.v1.WorkerRow
-	7,  // 4: minikv.standby.v1.Report.left_out:type_name -> minikv.meta.v1.LeftOut
+	6,  // 0: minikv.standby.v1.Report.position:type_name -> minikv.meta.v1.LogPosition
+	6,  // 1: minikv.standby.v1.Report.held:type_name -> minikv.meta.v1.LogPosition
+	6,  // 2: minikv.standby.v1.Report.checked:type_name -> minikv.meta.v1.LogPosition
+	7,  // 3: minikv.standby.v1.Report.worker:type_name -> minikv.meta.v1.WorkerRow
+	8,  // 4: minikv.standby.v1.Report.left_out:type_name -> minikv.meta.v1.LeftOut
 	0,  // 5: minikv.standby.v1.Request.operation:type_name -> minikv.standby.v1.Operation
-	8,  // 6: minikv.standby.v1.Request.state:type_name -> minikv.meta.v1.PairState
-	9,  // 7: minikv.standby.v1.Request.replica:type_name -> minikv.meta.v1.Replica
-	10, // 8: minikv.standby.v1.Request.attributes:type_name -> minikv.meta.v1.Attributes
-	11, // 9: minikv.standby.v1.Request.seal:type_name -> minikv.meta.v1.Seal
-	12, // 10: minikv.standby.v1.Request.checksums:type_name -> minikv.meta.v1.Checksum
-	13, // 11: minikv.standby.v1.Request.parts:type_name -> minikv.meta.v1.CompletePart
+	9,  // 6: minikv.standby.v1.Request.state:type_name -> minikv.meta.v1.PairState
+	10, // 7: minikv.standby.v1.Request.replica:type_name -> minikv.meta.v1.Replica
+	11, // 8: minikv.standby.v1.Request.attributes:type_name -> minikv.meta.v1.Attributes
+	12, // 9: minikv.standby.v1.Request.seal:type_name -> minikv.meta.v1.Seal
+	13, // 10: minikv.standby.v1.Request.checksums:type_name -> minikv.meta.v1.Checksum
+	14, // 11: minikv.standby.v1.Request.parts:type_name -> minikv.meta.v1.CompletePart
 	1,  // 12: minikv.standby.v1.Request.report:type_name -> minikv.standby.v1.Report
-	5,  // 13: minikv.standby.v1.Request.position:type_name -> minikv.meta.v1.LogPosition
-	8,  // 14: minikv.standby.v1.Response.state:type_name -> minikv.meta.v1.PairState
-	14, // 15: minikv.standby.v1.Response.entries:type_name -> minikv.meta.v1.VersionEntry
+	6,  // 13: minikv.standby.v1.Request.position:type_name -> minikv.meta.v1.LogPosition
+	9,  // 14: minikv.standby.v1.Response.state:type_name -> minikv.meta.v1.PairState
+	15, // 15: minikv.standby.v1.Response.entries:type_name -> minikv.meta.v1.VersionEntry
 	1,  // 16: minikv.standby.v1.Response.report:type_name -> minikv.standby.v1.Report
-	5,  // 17: minikv.standby.v1.Response.position:type_name -> minikv.meta.v1.LogPosition
-	4,  // 18: minikv.standby.v1.Response.settings:type_name -> minikv.standby.v1.Response.SettingsEntry
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	6,  // 17: minikv.standby.v1.Response.position:type_name -> minikv.meta.v1.LogPosition
+	5,  // 18: minikv.standby.v1.Response.settings:type_name -> minikv.standby.v1.Response.SettingsEntry
+	4,  // 19: minikv.standby.v1.Response.protection:type_name -> minikv.standby.v1.Protection
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_standby_proto_init() }
@@ -725,7 +797,7 @@ func file_standby_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_standby_proto_rawDesc), len(file_standby_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,5 +1,5 @@
-// Package anonymous describes and edits what a bucket policy allows to everybody, for minikv bucket
-// and mc anonymous. Begin reading at [Grants].
+// Package anonymous describes and edits what a bucket policy allows to everybody, for minikv
+// bucket, mc anonymous and the setup file. Begin reading at [Grants].
 package anonymous
 
 import (
@@ -8,19 +8,18 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/internal/wildcard"
+	"minikv/internal/wildcard"
 )
 
 // These are the actions that "mc anonymous set" grants. MinIO's mc writes the same statements.
 const (
-	getObject   = "s3:GetObject"
-	putObject   = "s3:PutObject"
-	getLocation = "s3:GetBucketLocation"
-	listBucket  = "s3:ListBucket"
-	listUploads = "s3:ListBucketMultipartUploads"
+	getObject    = "s3:GetObject"
+	putObject    = "s3:PutObject"
+	deleteObject = "s3:DeleteObject"
+	getLocation  = "s3:GetBucketLocation"
+	listBucket   = "s3:ListBucket"
+	listUploads  = "s3:ListBucketMultipartUploads"
 )
-
-var writeActions = []string{"s3:AbortMultipartUpload", "s3:DeleteObject", "s3:ListMultipartUploadParts", putObject}
 
 // statement is a statement of a bucket policy. Elements that are not edited keep their values.
 type statement map[string]any
@@ -124,19 +123,20 @@ func Parse(bucket, prefix, text string) (*Grants, error) {
 	return g, nil
 }
 
-// Mode is the access of anonymous users.
-type Mode struct{ Read, Write bool }
-
-// Modes maps each permission of "mc anonymous set" to its Mode.
-var Modes = map[string]Mode{
-	"download": {Read: true}, "upload": {Write: true}, "public": {Read: true, Write: true}, "none": {}, "private": {},
+// Mode returns what the policy grants without a condition, for exactly the prefix. Only a whole
+// bucket can have List.
+func (g *Grants) Mode() Mode {
+	onObjects := func(action string) bool {
+		return g.find(func(s statement) bool { return !s.conditional() && s.hasResource(g.objects) && s.allows(action) }) != nil
+	}
+	return Mode{Download: onObjects(getObject), List: g.allowsOnBucket(listBucket), Upload: onObjects(putObject), Delete: onObjects(deleteObject)}
 }
 
 // Set replaces the grants for the prefix, and returns the policy, or "" if no statement is left.
 func (g *Grants) Set(m Mode) (string, error) {
 	g.revoke()
-	if m.Read || m.Write {
-		g.grant(m.Read, m.Write)
+	if !m.IsOff() {
+		g.grant(m)
 	}
 	if len(g.statements) == 0 {
 		return "", nil
@@ -167,11 +167,11 @@ func (g *Grants) revoke() {
 	if g.prefix == "" {
 		unneeded = append(unneeded, listBucket)
 	}
-	if !g.anyObjectGrant(putObject) {
+	if !g.anyObjectGrant(putObject) || !g.anyObjectGrant(deleteObject) {
 		unneeded = append(unneeded, listUploads)
-		if !g.anyObjectGrant(getObject) {
-			unneeded = append(unneeded, getLocation)
-		}
+	}
+	if !slices.ContainsFunc([]string{getObject, putObject, deleteObject}, g.anyObjectGrant) {
+		unneeded = append(unneeded, getLocation)
 	}
 	g.edit(func(s statement) []statement {
 		if s.conditional() || !s.hasResource(g.bucket) || !slices.ContainsFunc(unneeded, s.allows) {
@@ -240,19 +240,15 @@ func (g *Grants) anyObjectGrant(action string) bool {
 	})
 }
 
-// grant adds the statements for reading, writing or both.
-func (g *Grants) grant(read, write bool) {
-	onBucket, onObjects := []string{getLocation}, []string(nil)
-	if read {
-		onObjects = append(onObjects, getObject)
-		if g.prefix == "" {
-			onBucket = append(onBucket, listBucket)
-		}
+// grant adds the statements of a mode.
+func (g *Grants) grant(m Mode) {
+	onBucket, onObjects := []string{getLocation}, m.objectActions()
+	if m.List && g.prefix == "" {
+		onBucket = append(onBucket, listBucket)
 	}
-	if write {
-		onBucket, onObjects = append(onBucket, listUploads), append(onObjects, writeActions...)
+	if m.listsUploads() {
+		onBucket = append(onBucket, listUploads)
 	}
-	slices.Sort(onObjects)
 	if onBucket = slices.DeleteFunc(onBucket, g.allowsOnBucket); len(onBucket) > 0 {
 		if s := g.find(func(s statement) bool {
 			return !s.conditional() && slices.Equal(stringList(s["Resource"]), []string{g.bucket})
@@ -262,7 +258,7 @@ func (g *Grants) grant(read, write bool) {
 			g.add(onBucket, g.bucket)
 		}
 	}
-	if read && g.prefix != "" {
+	if m.List && g.prefix != "" {
 		s := g.find(func(s statement) bool {
 			operator, _ := s.prefixes()
 			return operator == "StringEquals" && s.hasResource(g.bucket) && slices.Equal(stringList(s["Action"]), []string{listBucket})
@@ -272,6 +268,9 @@ func (g *Grants) grant(read, write bool) {
 		}
 		_, values := s.prefixes()
 		s["Condition"] = prefixCondition("StringEquals", append(values, g.prefix))
+	}
+	if len(onObjects) == 0 {
+		return
 	}
 	if s := g.find(func(s statement) bool { return !s.conditional() && slices.Equal(stringList(s["Action"]), onObjects) }); s != nil {
 		s["Resource"] = append(stringList(s["Resource"]), g.objects)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/internal/wildcard"
+	"minikv/internal/wildcard"
 )
 
 // Rule is a line of `mc anonymous list`.
@@ -24,10 +24,10 @@ func (g *Grants) Rules() (rules []Rule) {
 				continue
 			}
 			m := modes[resource]
-			modes[resource] = Mode{Read: m.Read || s.allows(getObject), Write: m.Write || s.allows(putObject)}
+			modes[resource] = Mode{Download: m.Download || s.allows(getObject), Upload: m.Upload || s.allows(putObject)}
 		}
 	}
-	words := map[Mode]string{{Read: true}: "readonly", {Write: true}: "writeonly", {Read: true, Write: true}: "readwrite"}
+	words := map[Mode]string{{Download: true}: "readonly", {Upload: true}: "writeonly", {Download: true, Upload: true}: "readwrite"}
 	for _, resource := range slices.Sorted(maps.Keys(modes)) {
 		if word := words[modes[resource]]; word != "" {
 			rules = append(rules, Rule{strings.TrimPrefix(resource, "arn:aws:s3:::"), word})

@@ -5,21 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/internal/wildcard"
 	"minikv/gateway/iam/policy"
-)
-
-// The words for the common actions.
-const (
-	List     = "list"
-	Download = "download"
-	Upload   = "upload"
-	Delete   = "delete"
+	"minikv/internal/wildcard"
 )
 
 // actionWords names the actions that Set grants. Those without a word only accompany the others.
 var actionWords = map[string]string{
-	listBucket: List, getObject: Download, putObject: Upload, "s3:DeleteObject": Delete,
+	listBucket: List, getObject: Download, putObject: Upload, deleteObject: Delete,
 	getLocation: "", listUploads: "", "s3:AbortMultipartUpload": "", "s3:ListMultipartUploadParts": "",
 }
 

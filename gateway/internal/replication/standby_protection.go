@@ -1,0 +1,121 @@
+package replication
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/iam/policy"
+	"minikv/gateway/internal/sites/standbypb"
+	"minikv/internal/metaquery"
+	"minikv/proto/metapb"
+)
+
+// A pair copies no settings. This file finds out whether the standby protects the bucket less than
+// the primary, so that a switch does not open it unnoticed.
+
+// protection has what restricts the access to a bucket and its data, and what makes it public.
+type protection struct {
+	bucket       *metapb.BucketRow
+	restrictions map[string]string // the name of each, by fingerprint
+	publicGrants [][]byte
+}
+
+func (p *protection) restrictIf(holds bool, name string, details ...any) {
+	if holds {
+		p.restrictions[string(fingerprint(p.bucket, name, fmt.Sprint(details...)))] = name
+	}
+}
+
+func (p *protection) fingerprints() *standbypb.Protection {
+	all := &standbypb.Protection{PublicGrants: p.publicGrants}
+	for f := range p.restrictions {
+		all.Restrictions = append(all.Restrictions, []byte(f))
+	}
+	return all
+}
+
+func (s *Service) protectionOf(ctx context.Context, b *metapb.BucketRow) (*protection, error) {
+	stored, err := metaquery.GetConfig(ctx, s.read, &metapb.GetConfigQuery{Bucket: b.Name})
+	if err != nil {
+		return nil, err
+	}
+	set := documents.Set{}
+	for _, d := range stored.GetDocuments() {
+		if err := set.Stored(d.Name, d.Document); err != nil {
+			return nil, err
+		}
+	}
+	p := &protection{bucket: b, restrictions: map[string]string{}}
+	rules, neutral := documents.RulesOf(set), s.neutralizer(b)
+	if rules != nil {
+		p.restrictIf(rules.Enforced, "the ownership BucketOwnerEnforced")
+		p.restrictIf(rules.NotPublicACL, "BlockPublicAcls")
+		p.restrictIf(rules.IgnorePublic, "IgnorePublicAcls")
+		p.restrictIf(rules.NotPublic, "BlockPublicPolicy")
+		p.restrictIf(rules.Restricted, "RestrictPublicBuckets")
+		if rules.Counting(rules.ACL).Public() {
+			p.publicGrants = append(p.publicGrants, fingerprint(b, "acl", neutral.Replace(string(set["acl"].AppendXML(nil)))))
+		}
+	}
+	if rules != nil && rules.Policy != nil {
+		text := neutral.Replace(string(set["policy"].AppendXML(nil)))
+		for _, statement := range policy.Denials(text) {
+			p.restrictIf(true, "a Deny of the bucket policy", statement)
+		}
+		if rules.Policy.Public() {
+			p.publicGrants = append(p.publicGrants, fingerprint(b, "policy", canonical([]byte(text))))
+		}
+	}
+	encryption, encrypts := set[documents.EncryptionName].(documents.Encryption)
+	p.restrictIf(encrypts || s.objects.EncryptsByDefault(), "default encryption")
+	p.restrictIf(encryption.Master != "", "a default KMS key")
+	lock := stored.GetBucket().GetLock()
+	p.restrictIf(lock.GetMode() != 0, "the default retention", []uint32{lock.GetMode(), lock.GetDays(), lock.GetYears()})
+	return p, nil
+}
+
+// checkProtection refuses a switch to a standby that protects the bucket less than this site.
+func (s *standby) checkProtection(ctx context.Context) error {
+	here, err := s.protectionOf(ctx, s.bucket)
+	if err != nil {
+		return err
+	}
+	settings, err := s.settingFingerprints(ctx, s.bucket)
+	if err != nil {
+		return err
+	}
+	a, err := s.compareWithPeer(ctx, nil)
+	if err != nil {
+		return invalid("cannot compare the protection of the bucket %s with that at the standby: %s", s.bucket.Name, errorText(err))
+	}
+	if a.Protection == nil && maps.EqualFunc(settings, a.Settings, bytes.Equal) { // a site of 0.6.0 reports only its settings
+		return nil
+	}
+	weakness := here.weaknessOf(a.Protection)
+	if weakness == "" {
+		return nil
+	}
+	return invalid("the bucket %s would be less protected after the switch: %s %s. Give it the same settings, or add --accept-loss",
+		s.bucket.Name, s.remote.url(), weakness)
+}
+
+// weaknessOf says how the other site's protection is weaker than p, or returns "".
+func (p *protection) weaknessOf(there *standbypb.Protection) string {
+	lacking := maps.Clone(p.restrictions)
+	for _, f := range there.GetRestrictions() {
+		delete(lacking, string(f))
+	}
+	if len(lacking) > 0 {
+		return "lacks " + listNames(slices.Compact(slices.Sorted(maps.Values(lacking))))
+	}
+	for _, grant := range there.GetPublicGrants() {
+		if !slices.ContainsFunc(p.publicGrants, func(own []byte) bool { return bytes.Equal(own, grant) }) {
+			return "has a public policy or ACL that this bucket does not have"
+		}
+	}
+	return ""
+}
