@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"minikv/coordinator/upkeep"
@@ -49,4 +50,9 @@ func (c *Coordinator) BeginTerm() { c.registry.Volumes.Begin(c.cfg.Clock.Now()) 
 // OutlookFor returns the outlook in the reply to a heartbeat of v, while no volume is full.
 func (c *Coordinator) OutlookFor(v *coordpb.NodeVolume) *coordpb.SpaceOutlook {
 	return c.outlookFor(&coordpb.JoinRequest{Volumes: []*coordpb.NodeVolume{v}}, nil)
+}
+
+// KeepRefusingWrites makes the coordinator act as if its full disk held up a command all the time.
+func (c *Coordinator) KeepRefusingWrites() {
+	c.reclaiming.commandWaitsUntil.Store(new(time.Duration(math.MaxInt64)))
 }

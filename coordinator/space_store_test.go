@@ -79,6 +79,9 @@ func openSpaceStore(t *testing.T, a scriptArgs) *spaceStore {
 	if a.has("code") {
 		s.createPool(a.text("code", ""), a.has("default"))
 	}
+	if a.has("refusing") {
+		s.KeepRefusingWrites()
+	}
 	s.step(time.Second)
 	s.logs.TakeAll()
 	return s

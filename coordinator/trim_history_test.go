@@ -170,11 +170,14 @@ func TestFloodOfRowsTrimsOnlyItsOwnHistory(t *testing.T) {
 }
 
 // TestHistoryIsTrimmedWhileWritesLackSpace checks that a history below the soft delete limit is
-// trimmed only while writes are refused (I11).
+// trimmed only while writes wait on a full disk (I11).
 func TestHistoryIsTrimmedWhileWritesLackSpace(t *testing.T) {
 	atHistoryLevels(t, 1<<30, 1000, func(s *trimFixture) {
 		s.bucket("a", "o", 4, 8)
 		s.full.Store(true)
+		s.step()
+		require.Equal(s.t, []uint64{4}, s.rows())
+		s.KeepRefusingWrites()
 		s.step()
 		s.full.Store(false)
 		s.step()

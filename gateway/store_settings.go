@@ -23,7 +23,7 @@ type MinIOSettings struct {
 	IsNew bool
 	// UploadExpiry, if not zero, replaces MinIO's default.
 	UploadExpiry time.Duration
-	// DeclaresExpiry says that the operator has set UploadExpiry, which then counts even if it is zero.
+	// DeclaresExpiry says that the operator has set UploadExpiry, which then counts even if zero.
 	DeclaresExpiry bool
 	// OnStored, if not nil, is called once the store has the settings.
 	OnStored func()
@@ -138,7 +138,7 @@ func (g *Gateway) setSettings(ctx context.Context, q *ops.StoreSetRequest, _ ops
 	return a, err
 }
 
-// countExpiredUploads counts the uploads that a new expiry aborts at once, and the present one keeps.
+// countExpiredUploads counts the uploads that a new expiry aborts, and the present one keeps.
 func (g *Gateway) countExpiredUploads(ctx context.Context, expiry time.Duration) (count uint64, _ error) {
 	settings, err := g.Objects.StoreSettings(ctx)
 	isShorter := expiry > 0 && (settings.UploadExpiry == 0 || expiry < settings.UploadExpiry)

@@ -43,8 +43,8 @@ buckets:
 `
 
 // TestSetup checks that the users, groups, policies and buckets of a setup file exist by the time a
-// gateway is ready, even if several gateways start together. A later start creates only the missing
-// ones, and leaves existing ones unchanged.
+// gateway is ready, even if several gateways start together. A later start applies only what has
+// changed in the file.
 func TestSetup(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {
@@ -64,8 +64,7 @@ func TestSetup(t *testing.T) {
 		c := harness.StartCluster(t, 3, nil, harness.StableLeader, "--setup", clustered)
 		for _, n := range c.Nodes {
 			requireSetup(t, n)
-			require.NotContains(t, n.Log(), "left unchanged")
-			require.NotContains(t, n.Log(), "cannot be created")
+			require.Empty(t, setupProblems(t, n))
 		}
 	})
 	t.Run("again and again", func(t *testing.T) {
@@ -90,17 +89,14 @@ func TestSetup(t *testing.T) {
 		require.NoError(t, n.Stop())
 		write(secret, "another-secret")
 		write(file, text+"  - new:locked\n")
-		before = n.Log()
 		n.Run()
-		log := func() string { return strings.TrimPrefix(n.Log(), before) }
-		for _, line := range []string{"versioning is suspended; left unchanged", "it has a different quota; left unchanged",
-			"the access key bob has a different secret; left unchanged", "the access key app-key-1 is disabled or has expired; left unchanged"} {
-			harness.AwaitText(t, log, line)
-			require.Equal(t, 1, strings.Count(log(), line), "%s\n%s", line, log())
-		}
+		require.Empty(t, setupProblems(t, n))
+		require.Contains(t, n.CLI(t, "usage", "photos").Out, "2.0 GiB")
+		require.Error(t, readPhotoAs(t, n, "app-key-1", "secret-of-app"))
 		require.Equal(t, types.BucketVersioningStatusEnabled, versioningOf(t, n, "new"))
 		require.Equal(t, types.BucketVersioningStatusSuspended, versioningOf(t, n, "photos"))
-		require.NoError(t, readPhotoAs(t, n, "bob", "secret-of-bob"))
+		require.NoError(t, readPhotoAs(t, n, "bob", "another-secret"))
+		harness.RequireStatus(t, readPhotoAs(t, n, "bob", "secret-of-bob"), http.StatusForbidden, "SignatureDoesNotMatch")
 		require.NotContains(t, n.Log(), "secret-of")
 	})
 }

@@ -76,7 +76,7 @@ func TestNginx(t *testing.T) {
 	serve := strings.Fields(blockWith(t, page, "minikv serve --trusted-proxies"))
 	node := harness.Start(t, harness.Options{Args: serve[len(serve)-2:]})
 	local := strings.NewReplacer("127.0.0.1:9000", strings.TrimPrefix(node.S3, "http://"), "listen 443", "listen "+proxy,
-		"/etc/nginx", dir, "https://localhost", "https://"+proxy, "=admin", "="+harness.RootUser, "change-me-please", harness.RootPassword)
+		"/etc/nginx", dir, "https://localhost", "https://"+proxy, "=admin", "="+harness.RootUser, "$(cat root-password)", harness.RootPassword)
 	startNginx(t, nginx, dir, local.Replace(blockWith(t, page, "proxy_pass")), proxy)
 
 	// The second upload has a key that a proxy could normalize, and over 4 KiB of response headers.

@@ -165,6 +165,7 @@ var extensionRows = map[string][]probe{
 	"minio-admin export-bucket-metadata": {{method: "GET", target: "?bucket=bkt"}},
 	"minio-admin import-bucket-metadata": {{method: "PUT", target: "?bucket=bkt"}},
 	"minio-admin minikv-kms-key":         {{method: "GET", target: "?id=hers", audience: ownAccount}, {method: "PUT", target: "?id=imported"}},
+	"minio-admin minikv-create-kms-key":  {{method: "PUT", target: "?id=created", audience: ownAccount}},
 	"minio-admin minikv-import-record":   {{method: "GET", target: "?bucket=bkt"}, {method: "PUT", target: "?bucket=bkt", body: "{}"}},
 	"minio-admin minikv-leading-slashes": {{method: "GET", target: "?bucket=bkt", checkAllowed: true}, {method: "PUT", target: "?bucket=bkt", body: `{"leading_slashes":"keep"}`}},
 	"minio-admin minikv-storage-rules":   {{method: "GET", target: "?bucket=bkt", checkAllowed: true}, {method: "PUT", target: "?bucket=bkt", body: `[{"compress":"on"}]`}},

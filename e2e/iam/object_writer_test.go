@@ -59,8 +59,8 @@ func TestNewBucketsAreObjectWriter(t *testing.T) {
 	}
 }
 
-// TestAnonymousWritesWithACL checks that an anonymous writer may set the ACL, while the bucket's
-// owner still owns the object. A Deny or a public access block refuses the ACL.
+// TestAnonymousWritesWithACL checks that an anonymous writer may set the ACL if the policy names
+// that, while the bucket's owner still owns the object. A public access block refuses the ACL.
 func TestAnonymousWritesWithACL(t *testing.T) {
 	x := &inproc.Sender{Store: inproc.Start(t), T: t}
 	owner, anonymous := inproc.Callers[0], inproc.Callers[2]
@@ -77,21 +77,21 @@ func TestAnonymousWritesWithACL(t *testing.T) {
 			return x.CompleteUpload(anonymous, "/bkt/k", x.BeginUpload(anonymous, "/bkt/k", "x-amz-acl", acl))
 		},
 	}
+	require.Equal(t, inproc.Denied, form("public-read"), "s3:PutObject does not let a visitor publish")
+	require.Contains(t, []string{"200", "204"}, form("bucket-owner-full-control"))
+	withACLs := publicWritePolicy(`,{"Effect":"Allow","Principal":"*","Action":"s3:PutObjectAcl","Resource":"arn:aws:s3:::bkt/*"}`)
+	x.Expect("204", owner, "PUT", "/bkt?policy", withACLs)
 	for _, o := range []string{"ObjectWriter", "BucketOwnerPreferred", ""} {
 		x.SetOwnership("/bkt", o)
 		for name, write := range ways {
 			for acl, read := range map[string]string{"public-read": "200", "private": inproc.Denied} {
 				require.Contains(t, []string{"200", "204"}, write(acl), "%s, %s, %s", name, acl, o)
 				x.Expect(read, anonymous, "GET", "/bkt/k", "")
-				x.Expect(inproc.Denied, anonymous, "PUT", "/bkt/k?acl", "", "x-amz-acl", "public-read")
 				x.Expect("200", owner, "GET", "/bkt/k", "")
 				x.Expect("200", owner, "PUT", "/bkt/k?acl", "", "x-amz-acl", "private")
 			}
 		}
 	}
-	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(`,{"Effect":"Deny","Principal":"*","Action":"s3:PutObjectAcl","Resource":"arn:aws:s3:::bkt/*"}`))
-	require.Equal(t, inproc.Denied, form("public-read"))
-	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(""))
 	x.Expect("200", owner, "PUT", "/bkt?publicAccessBlock", inproc.S3Bodies["PutPublicAccessBlock"])
 	require.Equal(t, inproc.Denied, form("public-read"))
 }

@@ -13,7 +13,9 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/identity"
+	"minikv/internal/object"
 	"minikv/internal/ops"
+	"minikv/proto/metapb"
 )
 
 // stateOf returns the status of the replication to the named remote, or to the other site of the
@@ -101,8 +103,12 @@ func TestStandbyUsesItsKMSKeyOfTheSameName(t *testing.T) {
 	state := a.wait()
 	require.Equal(t, []string{ops.ReplicationInSync, payroll, payroll}, []string{state.State, keyOf("salary"), keyOf("parts")})
 	b.Expect("403 AccessDenied", reader, "GET", "/bkt/salary", "")
-	b.Expect("200", reader, "GET", "/bkt/contract", "")
-	for _, notes := range [][]string{state.Notes, b.stateOf("").Notes, a.verify().Notes, b.verify().Notes} {
+	b.Expect("403 AccessDenied", reader, "GET", "/bkt/contract", "")
+	require.Empty(t, a.verify().Notes, "the standby has created the key that it lacked")
+
+	// Earlier releases used another key instead.
+	renameMasterKey(t, b.Store, "legal", "other")
+	for _, notes := range [][]string{a.verify().Notes, b.verify().Notes} {
 		require.Regexp(t, `another KMS key.*"legal"`, strings.Join(notes, "\n"))
 	}
 	require.Zero(t, a.verify().Differences)
@@ -128,6 +134,46 @@ func TestStandbyUsesItsKMSKeyOfTheSameName(t *testing.T) {
 	a.write("PUT", "/bonus", "x", withKMSKey("payroll")...)
 	require.Eventually(t, func() bool { return a.stateOf("").Parked == 1 }, time.Minute, 50*time.Millisecond)
 	b.Expect("404 NoSuchKey", inproc.Root, "GET", "/bkt/bonus", "")
+}
+
+func renameMasterKey(t *testing.T, p *inproc.Store, from, to string) {
+	account := inproc.Users[0].CanonicalID
+	q := &metapb.IdentitiesQuery{Account: account, Kind: object.KindMaster, Name: from}
+	a, err := p.Meta.Read(t.Context(), &metapb.Query{Q: &metapb.Query_Identities{Identities: q}})
+	require.NoError(t, err)
+	row := a.GetIdentities().Rows[0]
+	row.Name = to
+	change := &metapb.ChangeIdentity{Account: account, Any: a.GetIdentities().GetAny(), Put: []*metapb.IdentityRow{row}}
+	_, err = p.Meta.Do(t.Context(), &metapb.Command{Op: &metapb.Command_ChangeIdentity{ChangeIdentity: change}})
+	require.NoError(t, err)
+}
+
+func TestSwitchToALessProtectedSiteNeedsConsent(t *testing.T) {
+	t.Parallel()
+	const deny = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bkt/secret/*"}}`
+	a, b := startPairSites(t)
+	a.pair()
+	for _, setting := range []struct{ query, body, lacks string }{
+		{"policy", deny, "a Deny of the bucket policy"},
+		{"encryption", inproc.S3Bodies["PutBucketEncryption"], "default encryption"},
+		{"publicAccessBlock", inproc.S3Bodies["PutPublicAccessBlock"], "BlockPublicAcls"},
+	} {
+		a.write("PUT", "?"+setting.query, setting.body)
+		_, err := operateAt(t, a.Gateway, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"})
+		require.ErrorContains(t, err, setting.lacks)
+		require.ErrorContains(t, err, "--accept-loss")
+		a.write("PUT", "/still-the-primary", "x")
+		b.write("PUT", "?"+setting.query, setting.body)
+	}
+	require.True(t, mustOperate(a, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"}).Changed)
+
+	a.write("DELETE", "?publicAccessBlock", "")
+	b.write("DELETE", "?publicAccessBlock", "")
+	b.write("DELETE", "?policy", "")
+	a.write("PUT", "?policy", strings.Replace(deny, "Deny", "Allow", 1))
+	_, err := operateAt(t, b.Gateway, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"})
+	require.ErrorContains(t, err, "has a public policy")
+	require.True(t, mustOperate(b, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt", AcceptLoss: true}).Changed)
 }
 
 func TestResyncKeepsObjectWithForeignKMSKey(t *testing.T) {

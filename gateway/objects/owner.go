@@ -54,8 +54,8 @@ func (a Ask) mayGiveACL(acl *iam.ACL, b bucketAccess) error {
 	return a.authorizeAction(iam.PutObjectACL, a.Key, b)
 }
 
-// isVisitorWhoChooses reports whether an anonymous writer may give its object an ACL unless a policy
-// denies that. It does not own the object, so that the bucket's owner can read it. It may grant to
+// isVisitorWhoChooses reports whether an anonymous writer may give its object an ACL unless that is
+// denied. It does not own the object, so that the bucket's owner can read it. It may grant to
 // others only if the bucket's ACL lets it write, because a policy gives only the actions that it
 // names.
 func (a *Ask) isVisitorWhoChooses(acl *iam.ACL, b bucketAccess) bool {

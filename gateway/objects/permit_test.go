@@ -162,7 +162,7 @@ func TestWritesRevealNothingAboutRecreatedBucket(t *testing.T) {
 			return err
 		},
 		"part copy": func() error {
-			_, err := w.copyPart(t.Context(), &CopyPartRequest{UploadTarget: up, Number: 1, Source: read, Range: &[2]uint64{20, 1}}, digest.CRC32, nil)
+			_, err := w.copyPart(t.Context(), &CopyPartRequest{UploadTarget: up, Number: 1, Source: read, Range: &[2]uint64{20, 1}})
 			return err
 		},
 	} {

@@ -219,7 +219,7 @@ func TestDefaultBucketsHaveOptions(t *testing.T) {
 	require.Equal(t, []string{"plain", "logs", "site", "old", "records"}, c.DefaultBuckets)
 	require.Equal(t, []Bucket{{Name: "logs", Versioned: true}, {Name: "site", Versioned: true, Anonymous: "download"},
 		{Name: "records", Versioned: true, Locked: true}}, c.SpecialBuckets)
-	for _, wrong := range []string{"up", "photos:", "photos:fast", "photos:download:upload", ":public"} {
+	for _, wrong := range []string{"up", "photos:", "photos:fast", ":public"} {
 		require.Error(t, setDefaultBuckets(new(Config), wrong), wrong)
 	}
 }

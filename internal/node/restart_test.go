@@ -42,7 +42,7 @@ func TestStartOnFullDiskLogsOnlyMissingBuckets(t *testing.T) {
 	cfg.VolumeReserve, cfg.DefaultBuckets = 1<<60, []string{"later"}
 	r := start(t, cfg)
 	require.NoError(t, r.shutdown())
-	require.Contains(t, r.log.String(), `no disk space to create a bucket	{"bucket": "later"}`)
+	require.Contains(t, r.log.String(), "the bucket later was not applied: the coordinator's disk is almost full")
 	require.NotContains(t, r.log.String(), `no disk space to create a bucket	{"bucket": "minikv"}`)
 }
 
@@ -57,7 +57,7 @@ func TestSetupOnFullDiskDoesNotBlockStart(t *testing.T) {
 	status, text := r.do("GET", "/range", "")
 	require.Equal(t, 200, status, text)
 	require.NoError(t, r.shutdown())
-	require.Contains(t, r.log.String(), "setup: the remaining resources will be created in the background")
+	require.Contains(t, r.log.String(), "setup: the rest will be applied in the background")
 	cfg.VolumeReserve = reserve
 	r = start(t, cfg)
 	require.NoError(t, r.shutdown())

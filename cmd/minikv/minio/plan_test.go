@@ -104,7 +104,7 @@ func TestDefaultBuckets(t *testing.T) {
 	names, all, err := p.defaultBuckets()
 	require.NoError(t, err)
 	require.Equal(t, "one two three four", strings.Join(names, " "))
-	require.Equal(t, "one:download two three four", strings.Join(all, " "))
+	require.Equal(t, "one:download:list two three four", strings.Join(all, " "))
 	require.Len(t, p.notes, 1)
 	p.vars["MINIO_DEFAULT_BUCKETS"] = "Not_a_name"
 	_, _, err = p.defaultBuckets()

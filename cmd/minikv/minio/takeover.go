@@ -114,7 +114,7 @@ func (p *plan) namedStores(drives []string) (named []string) {
 func errStoreMissing(drives []string) error {
 	const afresh = "To start afresh from MinIO's files, without anything that was written since, remove " + storeDir + " from every drive"
 	for _, drive := range drives {
-		if stores, err := os.ReadFile(filepath.Join(drive, storeDir, elsewhereFile)); err == nil {
+		if stores, err := os.ReadFile(filepath.Join(drive, storeDir, elsewhereFile)); err == nil && len(stores) > 0 {
 			return fmt.Errorf("minikv has taken over these drives, but its store is missing; it was in %s. "+
 				"Mount or restore it, and name it in MINIKV_DATA if it is not on the drives. %s", strings.Join(strings.Fields(string(stores)), ", "), afresh)
 		}

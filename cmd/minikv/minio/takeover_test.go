@@ -31,7 +31,7 @@ func TestPlaceOfTheStoreOnMinIOsDrives(t *testing.T) {
 		"named like a drive":    {env: "MINIKV_DATA=disk1", want: "disk1/.minikv"},
 		"named like a bucket":   {env: "MINIKV_DATA=disk1/store", fails: "among MinIO's buckets"},
 		"moved after the start": {env: "MINIKV_DATA=other", add: "other/minikv.json " + markers, want: "other"},
-		"moved, but not there":  {env: "MINIKV_DATA=other", add: markers, fails: "move the store there"},
+		"moved, but not there":  {env: "MINIKV_DATA=other", add: markers, fails: "its store"},
 		"named after the start": {env: "MINIKV_DATA=other", add: store, fails: "Remove the setting"},
 	} {
 		t.Run(name, func(t *testing.T) {

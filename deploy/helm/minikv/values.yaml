@@ -21,7 +21,8 @@ auth:
   rootUser: admin         # root access key
   rootPassword: ""        # empty: generated at the first install, and kept
   # Name of a Secret with MINIKV_ROOT_USER, MINIKV_ROOT_PASSWORD and MINIKV_CLUSTER_SECRET (32
-  # characters or more). Needed with tools that only render charts, such as Argo CD.
+  # characters or more), and for serviceMonitor, MINIKV_METRICS_TOKEN. Needed with tools that only
+  # render charts, such as Argo CD.
   existingSecret: ""
 
 # Buckets, users, groups and policies to provision. A start applies what has changed. See

@@ -2,6 +2,7 @@ package chart
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -125,18 +126,37 @@ func TestInvalidValuesAreRefused(t *testing.T) {
 // are needed to read the data on the existing volume claims.
 func TestSecretsAreKept(t *testing.T) {
 	first := install(t, "", nil)
-	made := findOne[*corev1.Secret](t, first, "").Data
+	made, cluster := findOne[*corev1.Secret](t, first, "minikv").Data, findOne[*corev1.Secret](t, first, "minikv-cluster")
 	require.Len(t, made["MINIKV_ROOT_PASSWORD"], 40)
-	require.Len(t, made["MINIKV_CLUSTER_SECRET"], 40, "it opens the key ring")
-	require.NotEqual(t, made["MINIKV_ROOT_PASSWORD"], made["MINIKV_CLUSTER_SECRET"])
+	require.Len(t, cluster.Data["MINIKV_CLUSTER_SECRET"], 40, "it opens the key ring")
+	require.True(t, *cluster.Immutable, "a rendering with another one must not be applied")
+	require.NotEqual(t, made["MINIKV_ROOT_PASSWORD"], cluster.Data["MINIKV_CLUSTER_SECRET"])
 	second := install(t, "", first)
-	require.Equal(t, made, findOne[*corev1.Secret](t, second, "").Data)
+	require.Equal(t, made, findOne[*corev1.Secret](t, second, "minikv").Data)
+	require.Equal(t, cluster, findOne[*corev1.Secret](t, second, "minikv-cluster"))
 	require.Equal(t, findOne[*appsv1.StatefulSet](t, first, ""), findOne[*appsv1.StatefulSet](t, second, ""))
 
 	changed := install(t, "{auth: {rootPassword: another-password}}", first)
-	require.Equal(t, "another-password", string(findOne[*corev1.Secret](t, changed, "").Data["MINIKV_ROOT_PASSWORD"]))
-	require.Equal(t, made["MINIKV_CLUSTER_SECRET"], findOne[*corev1.Secret](t, changed, "").Data["MINIKV_CLUSTER_SECRET"])
+	require.Equal(t, "another-password", string(findOne[*corev1.Secret](t, changed, "minikv").Data["MINIKV_ROOT_PASSWORD"]))
+	require.Equal(t, cluster, findOne[*corev1.Secret](t, changed, "minikv-cluster"))
 	require.NotEqual(t, findOne[*appsv1.StatefulSet](t, first, "").Spec.Template, findOne[*appsv1.StatefulSet](t, changed, "").Spec.Template, "pods start again")
+}
+
+func TestUpgradeKeepsTheClusterSecretOfTheMainSecret(t *testing.T) {
+	old := findOne[*corev1.Secret](t, install(t, "", nil), "minikv")
+	old.Data["MINIKV_CLUSTER_SECRET"] = []byte("the cluster secret of the installed release")
+	upgraded := install(t, "", objectList{old})
+	for _, name := range []string{"minikv", "minikv-cluster"} {
+		require.Equal(t, old.Data["MINIKV_CLUSTER_SECRET"], findOne[*corev1.Secret](t, upgraded, name).Data["MINIKV_CLUSTER_SECRET"], name)
+	}
+}
+
+func TestServiceMonitorDoesNotPublishTheMetrics(t *testing.T) {
+	files, err := render("{serviceMonitor: {enabled: true}, service: {type: LoadBalancer}}", nil)
+	require.NoError(t, err)
+	text := fmt.Sprint(files)
+	require.NotContains(t, text, "MINIKV_PUBLIC_METRICS")
+	require.Contains(t, text, "credentials: {name: minikv, key: MINIKV_METRICS_TOKEN}")
 }
 
 // TestScaleOutKeepsThePodTemplate checks that adding nodes does not restart the existing pods, and

@@ -43,7 +43,7 @@ func (r *Review) TrustedStrangers() *Ignored {
 	})
 }
 
-// selectsCustomer reports whether a statement requires a claim of the issuer to have certain values.
+// selectsCustomer reports whether a statement requires certain values of the issuer's claim.
 func selectsCustomer(n node, issuer string) bool {
 	for _, operator := range n.field("Condition").members {
 		for _, m := range operator.value.members {
@@ -61,7 +61,7 @@ func selectsCustomer(n node, issuer string) bool {
 	return false
 }
 
-// matchesAnyCustomer reports whether a pattern has a wildcard in the customer's place, as repo:* has.
+// matchesAnyCustomer reports whether a pattern, such as repo:*, has a wildcard for the customer.
 func matchesAnyCustomer(patterns []string) bool {
 	for _, pattern := range patterns {
 		switch fixed, _, hasWildcard := strings.Cut(pattern, "*"); fixed {

@@ -119,7 +119,7 @@ func parseCookie(value string) (s session, text, signature string, ok bool) {
 // authenticate returns the user of the request's session, or errNotSignedIn.
 func (c *call) authenticate(ctx context.Context) (*user, error) {
 	u, err := c.verifyCookie(ctx)
-	if err == nil && c.Admit(u.found) != nil {
+	if err == nil && c.s.pipeline.Admit(&c.Request, u.found) != nil {
 		return nil, errNotSignedIn
 	}
 	if err != errNotSignedIn || !c.s.cfg.Dev {

@@ -181,7 +181,7 @@ func (c *call) checkCredentials(form *signInForm) (*user, error) {
 	case found == nil && !opened:
 		return nil, errStarting
 	case found.Holds(cmp.Or(form.SecretKey, form.Password)):
-		if err := c.Admit(found); err != nil {
+		if err := c.s.pipeline.Admit(&c.Request, found); err != nil {
 			return nil, err
 		}
 		expires := time.Now().Add(c.s.cfg.SessionDuration).UnixMilli()

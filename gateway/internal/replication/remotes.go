@@ -238,11 +238,11 @@ func (s *Service) RemoveRemote(ctx context.Context, q *ops.ReplicationScope) (*o
 			return err
 		}
 		if isPeer(c.bucket, r) {
-			return invalid("the remote %s is the other site of the bucket %s; end the pair with: minikv replicate unpair %[2]s", r.Name, c.bucket.Name)
+			return invalid("the remote %s is the other site of the bucket %s; to end the pair and drop unsent changes, run: minikv replicate unpair %[2]s --yes", r.Name, c.bucket.Name)
 		}
 		if c.uses(r) {
 			return errs.E("replication.RemoveRemote", errs.InvalidRequest,
-				"a replication rule still names the remote %s, so it stays; to remove it with all its rules, run: minikv replicate rm %s --remote %s", r.Name, c.bucket.Name, r.Name)
+				"a replication rule still names the remote %s, so it stays; to remove it with all its rules and unsent changes, run: minikv replicate rm %s --remote %s --yes", r.Name, c.bucket.Name, r.Name)
 		}
 		c.remotes = slices.DeleteFunc(c.remotes, func(o *remote) bool { return o == r })
 		return s.storeRemotes(ctx, c)

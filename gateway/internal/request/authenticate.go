@@ -28,7 +28,7 @@ func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service
 	if auth.Type != sigv4.Classify(signed) || !accepted(auth.Type, found != nil) {
 		return s3.NewError(s3.CodeAccessDenied, "")
 	}
-	if err := r.Admit(found); err != nil {
+	if err := r.pipeline.Admit(r, found); err != nil {
 		return err
 	}
 	r.Auth = auth
@@ -68,7 +68,7 @@ func (r *Request) AuthenticateSecret(accessKey, secret string) (ok bool, err err
 	if err != nil || !found.Holds(secret) {
 		return false, err
 	}
-	if err := r.Admit(found); err != nil {
+	if err := r.pipeline.Admit(r, found); err != nil {
 		return false, err
 	}
 	r.setCaller(found)
@@ -83,7 +83,7 @@ func (r *Request) AuthenticateBearer(token string) (ok bool, err error) {
 	if err != nil || found == nil {
 		return false, err
 	}
-	if err := r.Admit(found); err != nil {
+	if err := r.pipeline.Admit(r, found); err != nil {
 		return false, err
 	}
 	r.setCaller(found)
@@ -91,8 +91,8 @@ func (r *Request) AuthenticateBearer(token string) (ok bool, err error) {
 }
 
 // Admit refuses the default credentials of MinIO's images, unless the client is local.
-func (r *Request) Admit(found *callers.Found) error {
-	if !r.pipeline.Callers.IsLocalOnly(found) || r.IsLocal() {
+func (p *Pipeline) Admit(r *Request, found *callers.Found) error {
+	if !p.Callers.IsLocalOnly(found) || r.IsLocal() {
 		return nil
 	}
 	return s3.NewError(s3.CodeAccessDenied, "The default credentials work only from the server's own machine or container. "+

@@ -121,7 +121,7 @@ const (
 	recordTimeout = 5 * time.Second
 )
 
-// decideOnStableRecord decides again if the record has changed meanwhile, because the store may then
+// decideOnStableRecord decides again if the record has changed meanwhile, because the store may
 // have shown the unfinished work of another gateway.
 func (w *Worker) decideOnStableRecord(ctx context.Context) (d *decision, document []byte, err error) {
 	for range decisionsMax + 1 {

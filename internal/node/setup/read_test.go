@@ -21,7 +21,7 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		{"buckets:\n  - photos\n  - photos\n", `setup:3: bucket "photos" appears twice`},
 		{"buckets:\n  - photos:fast\n", `setup:2: bucket "photos:fast"`},
 		{"buckets:\n  - name: photos\n    versioned: maybe\n", `setup:3: versioned: not true or false`},
-		{"buckets:\n  - name: photos\n    anonymous: read\n", `setup:2: bucket "photos": anonymous is "read"; allowed: download, upload, public`},
+		{"buckets:\n  - name: photos\n    anonymous: read\n", `setup:2: bucket "photos": anonymous: "read" is not allowed; allowed: off, or any of download`},
 		{"buckets:\n  - name: photos\n    quota: much\n", `setup:3: quota: "much" is not a size`},
 		{"buckets:\n  - name: photos\n    lifecycle: [{Days: 3}]\n", "setup:3: lifecycle: invalid format; expected rules such as"},
 		{"buckets:\n  - name: photos\n    lifecycle: 3 days\n", "setup:3: lifecycle: invalid format; expected rules such as"},

@@ -12,6 +12,7 @@ type: Opaque
 data:
   MINIKV_ROOT_USER: {{ .Values.auth.rootUser | b64enc }}
   MINIKV_ROOT_PASSWORD: {{ if .Values.auth.rootPassword }}{{ .Values.auth.rootPassword | b64enc }}{{ else }}{{ $kept.MINIKV_ROOT_PASSWORD | default (randAlphaNum 40 | b64enc) }}{{ end }}
+  MINIKV_METRICS_TOKEN: {{ $kept.MINIKV_METRICS_TOKEN | default (randAlphaNum 40 | b64enc) }}
   {{- with $kept.MINIKV_CLUSTER_SECRET }}
   MINIKV_CLUSTER_SECRET: {{ . }}
   {{- end }}
@@ -39,17 +40,4 @@ metadata:
 type: Opaque
 data:
   MINIKV_SETUP: {{ toYaml . | b64enc }}
-{{- end }}
-{{- if .Values.serviceMonitor.enabled }}
-{{- $metrics := print (include "minikv.name" .) "-metrics" }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ $metrics }}
-  labels: {{- include "minikv.labels" . | nindent 4 }}
-type: Opaque
-immutable: true
-data:
-  MINIKV_METRICS_TOKEN: {{ ((lookup "v1" "Secret" .Release.Namespace $metrics).data | default dict).MINIKV_METRICS_TOKEN | default (randAlphaNum 40 | b64enc) }}
 {{- end }}

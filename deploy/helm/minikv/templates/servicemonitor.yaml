@@ -17,7 +17,7 @@ spec:
     - port: rest
       path: /metrics
       authorization:
-        credentials: {name: {{ include "minikv.name" . }}-metrics, key: MINIKV_METRICS_TOKEN}
+        credentials: {name: {{ include "minikv.secret" . }}, key: MINIKV_METRICS_TOKEN}
       interval: {{ .Values.serviceMonitor.interval }}
       {{- if include "minikv.tls" . }}
       scheme: https

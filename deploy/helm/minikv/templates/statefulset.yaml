@@ -112,9 +112,6 @@ spec:
           args: [serve]
           {{- end }}
           envFrom:
-            {{- if .Values.serviceMonitor.enabled }}
-            - secretRef: {name: {{ $name }}-metrics}
-            {{- end }}
             {{- if not .Values.auth.existingSecret }}
             - secretRef: {name: {{ $name }}-cluster}
             {{- end }}

@@ -1867,11 +1867,13 @@ export type StorageUsageRequest = {
 export type StoreSetRequest = {
   minio_access?: boolean;
   upload_expiry_seconds?: number;
+  dry_run?: boolean;
 };
 
 export type StoreSettings = {
   minio_access: boolean;
   upload_expiry_seconds: number;
+  aborted_uploads?: number;
 };
 
 export type StreamDropped = {
@@ -1888,6 +1890,7 @@ export type SwitchRequest = {
   bucket: string;
   timeout_ms?: number;
   cancel?: boolean;
+  accept_loss?: boolean;
 };
 
 export type TakeoverLosses = {

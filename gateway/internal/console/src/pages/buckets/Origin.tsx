@@ -28,7 +28,8 @@ function SetOrigin({ bucket }: { bucket: string }) {
       onSubmit={() => op("origin/set", { bucket, ...origin, from: parseBucket(origin.from) })}
       command={[
         "# This command also copies the bucket's settings. AWS_* has the origin's credentials.",
-        `MINIKV_ENDPOINT=${quote(rest_url)} minikv import --read-through ${flags}`,
+        "# It erases the bucket's soft delete history.",
+        `MINIKV_ENDPOINT=${quote(rest_url)} minikv import --read-through --yes ${flags}`,
       ]}
     >
       <Field label="S3 endpoint of the origin" hint="A private address must be listed in the setting reach.allow.">

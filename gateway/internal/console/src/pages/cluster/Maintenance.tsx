@@ -171,7 +171,7 @@ function Resume() {
       confirm="resume"
       done="Resumed"
       onSubmit={() => op("resume", { keep_unreferenced: keep })}
-      command={minikv(["resume"], { "keep-unreferenced": keep })}
+      command={minikv(["resume"], { "keep-unreferenced": keep, yes: !keep })}
     >
       <p>
         Objects that are due expire, and the data of everything written after the backup is deleted for good. First

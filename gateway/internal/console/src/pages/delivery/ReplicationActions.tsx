@@ -190,7 +190,7 @@ export function RemoveRule({ rule: { bucket, id, remote }, last }: { rule: Repli
       danger
       done="Removed the rule"
       onSubmit={() => op("replicate/remove", { bucket, id })}
-      command={minikv(["replicate", "rm", bucket, id])}
+      command={minikv(["replicate", "rm", bucket, id], { yes: true })}
     >
       <p>Its objects are no longer sent to {remote}. The replicas there stay.</p>
       {last && (
@@ -268,7 +268,7 @@ export function Resync({ replication: { bucket, remote, url } }: Props) {
       confirm={extra ? remote : undefined}
       done="Started the resync"
       onSubmit={() => op("replicate/resync", { bucket, remote, delete: extra })}
-      command={minikv(["replicate", "resync", bucket], { remote, delete: extra })}
+      command={minikv(["replicate", "resync", bucket], { remote, delete: extra, yes: extra })}
     >
       <p>
         A scan compares all objects with <code class="wraps">{visible(url)}</code>, and overwrites those that differ

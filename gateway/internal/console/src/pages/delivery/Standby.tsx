@@ -43,7 +43,7 @@ function commandsOf({ bucket, role, cutting }: Pair) {
     ...(role === "diverged" ? [...rejoin, takeOver] : [command("Planned switch, which loses no write", "switch")]),
     ...(role === "leaving" ? [command("Cancel an interrupted switch", "switch", { cancel: true })] : []),
     ...(role === "standby" ? promote : []),
-    command("End the pair at this site", "unpair"),
+    command("End the pair at this site, and drop unsent changes", "unpair", { yes: true }),
   ];
 }
 

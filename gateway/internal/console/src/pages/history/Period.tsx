@@ -33,7 +33,7 @@ export function EditPeriod({ bucket, seconds, inherited, defaultSeconds = 0 }: P
       danger={shorter}
       confirm={shorter ? (bucket ?? "erase") : undefined}
       onSubmit={() => op("undo/set", { bucket, period })}
-      command={minikv(["undo", "set", ...(bucket ? [bucket] : []), period], { default: !bucket })}
+      command={minikv(["undo", "set", ...(bucket ? [bucket] : []), period], { default: !bucket, yes: true })}
     >
       <Choice
         label="Deleted and overwritten objects"
