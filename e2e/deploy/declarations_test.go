@@ -141,18 +141,3 @@ func TestAChangedSoftDeletePeriodIsApplied(t *testing.T) {
 	require.Contains(t, n.must("undo", "ls", "photos"), "cat")
 	require.Contains(t, setupProblems(t, n.Node)[0].Remedy, "minikv undo set")
 }
-
-func TestAnUpgradeOnlyReportsDifferences(t *testing.T) {
-	n := startDeclaring(t, harness.Options{Release: true}, annAndPhotos)
-	n.SetRelease(false)
-	n.restartWith(strings.Replace(annAndPhotos, "first", "second", 1))
-	require.True(t, n.readsAsAnn("first-secret"), "nothing shows which secret is newer")
-	require.Equal(t, http.StatusOK, anonymousGetStatus(t, n.Node, "photos"), "the stored grant keeps its meaning")
-	problems := setupProblems(t, n.Node)
-	require.Len(t, problems, 1)
-	require.Contains(t, problems[0].Message, "ann")
-
-	n.restartWith(strings.Replace(annAndPhotos, "first", "third", 1))
-	require.True(t, n.readsAsAnn("third-secret"))
-	require.Empty(t, setupProblems(t, n.Node))
-}

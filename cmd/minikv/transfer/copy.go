@@ -81,7 +81,7 @@ func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
 		return err
 	}
 	if _, server := r.to.(*S3); !server {
-		return nil
+		return r.checkStaysEncrypted(p, o)
 	}
 	if o.ACL != "" && (cannedACLs[o.ACL] == "" || r.aclObstacle(p, o.ACL) != "") {
 		o.ACL = ""
@@ -93,14 +93,19 @@ func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
 	return r.fitEncryption(ctx, p, o)
 }
 
+// checkStaysEncrypted refuses to write an encrypted object to a file, unless that loss is accepted.
+func (r *run) checkStaysEncrypted(p *pair, o *Object) error {
+	if o.Encryption.Algorithm == "" || r.accepts(propertyEncryption) {
+		return nil
+	}
+	p.writeLosses.add(propertyEncryption, o.Key, "encrypted objects are not exported, because files are not encrypted")
+	return errCannotEncrypt
+}
+
 // fitEncryption gives a source object the encryption that its copy will have. It returns an
 // error if the copy would lose its encryption or its KMS key, unless that loss is accepted.
 func (r *run) fitEncryption(ctx context.Context, p *pair, o *Object) error {
 	want := o.Encryption
-	if _, isFolder := r.to.(*Folder); isFolder && want.Algorithm != "" && !r.accepts(propertyEncryption) {
-		p.writeLosses.add(propertyEncryption, o.Key, "encrypted objects are not exported, because files are not encrypted")
-		return errCannotEncrypt
-	}
 	// The unencrypted object predates the bucket's SSE-KMS default, which would change its ETag.
 	// SSE-S3 does not.
 	if want.Algorithm == "" && p.defaultsToKMS {
