@@ -275,7 +275,7 @@ tests:
               summary: Orphaned blobs are not being deleted.
               remedy: >-
                 Check that the volume reaches the coordinators. After a restore, run "minikv
-                resume".
+                resume --yes".
   - name: MinikvRebalanceBlocked
     interval: 1m
     input_series:

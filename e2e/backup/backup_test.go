@@ -201,7 +201,7 @@ func TestEmptyBackupIDIsRefused(t *testing.T) {
 	r := inDirectory(t)
 	n := r.newStore()
 	backUp(t, n)
-	const message = "minikv repo list"
+	const message = "--backup is empty"
 	require.Contains(t, r.offline(2, "restore", "--data", t.TempDir(), "--backup=").Err, message)
 	require.Contains(t, r.offline(2, "repo", "verify", "--backup=").Err, message)
 	require.Contains(t, r.offline(2, "repo", "serve", "--backup=").Err, message)

@@ -129,7 +129,10 @@ func TestCheckNamesWhatOnlyDamagedBackupsHave(t *testing.T) {
 	require.NoError(t, flipByte(filepath.Join(r.url, r.largestIn("packs"))))
 	remove(t, n, "data", "0")
 	remove(t, n, "data", "1")
-	for _, ran := range []harness.Ran{run(t, n, 8, "repo", "backup", "--check"), run(t, n, 0, "repo", "backup", "--drop-damaged")} {
+	for _, ran := range []harness.Ran{
+		run(t, n, 8, "repo", "backup", "--check"), run(t, n, 2, "repo", "backup", "--drop-damaged"),
+		run(t, n, 0, "repo", "backup", "--drop-damaged", "--yes"),
+	} {
 		require.Contains(t, ran.Out, "has 2 objects that no intact backup has")
 		require.Contains(t, ran.Out, `"0" of bucket data`)
 	}

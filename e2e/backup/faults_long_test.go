@@ -115,7 +115,7 @@ func TestLoadContinuesAfterRestarts(t *testing.T) {
 	awaitCollection(t, gateway)
 	require.Less(t, answer[ops.RepoLoadAnswer](t, gateway, 0, "repo", "load", file).CopiedBlobs, int64(manyObjects))
 	finishLoad(t, file, nodes)
-	run(t, gateway, 0, "resume")
+	run(t, gateway, 0, "resume", "--yes")
 	awaitCollection(t, gateway)
 	require.Equal(t, want, objectsIn(t, gateway, "data"))
 	run(t, gateway, 0, "verify", "--deep")

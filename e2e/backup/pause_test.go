@@ -39,7 +39,7 @@ func TestPausedStoreDeletesNothing(t *testing.T) {
 		remove(t, n, "copied", "key")
 		run(t, n, 0, "repo", "adopt", "--force")
 		require.Empty(t, backUp(t, n).Expired)
-		require.Contains(t, n.CLI(t, "repo", "backup", "--drop-damaged").Err, "minikv resume")
+		require.Contains(t, n.CLI(t, "repo", "backup", "--drop-damaged", "--yes").Err, "minikv resume")
 		awaitCollection(t, n)
 
 		st := harness.StatusShows(t, n, "counts", func(st ops.StatusAnswer) bool { return st.Counts != nil })

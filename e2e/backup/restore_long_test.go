@@ -191,7 +191,7 @@ func TestRestoredStoreContactsNobodyUntilResume(t *testing.T) {
 	for name, requests := range counters {
 		require.Zero(t, requests.Load(), name)
 	}
-	run(t, n, 0, "resume")
+	run(t, n, 0, "resume", "--yes")
 	run(t, n, 0, "replicate", "resume", "copied")
 	for name, requests := range counters {
 		await(t, "a request to the "+name, func() bool { return requests.Load() > 0 })

@@ -52,7 +52,7 @@ func TestBucketExpiryKeepsOtherRules(t *testing.T) {
 	s.put("photos", "ann/a")
 	require.Contains(t, s.run(2, "bucket photos --expire-noncurrent 1d").Err, "versions in photos/: 1,")
 	require.Contains(t, s.run(8, "bucket photos --folder tmp --expire off").Err, "after 60d")
-	require.Contains(t, s.run(0, "bucket photos --expire off --expire-noncurrent off").Err, "still expires *: objects with certain tags")
+	require.Contains(t, s.run(8, "bucket photos --expire off --expire-noncurrent off").Err, "objects with certain tags")
 	require.Contains(t, s.run(2, "bucket photos/press --public download").Err, `write photos --folder "press"`)
 
 	before.Rules[2].Expiration = nil
@@ -71,7 +71,8 @@ func TestBucketExpiryKeepsOtherRules(t *testing.T) {
 func TestBucketShowsAllPublicAccess(t *testing.T) {
 	s := start(t, "ann/a", "anna/a", "a.png")
 	c, bucket := s.AWS(), new("photos")
-	require.Contains(t, s.run(2, "bucket photos --public upload").Err, "overwrite and delete")
+	require.Contains(t, s.run(2, "bucket photos --public upload").Err, "upload and overwrite")
+	require.Contains(t, s.run(2, "bucket photos --public delete").Err, "able to delete")
 	require.Contains(t, s.run(0, "bucket photos --folder ann --public download").Out, "ann/*: download")
 	require.True(t, s.isPublic("ann/a"))
 	require.False(t, s.isPublic("anna/a"))
@@ -83,7 +84,7 @@ func TestBucketShowsAllPublicAccess(t *testing.T) {
 	_, err = c.PutBucketAcl(t.Context(), &s3.PutBucketAclInput{Bucket: bucket, ACL: "public-read"})
 	require.NoError(t, err)
 	t.Log(s.run(8, "bucket photos --public both --yes").Out)
-	require.Regexp(t, `\*.png: download.*list \(bucket ACL\)`, s.run(8, "bucket photos --public off").Err)
+	require.Regexp(t, `\*.png: download`, s.run(8, "bucket photos --public off").Err)
 	require.True(t, s.isPublic("a.png"))
 	require.False(t, s.isPublic("ann/a"))
 

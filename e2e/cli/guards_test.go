@@ -16,7 +16,7 @@ import (
 
 func namesIn(t *testing.T, dir string) []string { return slices.Sorted(maps.Keys(filesIn(t, dir))) }
 
-func TestDashNBesideDeleteAsksOnATerminalAndWarnsScripts(t *testing.T) {
+func TestDashNBesideDeleteNeedsConsent(t *testing.T) {
 	s := start(t, "a")
 	const warning = "-n means --no-clobber, not --dry-run"
 	for _, flags := range []string{"-n --delete", "--delete -qn"} {
@@ -24,9 +24,8 @@ func TestDashNBesideDeleteAsksOnATerminalAndWarnsScripts(t *testing.T) {
 		line := "sync " + flags + " s3://photos " + dir
 		require.Contains(t, s.onTerminal(line, "n\n"), warning)
 		require.NotContains(t, s.onTerminal(line+" --dry-run", ""), warning)
+		require.Contains(t, s.run(2, line).Err, warning)
 		require.Equal(t, []string{"thesis"}, namesIn(t, dir))
-		require.Contains(t, s.run(0, line).Err, warning)
-		require.Equal(t, []string{"a"}, namesIn(t, dir))
 	}
 	for flags, typed := range map[string]string{"-n": "y\n", "-n --yes": "", "--no-clobber": ""} {
 		dir := tree(t, "thesis")
@@ -36,7 +35,7 @@ func TestDashNBesideDeleteAsksOnATerminalAndWarnsScripts(t *testing.T) {
 	}
 }
 
-func TestEmptySourceAsksOnATerminalAndWarnsScripts(t *testing.T) {
+func TestEmptySourceNeedsConsent(t *testing.T) {
 	s := start(t, "a", "b")
 	s.run(0, "mb new")
 	s.put("new", "marker/")
@@ -48,35 +47,39 @@ func TestEmptySourceAsksOnATerminalAndWarnsScripts(t *testing.T) {
 
 	s.onTerminal("sync --delete s3://new "+dir, "y\n")
 	require.Empty(t, filesIn(t, dir))
-	require.Contains(t, s.run(0, "sync --delete", dir, "s3://photos").Err, "(2 in all)")
+	require.Contains(t, s.run(2, "sync --delete", dir, "s3://photos").Err, "(2 in all)")
+	require.Contains(t, s.run(2, "import --delete --bucket photos --from", dir).Err, "deletes 2 objects")
+	require.Len(t, s.keys("photos"), 2)
+	s.run(0, "sync --delete --yes", dir, "s3://photos")
 	require.Empty(t, s.keys("photos"))
 	require.Empty(t, s.run(0, "sync --delete", dir, "s3://photos").Err, "nothing is left to delete")
 }
 
-func TestNothingIsDeletedInAFolderThatAnExclusionNames(t *testing.T) {
+func TestAnExclusionCoversTheContentsOfAFolder(t *testing.T) {
 	s := start(t, "a")
 	s.run(0, "mb other")
-	for pattern, folder := range map[string]string{"keep": "app/keep/", "*/keep": "app/keep/", "/keep": "keep/", "/keep/*": "keep/"} {
-		kept, advice := []string{folder + "x"}, `write "`+folder+`*"`
+	for pattern, folder := range map[string]string{
+		"keep": "app/keep/", "*/keep": "app/keep/", "/keep": "keep/", "/keep/*": "keep/", "*-raw": "2026-raw/",
+	} {
+		kept := []string{folder + "x"}
 		dir := tree(t, kept[0], "extra")
-		require.Contains(t, s.run(0, "sync --delete s3://photos", dir, "--exclude", pattern).Err, advice)
-		require.Equal(t, []string{"a", kept[0]}, namesIn(t, dir), pattern)
+		s.run(0, "sync --delete s3://photos", dir, "--exclude", pattern)
+		require.ElementsMatch(t, []string{"a", kept[0]}, namesIn(t, dir), pattern)
 
-		moved := s.run(0, "mv -r", dir, "s3://other", "--exclude", pattern)
-		require.Contains(t, moved.Err, "copied, but not deleted")
-		require.Contains(t, moved.Out, "copied "+dir+"/"+kept[0])
+		s.run(0, "mv -r", dir, "s3://other", "--exclude", pattern)
 		require.Equal(t, kept, namesIn(t, dir), pattern)
-		require.Equal(t, []string{"a", kept[0]}, s.keys("other"), pattern)
+		require.Equal(t, []string{"a"}, s.keys("other"), pattern)
 
+		s.put("other", kept[0])
 		for _, line := range []string{"cp -r s3://other", "sync s3://other", "mv -r s3://other"} {
 			copies := t.TempDir()
-			require.Contains(t, s.run(0, line, copies, "--exclude", pattern).Err, "they are copied", line)
-			require.Equal(t, []string{"a", kept[0]}, namesIn(t, copies), line)
+			s.run(0, line, copies, "--exclude", pattern)
+			require.Equal(t, []string{"a"}, namesIn(t, copies), line)
 		}
 		s.put("other", "a")
-		require.Contains(t, s.run(0, "rm -r other --exclude", pattern).Err, "none of them is deleted")
+		s.run(0, "rm -r --yes other --exclude", pattern)
 		require.Equal(t, kept, s.keys("other"), pattern)
-		s.run(0, "rm -r other")
+		s.run(0, "rm -r --yes other")
 	}
 }
 
@@ -112,6 +115,7 @@ func TestMoveToAPathThatLooksRemoteAsks(t *testing.T) {
 	s := startSerial(t, harness.Options{}, "a")
 	t.Chdir(t.TempDir())
 	require.Contains(t, s.onTerminal("mv s3://photos/a photos/b", "n\n"), `write "s3://photos/b"`)
+	s.run(2, "mv s3://photos/a photos/b")
 	require.Equal(t, []string{"a"}, s.keys("photos"))
 	require.NoError(t, os.Mkdir("photos", 0o700))
 	require.NotContains(t, s.onTerminal("mv s3://photos/a photos/b", ""), "Continue?")

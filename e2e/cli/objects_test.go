@@ -91,12 +91,10 @@ func TestForcedRemovalLeavesABucketWithSnapshotsAlone(t *testing.T) {
 	}
 }
 
-func TestEmptyTimesAreReported(t *testing.T) {
+func TestEmptyTimesAreRefused(t *testing.T) {
 	s := start(t, "a")
 	for _, line := range []string{"find photos --before=", "find photos --after=", "snapshot add photos kept --at="} {
-		r := s.run(0, line) // as in release 599c349
-		require.NotEmpty(t, r.Out, line)
-		require.Contains(t, r.Err, "is empty", line)
+		require.Contains(t, s.run(2, line).Err, "is empty", line)
 	}
 	require.Empty(t, s.run(0, "find photos").Err)
 	for _, line := range []string{"log --no-follow --since=", "undelete photos --since=", "presign photos/a --expires="} {

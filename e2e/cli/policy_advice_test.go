@@ -30,8 +30,10 @@ func TestPolicyAdvice(t *testing.T) {
 		require.NoError(t, os.WriteFile(name, []byte(`{"Version":"2012-10-17","Statement":[`+statements+`]}`), 0o600))
 		return name
 	}
-	require.Contains(t, run(0, "policy", "add", "typo", file(`{"Effect":"Deny","Action":"s3:DeleteObjects","Resource":"*"}`)),
+	require.Contains(t, run(0, "policy", "add", "typo", file(`{"Effect":"Allow","Action":"s3:DeleteObjects","Resource":"*"}`)),
 		"warning: statement 1: unsupported action 's3:DeleteObjects'; did you mean s3:DeleteObject?")
+	require.Contains(t, run(1, "policy", "add", "typo", file(`{"Effect":"Deny","Action":"s3:DeleteObjects","Resource":"*"}`)),
+		"so it is not withheld; did you mean s3:DeleteObject?")
 	require.Empty(t, run(0, "policy", "add", "p", file(`
 		{"Effect":"Allow","Action":"s3:*","Resource":"arn:aws:s3:::minikv/${aws:username}/*"},
 		{"Effect":"Deny","Action":"s3:PutObject","Resource":"*","Condition":{"DateGreaterThan":{"aws:CurrentTime":"2025-01-01T00:00:00Z"}}},

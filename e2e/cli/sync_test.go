@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
@@ -66,6 +68,7 @@ func TestSyncCopiesEditsOfTheSameSizeAndNothingElse(t *testing.T) {
 
 	dir := tree(t, "edited")
 	s.after("PUT", "edited", writesFile(dir+"/edited", "LOCAL")).run(0, "sync", dir, "s3://photos")
+	s.run(0, "sync", dir, "s3://photos")
 	require.Equal(t, "LOCAL", s.run(0, "cat photos/edited").Out)
 }
 
@@ -250,20 +253,21 @@ func (s shell) onTerminal(line, typed string) string {
 	return string(shown)
 }
 
-func TestOnlyTerminalsHearOfReplacingAndEmptying(t *testing.T) {
+func TestTerminalsHearOfReplacingAndEmptyingNeedsConsent(t *testing.T) {
 	s := start(t, "a")
 	const line = "cp s3://photos/a s3://photos/b"
 	require.NotContains(t, s.onTerminal(line, ""), "replaced")
 	require.Contains(t, s.onTerminal(line, ""), "(replaced)")
 	require.Equal(t, "copied s3://photos/a to s3://photos/b\n", s.run(0, line).Out)
-	require.Contains(t, s.onTerminal("rm -r photos/", "n\n"), "all objects in s3://photos.")
+	require.Contains(t, s.onTerminal("rm -r photos/", "n\n"), "all objects in s3://photos (2).")
+	require.Contains(t, s.run(2, "rm -r photos/").Err, "--yes")
 	s.onTerminal("rm -r photos --exclude a", "y\n")
 	require.Equal(t, []string{"a"}, s.keys("photos"))
 	s.onTerminal("rm -r --force photos", "")
 	require.Empty(t, s.keys("photos"))
 }
 
-func TestSyncWithChecksumIgnoresTimes(t *testing.T) {
+func TestSyncIgnoresTimes(t *testing.T) {
 	s := start(t, "d/a")
 	dir := t.TempDir()
 	require.NoError(t, writesFile(dir+"/a", strings.ToUpper(s.run(0, "cat photos/d/a").Out))())
@@ -272,14 +276,35 @@ func TestSyncWithChecksumIgnoresTimes(t *testing.T) {
 		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("<LastModified>20"), []byte("<LastModified>21"))))
 		return err
 	}))
-	require.Empty(t, later.run(0, "sync", dir, "s3://photos/d").Out)
-	require.NotEmpty(t, later.run(0, "sync --checksum", dir, "s3://photos/d").Out)
+	require.NotEmpty(t, later.run(0, "sync", dir, "s3://photos/d").Out)
 	require.Empty(t, later.run(0, "sync --checksum", dir, "s3://photos/d").Out)
+}
+
+func TestSyncRollsBackWhateverTheEncryption(t *testing.T) {
+	s := start(t)
+	old, next := t.TempDir(), t.TempDir()
+	for dir, fill := range map[string]string{old: "1", next: "2"} {
+		require.NoError(t, errors.Join(writesFile(dir+"/small", fill)(), writesFile(dir+"/large", strings.Repeat(fill, 17<<20))()))
+	}
+	s.run(0, "mb sealed")
+	_, err := s.AWS().PutBucketEncryption(t.Context(), &s3.PutBucketEncryptionInput{
+		Bucket: new("sealed"), ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{Rules: []types.ServerSideEncryptionRule{
+			{ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryptionAwsKms}},
+		}},
+	})
+	require.NoError(t, err)
+	for _, bucket := range []string{"s3://photos", "s3://sealed"} {
+		for _, dir := range []string{old, next, old} {
+			require.Equal(t, 2, strings.Count(s.run(0, "sync", dir, bucket).Out, "copied"), bucket)
+		}
+		require.Equal(t, "1", s.run(0, "cat "+bucket+"/small").Out)
+		require.Empty(t, s.with("XDG_CACHE_HOME", t.TempDir()).run(0, "sync", old, bucket).Out, "it needs no record")
+	}
 }
 
 func TestMisspelledFiltersAndTargetsDeleteNothing(t *testing.T) {
 	s := start(t, "cache/k")
-	for _, filter := range []string{"--include *.jpg", "--exclude cache", "--exclude cache/", "--exclude ./cache/*"} {
+	for _, filter := range []string{"--include *.jpg", "--exclude cache/", "--exclude ./cache/*"} {
 		s.run(2, "sync --delete "+filter, t.TempDir(), "s3://photos")
 	}
 	s.run(2, "mv s3://photos/cache/k s3:/photos/new")

@@ -197,7 +197,7 @@ func TestFileThatChangesAfterItsRequestIsSignedIsSentAgain(t *testing.T) {
 		store.ServeHTTP(w, r)
 	}).run(0, "cp", name, "s3://photos")
 	require.EqualValues(t, 2, puts.Load())
-	require.True(t, s.run(0, "cat photos/log").Out == longer[:size], "the object has the length that cp first saw")
+	require.True(t, s.run(0, "cat photos/log").Out == longer)
 }
 
 // overwriteInPlace does not truncate the file, so a concurrent reader never finds it shorter.

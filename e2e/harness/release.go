@@ -87,7 +87,8 @@ func (n *Node) SetRelease(release bool) {
 
 // SetEnv sets an environment variable for the following starts of the node.
 func (n *Node) SetEnv(name, value string) {
-	env := maps.Clone(n.opts.Env)
+	env := map[string]string{}
+	maps.Copy(env, n.opts.Env)
 	env[name] = value
 	n.opts.Env = env
 }

@@ -4,14 +4,28 @@ package iceberg
 
 import (
 	"net/url"
+	"strings"
 
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
+	"minikv/internal/iceberg"
 )
 
 // unescaped returns a client whose URLs reach the server as they are written.
 func (l lake) unescaped() lake { return l.bearing(l.token()) }
+
+// beside hides the object key while create runs, to get two names that only earlier releases allow.
+func (l lake) beside(key string, create func()) {
+	l.Helper()
+	target := strings.NewReplacer(" ", "%20", "+", "%2B").Replace(key)
+	text := l.s3("GET", target, "")
+	l.s3("DELETE", target, "")
+	create()
+	l.s3("PUT", target, text)
+}
+
+const spacedEntry = "sales/.iceberg/entries/a b"
 
 func plusInNames(l lake) {
 	const views = "namespaces/sales/views"
@@ -22,7 +36,9 @@ func plusInNames(l lake) {
 		raw.want("404", "HEAD", route+"/a%2Bb", "")
 		require.Equal(l, spaced.Location, raw.want("200", "POST", route+"/a+b", update).Location)
 
-		plus := l.want("200", "POST", route, creation("a+b", fields...))
+		l.says(l.want(invalid, "POST", route, creation("a+b", fields...)), "Java clients")
+		var plus response
+		l.beside(spacedEntry, func() { plus = l.want("200", "POST", route, creation("a+b", fields...)) })
 		require.Equal(l, plus.Location, raw.want("200", "GET", route+"/a+b", "").Location)
 		l.says(raw.want(invalid, "DELETE", route+"/a+b", ""), `"sales.a+b" and "sales.a b"`)
 		raw.want("204", "DELETE", route+"/a%20b", "")
@@ -35,7 +51,8 @@ func plusInNames(l lake) {
 	}
 
 	spaced := l.create("a b")
-	l.create("a+b")
+	l.want(invalid, "POST", "tables/rename", renaming("sales/k  l", "sales/a+b"))
+	l.beside(spacedEntry, func() { l.create("a+b") })
 	raw.want(invalid, "DELETE", tables+"/a+b"+purge, "")
 	// Neither the old name of a renamed table nor a view counts.
 	l.want("204", "POST", "tables/rename", renaming("sales/a+b", "sales/orders"))
@@ -68,7 +85,8 @@ func plusInNamespaces(l lake) {
 	}
 
 	l.namespace("a b")
-	l.namespace("a+b")
+	l.want(invalid, "POST", "namespaces", `{"namespace":["a+b"]}`)
+	l.beside(iceberg.Namespace{"a b"}.Key(), func() { l.namespace("a+b") })
 	l.says(raw.want(invalid, "DELETE", route, ""), `"a+b" and "a b"`)
 	raw.want("200", "POST", "namespaces/a%20b/tables", creation("t"))
 	l.says(raw.want(invalid, "DELETE", route+"/tables/t"+purge, ""), `"a+b" and "a b"`)
@@ -83,7 +101,9 @@ func plusInCommits(l lake) {
 		{"action":"add-sort-order","sort-order":{"order-id":0,"fields":[]}},{"action":"set-default-sort-order","sort-order-id":-1}]`
 	raw := l.unescaped()
 	spaced := raw.want("200", "POST", tables+"/a+b", "{"+creates+"}")
-	raw.want("200", "POST", tables+"/a+b", `{"identifier":`+identifier("sales/a+b")+","+creates+"}")
+	createsPlus := `{"identifier":` + identifier("sales/a+b") + "," + creates + "}"
+	raw.want(invalid, "POST", tables+"/a+b", createsPlus)
+	l.beside(spacedEntry, func() { raw.want("200", "POST", tables+"/a+b", createsPlus) })
 	raw.want("200", "POST", tables+"/a+b", `{"identifier":`+identifier("sales/a b")+","+requireUUID(spaced)+"}")
 	raw.want(invalid, "POST", tables+"/a+b", `{"identifier":`+identifier("sales/other")+","+creates+"}")
 }
@@ -101,7 +121,7 @@ func plusWithFewRights(l lake) {
 	}
 
 	l.create("a b")
-	l.create("a+b")
+	l.beside(spacedEntry, func() { l.create("a+b") })
 	user := l.user(inproc.AllowsAll, inproc.Statement("Deny", "s3:GetObject", "*/a b", "")).unescaped()
 	user.want(invalid, "DELETE", tables+"/a+b", "")
 }

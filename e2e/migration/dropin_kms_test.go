@@ -68,7 +68,7 @@ func TestKMSVariableProtectsANewStore(t *testing.T) {
 
 	require.False(t, decryptsWith(t, n, drive, bucket))
 	awaitNote(t, n, "created with MINIO_KMS_SECRET_KEY")
-	require.Contains(t, n.CLI(t, "keyring", "unlock", file).Err, "remove the file MINIO-KMS")
+	require.Contains(t, n.CLI(t, "keyring", "unlock", file).Err, "was protected by MINIO_KMS_SECRET_KEY")
 	require.Contains(t, n.CLI(t, "keyring", "rotate", "--lost").Err, "remove the file MINIO-KMS")
 	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
 	require.NoFileExists(t, drive+"/ring.key")
@@ -196,7 +196,7 @@ func requireProtected(t *testing.T, n *harness.Node, drive, bucket string) {
 	require.NoError(t, os.WriteFile(file, []byte(foldertest.KMSKey), 0o600))
 	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
 	require.False(t, decryptsWith(t, n, drive, bucket))
-	require.Contains(t, n.CLI(t, "keyring", "unlock", file).Err, "remove the file MINIO-KMS")
+	require.Contains(t, n.CLI(t, "keyring", "unlock", file).Err, "was protected by MINIO_KMS_SECRET_KEY")
 	require.NoFileExists(t, drive+"/ring.key")
 }
 

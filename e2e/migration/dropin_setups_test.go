@@ -58,7 +58,7 @@ var deployments = []deployment{
 			for again in 1 2; do for bucket in $(echo "$BUCKETS" | tr ',' ' '); do
 				if ! /usr/bin/mc ls minio/$bucket; then /usr/bin/mc mb minio/$bucket; /usr/bin/mc policy set public minio/$bucket; fi
 			done; done`,
-		bucket: "two-bucket", check: checkAnonymousRead, wantLog: "well-known default"},
+		bucket: "two-bucket", check: checkAnonymousRead, wantLog: "work only from this machine"},
 	{name: "compose: warehouse of a data engine, emptied first",
 		env:     "MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=password MINIO_DOMAIN=minio",
 		command: `docker-entrypoint.sh server /data --console-address ":9001"`,

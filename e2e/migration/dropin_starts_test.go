@@ -46,7 +46,7 @@ func TestOnlyANewStoreGetsMinIOsSettings(t *testing.T) {
 	const mistyped = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::site/*","Conditions":{"IpAddress":{"aws:SourceIp":"10.0.0.0/8"}}}]}`
 	_, err := existing.AWS().PutBucketPolicy(t.Context(), &s3.PutBucketPolicyInput{Bucket: new("site"), Policy: new(mistyped)})
-	require.ErrorContains(t, err, "Unknown field Conditions")
+	require.ErrorContains(t, err, "The element Conditions would have no effect")
 
 	existing.SetWrap(asMinIO(t, existing.Data, "MINIO_API_STALE_UPLOADS_EXPIRY=48h"))
 	existing.Restart()
@@ -149,7 +149,6 @@ func TestMcWarnsAboutTheEffectsOfABucketPolicy(t *testing.T) {
 	for statement, want := range map[string]string{
 		deny: "also binds users and root",
 		deny + `,"Condition":{"StringEquals":{"aws:PrincipalType":"Anonymous"}}`: "",
-		`"Effect":"Allow","Action":"s3:GetObject","Conditions":{}`:               "have no effect: the element Conditions",
 		`"Effect":"Allow","Action":["s3:HeadBucket","s3:DeleteBucket"]`:          "lets anyone delete or configure",
 	} {
 		set := r.container(t.Context(), alias, "mc anonymous set-json /dev/stdin m/site")

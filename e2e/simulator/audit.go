@@ -100,7 +100,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 // resumeIfRestored ends the pause of a home site whose metadata was restored.
 func (s *sim) resumeIfRestored() {
 	if s.excused.restored {
-		s.home.mustRun("resume", s.discardMovedFlag())
+		s.home.mustRun("resume", "--yes", s.discardMovedFlag())
 		s.historyWasCut.Store(true)
 	}
 }

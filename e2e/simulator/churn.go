@@ -38,7 +38,7 @@ func (s *sim) createChurnBuckets() {
 		b.create()
 		// Only a lack of space would turn the history into garbage during a storm.
 		if !s.plan.has(nearlyFull) {
-			s.home.mustRun("undo", "set", b.name, "off")
+			s.home.mustRun("undo", "set", b.name, "off", "--yes")
 		}
 		for _, key := range b.writableKeys() {
 			b.putContent(key, b.churnContent())

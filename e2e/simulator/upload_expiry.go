@@ -19,7 +19,7 @@ func (s *sim) auditUploadExpiry() {
 	if !b.stepDone("creating an upload", s.home.send(request{method: http.MethodPost, target: b.name + "/abandoned?uploads"})) {
 		return
 	}
-	s.home.mustRun("store", "--upload-expiry", "10s")
+	s.home.mustRun("store", "--upload-expiry", "10s", "--yes")
 	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
 		listing := s.home.mustSend(request{method: http.MethodGet, target: b.name + "?uploads"})
 		if !strings.Contains(string(listing.body), "<Upload>") {

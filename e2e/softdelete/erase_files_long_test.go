@@ -209,7 +209,7 @@ func TestEraseRefusesAPausedStore(t *testing.T) {
 	n.Run()
 	require.Regexp(t, "nothing was purged.*minikv resume", erasePeople(t, n, 8))
 	require.Contains(t, s.filesByMarker(t, n), "part")
-	operator.Run(t, n, 0, "resume")
+	operator.Run(t, n, 0, "resume", "--yes")
 	operator.Run(t, n, 0, "undo", "purge", "--all", "--erase", "--yes")
 	require.Empty(t, s.filesByMarker(t, n))
 }

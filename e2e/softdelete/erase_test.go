@@ -86,9 +86,9 @@ func runOnTerminal(t *testing.T, n *harness.Node, answer string, args ...string)
 	return text, cmd.ProcessState.ExitCode()
 }
 
-// TestAShorterPeriodAsksOnATerminal checks that shortening the soft delete period reports how many
+// TestAShorterPeriodNeedsConsent checks that shortening the soft delete period reports how many
 // kept objects that erases, and asks for confirmation on a terminal.
-func TestAShorterPeriodAsksOnATerminal(t *testing.T) {
+func TestAShorterPeriodNeedsConsent(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	c := n.AWS()
@@ -103,16 +103,16 @@ func TestAShorterPeriodAsksOnATerminal(t *testing.T) {
 	text, code = runOnTerminal(t, n, "", "undo", "set", "--default", "off")
 	require.Contains(t, text, "erases 4 kept objects (16 B)")
 	require.Equal(t, 1, code)
-	text, code = runOnTerminal(t, n, "Y", "undo", "set", "logs", "1h")
-	require.Contains(t, text, "erases 0 kept objects")
+	text, code = runOnTerminal(t, n, "", "undo", "set", "logs", "1h")
+	require.NotContains(t, text, "Continue?", "it erases nothing yet")
 	require.Zero(t, code)
 	status := operator.RunJSON[ops.UndoStatusAnswer](t, n, "undo", "status", "logs")
 	require.Equal(t, []uint32{86400, 3600, 2}, []uint32{status.DefaultSeconds, status.Buckets[0].Seconds, uint32(status.Buckets[0].Objects)})
 
 	nextSecond(t)
 	nextSecond(t)
-	require.Contains(t, operator.Run(t, n, 0, "undo", "set", "logs", "1s"), "erases 2 kept objects (8 B)")
-	require.Equal(t, &ops.UndoErased{Buckets: 1, Objects: 2, Bytes: 8}, operator.RunJSON[ops.UndoStatusAnswer](t, n, "undo", "set", "other", "off").Erased)
+	require.Contains(t, operator.Run(t, n, 2, "undo", "set", "logs", "1s"), "erases 2 kept objects (8 B)")
+	require.Equal(t, &ops.UndoErased{Buckets: 1, Objects: 2, Bytes: 8}, operator.RunJSON[ops.UndoStatusAnswer](t, n, "undo", "set", "other", "off", "--yes").Erased)
 	text, code = runOnTerminal(t, n, "", "undo", "set", "own", "default", "--yes")
 	require.Zero(t, code, text)
 }

@@ -166,7 +166,7 @@ func TestUndoInAnUpgradedStore(t *testing.T) {
 	require.Equal(t, 6, harness.Command(t, ann, "snapshot", "add", "photos", "now-ish").Code)
 	require.Contains(t, n.Ask(t, "undelete", "photos", "--yes").Err, "soft delete is off")
 	require.Contains(t, n.Ask(t, "snapshot", "add", "photos", "earlier", "--at", "1s").Err, "soft delete is off")
-	operator.Run(t, n, 0, "undo", "set", "--default", "off")
+	operator.Run(t, n, 0, "undo", "set", "--default", "off", "--yes")
 	operator.Run(t, n, 0, "undo", "purge", "--all", "--yes")
 	st, _ := harness.StatusOf(t, n)
 	require.Less(t, st.Level, uint32(object.LevelSoftDelete))

@@ -32,7 +32,7 @@ func addAccount(t *testing.T, n *harness.Node, name string) *s3.Client {
 func awaitTrimmer(t *testing.T, n *harness.Node) {
 	c, bucket := n.AWS(harness.Retries), "short-period"
 	makeBucket(t, c, bucket, map[string]string{"a": ""})
-	operator.Run(t, n, 0, "undo", "set", bucket, "1s")
+	operator.Run(t, n, 0, "undo", "set", bucket, "1s", "--yes")
 	s3test.DeleteAll(t, c, bucket, "a")
 	harness.StatusShows(t, n, "the end of a period", func(ops.StatusAnswer) bool { return undoStatusOf(t, n, bucket).Objects == 0 })
 }
@@ -121,7 +121,7 @@ func TestRestoredStoreKeepsHistoryDataUntilResume(t *testing.T) {
 	require.Equal(t, map[string]string{"cat": body}, bodiesOf(t, c, "photos"))
 
 	restore("tuesday")
-	operator.Run(t, n, 0, "resume")
+	operator.Run(t, n, 0, "resume", "--yes")
 	harness.StatusShows(t, n, "the end of the history", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Objects == 0 })
 }
 

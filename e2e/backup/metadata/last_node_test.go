@@ -69,7 +69,7 @@ func TestRebuildFromTheLastNode(t *testing.T) {
 		return nil
 	})
 	operator.AwaitIntact(t, survivor)
-	operator.MustRun(t, survivor, "resume")
+	operator.MustRun(t, survivor, "resume", "--yes")
 
 	survivor.Kill()
 	harness.Eventually(t, time.Minute, "a write to the new nodes", func() error {

@@ -69,7 +69,7 @@ func requireRecovered(t *testing.T, n *harness.Node, load *disktest.Load) {
 	load.Client = retrying
 	load.Write(10)
 	operator.MustRun(t, n, "repair")
-	operator.MustRun(t, n, "resume")
+	operator.MustRun(t, n, "resume", "--yes")
 	awaitEvicted(t, n)
 	load.CheckAll()
 	operator.AwaitIntact(t, n, "--deep")
@@ -200,7 +200,7 @@ func TestRestoreFindsReplacedNodes(t *testing.T) {
 	restore()
 	require.Equal(t, 8, g.Ask(t, "repair").Code, "no volume answers")
 	requireLost(t, g, 0)
-	operator.MustRun(t, g, "resume")
+	operator.MustRun(t, g, "resume", "--yes")
 	operator.StartAll(t, added...)
 	for _, n := range old {
 		operator.AwaitAdvice(t, g, "minikv node remove "+n.Name)

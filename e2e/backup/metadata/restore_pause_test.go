@@ -70,7 +70,7 @@ func TestRestorePausesDeletion(t *testing.T) {
 	require.Contains(t, run("resume", "--keep-unreferenced"), "blobs are kept")
 	st = harness.StatusShows(t, n, "what is due expires", func(st ops.StatusAnswer) bool { return st.Counts.Objects+st.Counts.Uploads == 0 })
 	require.EqualValues(t, 1, st.Volumes[0].Blobs)
-	run("resume")
+	run("resume", "--yes")
 	st = harness.StatusShows(t, n, "the blob is collected", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 0 })
 	require.NotContains(t, strings.Join(st.Notes, "\n"), "restored")
 }

@@ -77,12 +77,6 @@ var classes = []class{
 		lists := d.is("list versions") && d.allowsAny(user, "list versions") && d.own().has("Allow", `ListBucket"`)
 		return d.signed() && (reads || uploads || lists)
 	}},
-	{"A new bucket policy denies only what it names", true, func(d difference) bool {
-		ofVersion := d.is("get version", "delete version") && d.own().has("Deny", `Object"`)
-		ofCurrent := (strings.HasPrefix(d.request, "get") || d.is("copy")) && d.own().has("Deny", `GetObjectVersion"`)
-		ofBucket := d.onBucket() && d.namesBucketWithSlash("")
-		return !d.signed() && d.store == newOne && (ofVersion || ofCurrent || ofBucket)
-	}},
 	{"Listing reveals a missing key", true, func(d difference) bool {
 		return d.is("get missing") && (d.allowsAny(d.caller, listings...) || d.allowsAny(visitor, listings...))
 	}},

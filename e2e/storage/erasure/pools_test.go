@@ -247,7 +247,7 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	require.Zero(t, r.Code, r.Err)
 	c.Run()
 	harness.StatusShows(t, g, "the restored store", func(st ops.StatusAnswer) bool { return st.CollectionPaused })
-	s.run(0, "resume")
+	s.run(0, "resume", "--yes")
 	s.awaitReadable("reads after the restore")
 	s.awaitVolumes("the pieces stay where they are", func(all map[string]ops.NodeVolume) bool {
 		return blobsOn(all, "v1", "v2", "v3", "v4") == 0 && blobsOn(all, "v5", "v6", "v7", "v8") == 80

@@ -200,6 +200,8 @@ func (c *call) readBases(changes []*change) ([]*table, error) {
 			}
 		} else if t.exists() {
 			return nil, commitFailed("The %s %s already exists.", t.entry.Kind, t.id)
+		} else if err := c.checkHasNoTwin(t.id); err != nil {
+			return nil, err
 		}
 	}
 	return tables, c.readMetadata(tables...)

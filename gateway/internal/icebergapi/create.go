@@ -226,7 +226,7 @@ func (c *call) tryRename(destination iceberg.Identifier) error {
 	if to.exists() {
 		return alreadyExists(string(to.entry.Kind), to.id)
 	}
-	if err := c.checkHasNoTwin(destination); err != nil {
+	if err := c.checkHasNoTwin(destination, c.id); err != nil {
 		return err
 	}
 	// The old entry is emptied. If it were deleted, an undelete would give the table two names.

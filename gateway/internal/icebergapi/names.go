@@ -90,8 +90,8 @@ func ambiguousDrop(a, b iceberg.Identifier) error {
 }
 
 // checkHasNoTwin refuses a new name if one exists that differs only in spaces and plus signs,
-// because a Java client would get the wrong one.
-func (c *call) checkHasNoTwin(id iceberg.Identifier) error {
+// because a Java client would get the wrong one. The twin may be the one that is renamed to id.
+func (c *call) checkHasNoTwin(id iceberg.Identifier, renamed ...iceberg.Identifier) error {
 	for _, swap := range []*strings.Replacer{strings.NewReplacer(" ", "+"), strings.NewReplacer("+", " ")} {
 		twin := iceberg.Identifier{Namespace: slices.Clone(id.Namespace), Name: swap.Replace(id.Name)}
 		if id.Name == "" {
@@ -99,7 +99,7 @@ func (c *call) checkHasNoTwin(id iceberg.Identifier) error {
 				twin.Namespace[i] = swap.Replace(level)
 			}
 		}
-		isRenamed := twin.Name != "" && twin.Key() == c.id.Key()
+		isRenamed := len(renamed) > 0 && twin.Key() == renamed[0].Key()
 		if fullName(twin) == fullName(id) || isRenamed {
 			continue
 		}

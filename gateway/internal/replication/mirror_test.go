@@ -520,3 +520,24 @@ func TestListingsAreMergedAcrossPagesThatEndAtDifferentKeys(t *testing.T) {
 		assert.Equal(t, []string{"extra 0005", "extra 0999", "missing 1000", "missing 1001", "missing 1999", "missing 2099"}, differences)
 	})
 }
+
+func TestEncryptionIsGivenUpOnlyIfTheRemoteRefusesIt(t *testing.T) {
+	const encryption = "X-Amz-Server-Side-Encryption"
+	for refused, want := range map[string]string{"If-None-Match": "AES256", encryption: ""} {
+		withSites(t, func(t *testing.T, a, b *site) {
+			b.fail(refuse(http.StatusNotImplemented, "NotImplemented", func(r *http.Request) bool { return r.Header.Get(refused) != "" }))
+			const count = 8
+			for i := range count {
+				a.put(fmt.Sprint(i), "text", encryption, "AES256")
+			}
+			remote := b.asRemote()
+			remote.AllowUnencrypted = true
+			a.replicate(b, ops.ReplicateAddRequest{Add: remote})
+			a.sync()
+			for i := range count {
+				header, _ := b.do(http.MethodHead, fmt.Sprint(i), "")
+				assert.Equal(t, want, header.Get(encryption), refused)
+			}
+		})
+	}
+}

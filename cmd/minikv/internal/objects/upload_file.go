@@ -24,7 +24,7 @@ func (r *Run) upload(ctx context.Context, c *Copy, item *Result) error {
 	}
 	for attempt := 1; ; attempt++ {
 		err := r.uploadFile(ctx, c, item)
-		if !errors.Is(err, errChanged) || c.Mode != Sync || attempt == uploadAttempts {
+		if !errors.Is(err, errChanged) || c.Mode == Move || attempt == uploadAttempts {
 			return err
 		}
 		pace.NoteRetry(ctx, fmt.Errorf("%s: %w", item.Source, err))
