@@ -530,9 +530,10 @@ func TestEncryptionIsGivenUpOnlyIfTheRemoteRefusesIt(t *testing.T) {
 			for i := range count {
 				a.put(fmt.Sprint(i), "text", encryption, "AES256")
 			}
-			remote := b.asRemote()
-			remote.AllowUnencrypted = true
-			a.replicate(b, ops.ReplicateAddRequest{Add: remote})
+			q := &ops.ReplicateAddRequest{RemoteAddRequest: *b.asRemote()}
+			q.AllowUnencrypted = true
+			_, err := a.Add(t.Context(), q)
+			require.NoError(t, err)
 			a.sync()
 			for i := range count {
 				header, _ := b.do(http.MethodHead, fmt.Sprint(i), "")
