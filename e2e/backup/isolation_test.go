@@ -52,6 +52,6 @@ func TestOnlyResumeLetsARestoredStoreNotify(t *testing.T) {
 	require.Contains(t, fmt.Sprint(status.Notes), "contacts no standby")
 	require.Zero(t, events.Load(), "compact --unnamed")
 
-	run(t, n, 0, "resume")
+	run(t, n, 0, "resume", "--yes")
 	await(t, "the waiting event", func() bool { return events.Load() > 0 })
 }

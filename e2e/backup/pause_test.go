@@ -55,7 +55,7 @@ func TestPausedStoreDeletesNothing(t *testing.T) {
 			require.FileExists(t, filepath.Join(r.url, name))
 		}
 
-		run(t, n, 0, "resume")
+		run(t, n, 0, "resume", "--yes")
 		run(t, n, 0, "replicate", "resume", "copied")
 		require.NotEmpty(t, backUp(t, n).Expired)
 		harness.StatusShows(t, n, "all of it is deleted", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 0 })

@@ -81,7 +81,7 @@ func (e *everything) takeOver(t *testing.T, n *harness.Node) {
 	t.Helper()
 	run(t, n, 0, "repo", "adopt")
 	require.Zero(t, backUp(t, n).CopiedBlobs)
-	run(t, n, 0, "resume")
+	run(t, n, 0, "resume", "--yes")
 	awaitCollection(t, n)
 	e.requireIn(t, n)
 	e.continueIn(t, n)

@@ -17,11 +17,11 @@ func TestARestrictionWithoutAnEffectIsRefused(t *testing.T) {
 	x.Expect("200", root, "PUT", "/bkt", "")
 	p.CreateUser(root, "ann", inproc.Allows("s3:*", "*"))
 	for statement, want := range map[string]string{
-		`"Action":"s3:DeleteObject","Resource":"*"`:                                                 "200",
-		`"Action":"ec2:RunInstances","Resource":"*"`:                                                "200",
-		`"Action":"s3:DeleteObjects","Resource":"*"`:                                                "400 MalformedPolicyDocument",
-		`"Action":"s3:DeleteObject","Resource":"arn:aws:s3:::bkt"`:                                  "400 MalformedPolicyDocument",
-		`"Action":"s3:*","Resource":"*","Condition":{"IpAddress":{"aws:SourceIPs":"192.0.2.0/24"}}`: "400 MalformedPolicyDocument",
+		`"Action":"s3:DeleteObject","Resource":"*"`:                                                 "",
+		`"Action":"ec2:RunInstances","Resource":"*"`:                                                "",
+		`"Action":"s3:DeleteObjects","Resource":"*"`:                                                "MalformedPolicyDocument",
+		`"Action":"s3:DeleteObject","Resource":"arn:aws:s3:::bkt"`:                                  "MalformedPolicyDocument",
+		`"Action":"s3:*","Resource":"*","Condition":{"IpAddress":{"aws:SourceIPs":"192.0.2.0/24"}}`: "MalformedPolicyDocument",
 	} {
 		text := `{"Version":"2012-10-17","Statement":{"Effect":"Deny",` + statement + `}}`
 		require.Equal(t, want, p.IAM(root, nil, "PutUserPolicy", "UserName", "ann", "PolicyName", "deny", "PolicyDocument", text), statement)
@@ -42,11 +42,11 @@ func TestATrustInASharedIssuerNeedsACondition(t *testing.T) {
 	p := inproc.Start(t)
 	const github = "token.actions.githubusercontent.com"
 	for name, c := range map[string]struct{ issuer, condition, want string }{
-		"anybody":  {github, ``, "400 MalformedPolicyDocument"},
-		"audience": {github, `,"Condition":{"StringEquals":{"` + github + `:aud":"sts"}}`, "400 MalformedPolicyDocument"},
-		"any-repo": {github, `,"Condition":{"StringLike":{"` + github + `:sub":"repo:*"}}`, "400 MalformedPolicyDocument"},
-		"ours":     {github, `,"Condition":{"StringLike":{"` + github + `:sub":"repo:acme/*"}}`, "200"},
-		"private":  {"id.example.com", ``, "200"},
+		"anybody":  {github, ``, "MalformedPolicyDocument"},
+		"audience": {github, `,"Condition":{"StringEquals":{"` + github + `:aud":"sts"}}`, "MalformedPolicyDocument"},
+		"any-repo": {github, `,"Condition":{"StringLike":{"` + github + `:sub":"repo:*"}}`, "MalformedPolicyDocument"},
+		"ours":     {github, `,"Condition":{"StringLike":{"` + github + `:sub":"repo:acme/*"}}`, ""},
+		"private":  {"id.example.com", ``, ""},
 	} {
 		trust := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"sts:AssumeRoleWithWebIdentity","Principal":{"Federated":` +
 			`"arn:aws:iam::` + inproc.Users[0].AccountID + `:oidc-provider/` + c.issuer + `"}` + c.condition + `}}`

@@ -4,6 +4,9 @@ package migration
 
 import (
 	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -19,8 +22,12 @@ func TestImplicitMinioadminWorksOnlyLocally(t *testing.T) {
 	proxied := func(o *s3.Options) {
 		o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("X-Forwarded-For", "192.0.2.7"))
 	}
-	for password, isLocalOnly := range map[string]bool{"": true, "minioadmin": false} {
-		n := harness.Start(t, harness.Options{Wrap: asMinIO(t, t.TempDir(), "MINIO_ROOT_USER="+password, "MINIO_ROOT_PASSWORD="+password)})
+	for _, isLocalOnly := range []bool{true, false} {
+		wrap := asMinIO(t, t.TempDir(), "MINIO_ROOT_USER=minioadmin", "MINIO_ROOT_PASSWORD=minioadmin")
+		n := harness.Start(t, harness.Options{Wrap: func(cmd *exec.Cmd) {
+			wrap(cmd)
+			cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return isLocalOnly && strings.HasPrefix(v, "MINIO_ROOT_") })
+		}})
 		_, err := n.AWSAs("minioadmin", "minioadmin").ListBuckets(t.Context(), nil)
 		require.NoError(t, err)
 		_, err = n.AWSAs("minioadmin", "minioadmin", proxied).ListBuckets(t.Context(), nil)

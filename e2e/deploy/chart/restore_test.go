@@ -67,7 +67,7 @@ func TestBackupIsRestoredIntoNewReleases(t *testing.T) {
 		k.awaitEndpoints(shape.pods)
 		load.verify()
 		run("verify")
-		run("resume")
+		run("resume", "--yes")
 		run("repo", "adopt")
 		run("repo", "backup")
 		k.awaitHealthy()
