@@ -116,6 +116,7 @@ func TestMoveToAPathThatLooksRemoteAsks(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.Contains(t, s.onTerminal("mv s3://photos/a photos/b", "n\n"), `write "s3://photos/b"`)
 	s.run(2, "mv s3://photos/a photos/b")
+	s.run(2, "mv s3://photos/a minikv")
 	require.Equal(t, []string{"a"}, s.keys("photos"))
 	require.NoError(t, os.Mkdir("photos", 0o700))
 	require.NotContains(t, s.onTerminal("mv s3://photos/a photos/b", ""), "Continue?")

@@ -3,7 +3,9 @@
 package cli
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -103,6 +105,29 @@ func TestMoveFailsIfItCannotKeepTheKMSKey(t *testing.T) {
 	require.Equal(t, []string{"a"}, s.keys("photos"))
 	bob.run(0, "cp s3://photos/a s3://photos/b")
 	require.Empty(t, s.kmsKey("photos/b"))
+}
+
+func TestACopyKeepsItsProtection(t *testing.T) {
+	s := start(t)
+	s.run(0, "kms add payroll")
+	key := s.putWithKey("a", 10, "")
+	s.run(0, "cp s3://photos/a s3://photos/a --cache-control no-store")
+	require.Equal(t, key, s.kmsKey("photos/a"))
+
+	other := harness.Start(t, harness.Options{})
+	s.mc(0, other, "cp m/photos/a root/minikv/a")
+	copied, err := other.AWS().HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: new("minikv"), Key: new("a")})
+	require.NoError(t, err)
+	require.Equal(t, types.ServerSideEncryptionAes256, copied.ServerSideEncryption)
+
+	private := filepath.Join(t.TempDir(), "private")
+	require.NoError(t, os.WriteFile(private, nil, 0o600))
+	s.run(0, "cp s3://photos/a", private)
+	s.run(0, "zip photos -o", private)
+	s.mc(0, other, "cp m/photos/a "+private)
+	info, err := os.Stat(private)
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o600), info.Mode())
 }
 
 func TestMoveWithinAFullQuota(t *testing.T) {

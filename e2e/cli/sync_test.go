@@ -261,6 +261,8 @@ func TestTerminalsHearOfReplacingAndEmptyingNeedsConsent(t *testing.T) {
 	require.Equal(t, "copied s3://photos/a to s3://photos/b\n", s.run(0, line).Out)
 	require.Contains(t, s.onTerminal("rm -r photos/", "n\n"), "all objects in s3://photos (2).")
 	require.Contains(t, s.run(2, "rm -r photos/").Err, "--yes")
+	s.run(2, "rm -r photos --exclude *.log --include keep.log")
+	s.run(2, "rm -r photos --exclude * --include *")
 	s.onTerminal("rm -r photos --exclude a", "y\n")
 	require.Equal(t, []string{"a"}, s.keys("photos"))
 	s.onTerminal("rm -r --force photos", "")

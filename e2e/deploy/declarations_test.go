@@ -3,6 +3,8 @@
 package deploy
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -81,6 +83,41 @@ func TestAReplacedSecretNeverReturns(t *testing.T) {
 	n.restartWith(annAndPhotos)
 	require.False(t, n.readsAsAnn("first-secret"))
 	require.Contains(t, setupProblems(t, n.Node)[0].Message, "may have leaked")
+}
+
+func TestASecretDoesNotReturnWithItsAccessKey(t *testing.T) {
+	n := startDeclaring(t, harness.Options{}, annAndPhotos)
+	n.restartWith("buckets: [photos]")
+	n.restartWith(annAndPhotos)
+	require.True(t, n.readsAsAnn("first-secret"), "nothing has replaced it")
+
+	n.restartWith(strings.Replace(annAndPhotos, "secret_key: first", "access_key: other, secret_key: second", 1))
+	n.restartWith(annAndPhotos)
+	require.False(t, n.readsAsAnn("first-secret"))
+	require.Contains(t, setupProblems(t, n.Node)[0].Message, "may have leaked")
+}
+
+func TestADeclarationLeavesWhatCommandsHaveMade(t *testing.T) {
+	const photos = "buckets: [{name: photos, anonymous: '%s', lifecycle: [{Filter: {Prefix: tmp/}, Expiration: {Days: %d}}]}]\n"
+	n := startDeclaring(t, harness.Options{}, fmt.Sprintf(photos, "download", 7))
+	n.must("bucket", "photos", "--public", "off")
+	n.must("bucket", "photos", "--folder", "keep", "--expire", "100d", "--yes")
+	var made struct {
+		AccessKey struct{ AccessKeyId, SecretAccessKey string }
+	}
+	n.must("user", "add", "bob", "--policy", "readwrite")
+	require.NoError(t, json.Unmarshal([]byte(n.must("key", "add", "bob", "--json")), &made))
+
+	n.restartWith(fmt.Sprintf(photos+"users: [{name: bob, access_key: %s, secret_key: other-secret}]", "download,list", 9, made.AccessKey.AccessKeyId))
+	require.False(t, n.isPublic(), "download was revoked")
+	require.Equal(t, http.StatusOK, anonymousGetStatus(t, n.Node, "photos"))
+	require.Regexp(t, `(?s)tmp/.*after 9d.*keep/.*after 100d`, n.must("bucket", "photos"))
+	require.Contains(t, setupProblems(t, n.Node)[0].Message, "a command has made that key")
+
+	n.restartWith("buckets: [photos]")
+	require.NoError(t, readPhotoAs(t, n.Node, made.AccessKey.AccessKeyId, made.AccessKey.SecretAccessKey))
+	require.Contains(t, n.must("bucket", "photos"), "keep/")
+	require.NotContains(t, n.must("bucket", "photos"), "tmp/")
 }
 
 func TestAnUnchangedDeclarationUndoesNothing(t *testing.T) {

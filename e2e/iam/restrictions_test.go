@@ -19,6 +19,11 @@ func TestARestrictionWithoutAnEffectIsRefused(t *testing.T) {
 	for statement, want := range map[string]string{
 		`"Action":"s3:DeleteObject","Resource":"*"`:                                                 "",
 		`"Action":"ec2:RunInstances","Resource":"*"`:                                                "",
+		`"Action":"s3:GetObject","Resource":"arn:aws:s3:*:*:bkt/*"`:                                 "",
+		`"Action":"s3:GetObject","Resource":"arn:aws:s3:::${aws:username}/*"`:                       "",
+		`"Action":"s3:GetObject","Resource":"arn:aws:s3:us-east-1::bkt/*"`:                          "MalformedPolicyDocument",
+		`"Action":"s3:GetObject","Resource":"arn:aws:s3:::s3://bkt/*"`:                              "MalformedPolicyDocument",
+		`"Action":"s3:GetObject","Resource":"arn:aws:s3:::/bkt/*"`:                                  "MalformedPolicyDocument",
 		`"Action":"s3:DeleteObjects","Resource":"*"`:                                                "MalformedPolicyDocument",
 		`"Action":"s3:DeleteObject","Resource":"arn:aws:s3:::bkt"`:                                  "MalformedPolicyDocument",
 		`"Action":"s3:*","Resource":"*","Condition":{"IpAddress":{"aws:SourceIPs":"192.0.2.0/24"}}`: "MalformedPolicyDocument",
@@ -33,6 +38,9 @@ func TestARestrictionWithoutAnEffectIsRefused(t *testing.T) {
 	}
 	x.Expect("400 MalformedPolicy", root, "PUT", "/bkt?policy", `{"Statement":[`+denies("anne")+`]}`)
 
+	x.Expect("400 MalformedPolicy", root, "PUT", "/bkt?policy", `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",`+
+		`"Resource":"arn:aws:s3:::bkt/*","Condition":{"StringNotLike":{"s3:prefix":"secret/*"}}}}`)
+
 	// A stored mistake does not keep anybody from revoking access.
 	x.Expect("204", root, "PUT", "/bkt?policy", `{"Statement":[`+denies("anne")+`]}`, object.CopiedPolicyHeader, "true")
 	x.Expect("204", root, "PUT", "/bkt?policy", `{"Statement":[`+denies("anne")+`,`+denies("ann")+`]}`)
@@ -45,6 +53,7 @@ func TestATrustInASharedIssuerNeedsACondition(t *testing.T) {
 		"anybody":  {github, ``, "MalformedPolicyDocument"},
 		"audience": {github, `,"Condition":{"StringEquals":{"` + github + `:aud":"sts"}}`, "MalformedPolicyDocument"},
 		"any-repo": {github, `,"Condition":{"StringLike":{"` + github + `:sub":"repo:*"}}`, "MalformedPolicyDocument"},
+		"branch":   {github, `,"Condition":{"StringEquals":{"` + github + `:ref":"refs/heads/main"}}`, "MalformedPolicyDocument"},
 		"ours":     {github, `,"Condition":{"StringLike":{"` + github + `:sub":"repo:acme/*"}}`, ""},
 		"private":  {"id.example.com", ``, ""},
 	} {

@@ -125,3 +125,18 @@ func settingsOf(bucket string) [][2]string {
 			"<RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>"},
 	}
 }
+
+func TestALockedObjectIsNotCopiedWithoutItsLock(t *testing.T) {
+	t.Parallel()
+	s := storePair{harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{})}
+	there, here := rawClient{t, s.from}, rawClient{t, s.to}
+	there.put("held", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	there.put("held/a", "a")
+	there.put("held/a?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
+	here.put("held", "")
+	here.put("held/own", "in use")
+	s.report(t, 8, "import", "--from", s.from.S3, "--bucket", "held")
+	require.Equal(t, "404 Not Found", here.get("held/a"))
+	s.report(t, 0, "import", "--from", s.from.S3, "--bucket", "held", "--accept-loss", "legal-hold,object-lock,versioning,versions")
+	require.Equal(t, "a", here.get("held/a"))
+}

@@ -33,6 +33,7 @@ func TestReadThroughNamesLosses(t *testing.T) {
 		require.Equal(t, code, r.Code, "%s%s", r.Out, r.Err)
 		return r.Out + r.Err
 	}
+	require.Contains(t, run(2, "import", "--read-through", "--from", here.S3, "--endpoint", there.S3), "belongs to another store")
 	run(0, "import", "--read-through", "--from", there.S3, "--bucket", "photos")
 	_, err = old.PutObject(t.Context(), &s3.PutObjectInput{Bucket: photos, Key: aws.String("a"), Body: strings.NewReader("a"), ACL: types.ObjectCannedACLPublicRead})
 	require.NoError(t, err)

@@ -93,7 +93,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 
 		operator.RestoreDisks(t, n, backup, n.Disks)
 		operator.AwaitHealthy(t, n)
-		operator.MustRun(t, n, "resume")
+		operator.MustRun(t, n, "resume", "--yes")
 		requireDowngrade(t, load, n)
 	})
 	t.Run("cluster", func(t *testing.T) {

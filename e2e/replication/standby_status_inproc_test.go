@@ -157,6 +157,7 @@ func TestSwitchToALessProtectedSiteNeedsConsent(t *testing.T) {
 		{"policy", deny, "a Deny of the bucket policy"},
 		{"encryption", inproc.S3Bodies["PutBucketEncryption"], "default encryption"},
 		{"publicAccessBlock", inproc.S3Bodies["PutPublicAccessBlock"], "BlockPublicAcls"},
+		{"object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>", "object lock"},
 	} {
 		a.write("PUT", "?"+setting.query, setting.body)
 		_, err := operateAt(t, a.Gateway, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"})
@@ -173,6 +174,10 @@ func TestSwitchToALessProtectedSiteNeedsConsent(t *testing.T) {
 	a.write("PUT", "?policy", strings.Replace(deny, "Deny", "Allow", 1))
 	_, err := operateAt(t, b.Gateway, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"})
 	require.ErrorContains(t, err, "has a public policy")
+	a.write("DELETE", "?policy", "")
+	a.write("PUT", "?lifecycle", strings.Replace(inproc.S3Bodies["PutBucketLifecycleConfiguration"], "Disabled", "Enabled", 1))
+	_, err = operateAt(t, b.Gateway, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"})
+	require.ErrorContains(t, err, "has an expiration rule")
 	require.True(t, mustOperate(b, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt", AcceptLoss: true}).Changed)
 }
 

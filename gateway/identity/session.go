@@ -180,16 +180,22 @@ func (d *Draft) ownSession(asked, length int, limit string, arns []managedARN) (
 	if err != nil {
 		return nil, err
 	}
-	for _, key := range keys {
-		if key.ExpiresMs != 0 {
-			life = min(life, time.Until(time.UnixMilli(key.ExpiresMs)))
-		}
-	}
+	life = withinLifeOf(keys, life)
 	s := &callers.Session{Of: who.CanonicalID, Account: who.CanonicalID, Base: d.ask.Key, BaseHash: callers.HashSecret(d.ask.Secret)}
 	if r != nil {
 		s.Of = r.CallerRules.ID
 	}
 	return d.issueCredentials(s, who.AccountID, life, limit, arns)
+}
+
+// withinLifeOf shortens a session so that it does not outlast the key that has requested it.
+func withinLifeOf(keys []*metapb.AccessKeyRow, life time.Duration) time.Duration {
+	for _, key := range keys {
+		if key.ExpiresMs != 0 {
+			life = min(life, time.Until(time.UnixMilli(key.ExpiresMs)))
+		}
+	}
+	return life
 }
 
 // checkOwnSessionNotDenied refuses AssumeRole without a role if a policy explicitly denies
@@ -313,6 +319,13 @@ func (d *Draft) assume(role *metapb.IdentityRow, digits string, q *assumeRequest
 	life, err := roleSessionDuration(q.DurationSeconds, int(role.SessionMaxS))
 	if err != nil {
 		return nil, err
+	}
+	if claims == nil && d.ask.Key != "" {
+		keys, err := d.Keys(d.ask.Key)
+		if err != nil {
+			return nil, err
+		}
+		life = withinLifeOf(keys, life)
 	}
 	s := &callers.Session{Of: role.Id, Account: role.Account, Name: q.RoleSessionName, Said: claims, SingleSignOn: d.singleSignOn}
 	for _, t := range q.Tags {

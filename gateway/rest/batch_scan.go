@@ -72,11 +72,11 @@ func (in *batchOp) scanField(d *jx.Decoder, name []byte) error {
 	case "content_type":
 		in.ContentType = value
 	case "if_match":
-		in.IfMatch = value
+		in.IfMatch = new(value)
 	case "if_none_match":
-		in.IfNoneMatch = value
+		in.IfNoneMatch = new(value)
 	case "version":
-		in.Version = value
+		in.Version = new(value)
 	default:
 		return errUnusualBatch
 	}

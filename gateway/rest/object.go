@@ -3,6 +3,7 @@ package rest
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -300,6 +301,9 @@ func (c *call) writeConditions() (*metapb.Conditions, error) {
 		if len(h[name]) > 0 { // an unsupported condition must not be ignored (R4)
 			return nil, newError(http.StatusNotImplemented, "NotImplemented", name+" is not implemented for writes; use If-Match or If-None-Match.")
 		}
+	}
+	if slices.Contains(h["If-None-Match"], "") { // It would hold for every object.
+		return nil, badRequest("If-None-Match cannot be empty. Give an ETag or *, or leave the header out.")
 	}
 	r, err := s3.ParseReadConditions(h)
 	return objects.ConditionsOf(&r), err

@@ -91,15 +91,16 @@ func (p *Pair) Stuck() bool {
 // Note returns an explanation for the operator if the bucket's role is incomplete or needs action,
 // and "" otherwise.
 func (p *Pair) Note() string {
+	rejoin := "minikv replicate rejoin " + p.Bucket
 	switch {
 	case p.Role == RoleDiverged && p.RolledBack:
-		return "read-only because this site was rolled back, and the other one has newer writes: promote that one, and run minikv replicate rejoin here"
+		return "read-only because this site was rolled back, and the other one has newer writes: promote that one, and then run here: " + rejoin
 	case p.Role == RoleDiverged:
-		return "read-only: run minikv replicate rejoin, or promote --force if the other site is not the primary"
+		return "read-only: run " + rejoin + "; if the other site is not the primary, run minikv replicate promote --force " + p.Bucket
 	case p.Cutting:
 		return "unavailable until the cut of its promotion ends: follow it with minikv replicate promote " + p.Bucket
 	case p.Stuck():
-		return "read-only during a switch: if that was interrupted, run minikv replicate switch again"
+		return "read-only during a switch: if that was interrupted, repeat minikv replicate switch " + p.Bucket
 	case p.Waiting:
 		return "waits for minikv replicate primary at the other site"
 	case p.Incomplete && p.RolledBack:

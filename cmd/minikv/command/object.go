@@ -207,7 +207,12 @@ func saveObject(e *env, key, output string, obj *client.Object) (int64, error) {
 	if output == "-" {
 		return io.Copy(e.out, body)
 	}
-	if st, err := os.Stat(output); err == nil && !st.Mode().IsRegular() { // such as /dev/null or a pipe
+	perm := 0o666 &^ umask()
+	old, err := os.Stat(output)
+	if err == nil { // A private file stays private.
+		perm = old.Mode().Perm()
+	}
+	if err == nil && !old.Mode().IsRegular() { // such as /dev/null or a pipe
 		f, err := os.OpenFile(output, os.O_WRONLY, 0)
 		if err != nil {
 			return 0, err
@@ -220,16 +225,16 @@ func saveObject(e *env, key, output string, obj *client.Object) (int64, error) {
 		return 0, err
 	}
 	defer os.Remove(f.Name()) // fails harmlessly after the rename
-	n, err := fillDownload(f, body, obj.Size)
+	n, err := fillDownload(f, body, obj.Size, perm)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return n, fmt.Errorf("%s is unchanged: %w", output, err)
 	}
 	return n, os.Rename(f.Name(), output)
 }
 
-// fillDownload copies body to the temporary file f, and gives f the permissions of an ordinary new
-// file. size is the expected length, or negative if that is unknown.
-func fillDownload(f *os.File, body io.Reader, size int64) (int64, error) {
+// fillDownload copies body to the temporary file f, and gives f the permissions perm. size is the
+// expected length, or negative if that is unknown.
+func fillDownload(f *os.File, body io.Reader, size int64, perm os.FileMode) (int64, error) {
 	n, err := io.Copy(f, body)
 	if err != nil {
 		return n, err
@@ -237,7 +242,7 @@ func fillDownload(f *os.File, body io.Reader, size int64) (int64, error) {
 	if size >= 0 && n != size {
 		return n, io.ErrUnexpectedEOF
 	}
-	return n, f.Chmod(0o666 &^ umask())
+	return n, f.Chmod(perm)
 }
 
 const versionHelp = "version ID to use instead of the latest version; see minikv range --versions"

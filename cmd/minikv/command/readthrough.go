@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"minikv/cmd/minikv/client"
+	"minikv/cmd/minikv/internal/objects"
 	"minikv/cmd/minikv/transfer"
 	"minikv/gateway/origin"
 	"minikv/internal/ops"
@@ -23,6 +24,9 @@ import (
 func readThrough(ctx context.Context, e *env, conn *connection, from, to *transfer.S3, o transfer.Options) error {
 	cl, err := conn.openRESTFromS3()
 	if err != nil {
+		return err
+	}
+	if err := checkSameStore(ctx, cl, to); err != nil {
 		return err
 	}
 	j := newJobPrinter(e)
@@ -107,6 +111,19 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 		return err
 	}
 	return differences(report)
+}
+
+// checkSameStore refuses a REST API that belongs to another store than the target, because that
+// store would get the origins and their objects.
+func checkSameStore(ctx context.Context, cl *client.Client, to *transfer.S3) error {
+	node, err := objects.AskNode(ctx, cl.Send, cl.Endpoint())
+	if err != nil {
+		return err
+	}
+	if node.IsOtherStore(ctx, to.String()) {
+		return usagef("the REST API at %s belongs to another store than %s; set MINIKV_ENDPOINT to the REST API of the target", cl.Endpoint(), to)
+	}
+	return nil
 }
 
 func explainUnreachableREST(err error) error {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
+	"strings"
 	"sync/atomic"
 )
 
@@ -87,10 +89,32 @@ func (r *run) fitToTarget(ctx context.Context, p *pair, o *Object) error {
 		o.ACL = ""
 		p.deferred.Store(true)
 	}
-	if r.lockObstacle(ctx, p, o) != "" {
-		o.Lock = Lock{}
+	if err := r.fitLock(ctx, p, o); err != nil {
+		return err
 	}
 	return r.fitEncryption(ctx, p, o)
+}
+
+// fitLock clears the lock of a source object if the target bucket has no object lock. It returns an
+// error if the lock is in effect, unless that loss is accepted.
+func (r *run) fitLock(ctx context.Context, p *pair, o *Object) error {
+	obstacle := r.lockObstacle(ctx, p, o)
+	if obstacle == "" {
+		return nil
+	}
+	var unaccepted []string
+	for _, prop := range properties {
+		isLocked := prop.object != nil && prop.object.lock && prop.object.value(o) != prop.object.value(&Object{})
+		if isLocked && !r.accepts(prop.name) {
+			p.writeLosses.add(prop.name, o.Key, "locked objects are not copied, because "+obstacle)
+			unaccepted = append(unaccepted, prop.name)
+		}
+	}
+	if len(unaccepted) > 0 {
+		return fmt.Errorf("it is locked at the source, and %s; --accept-loss %s copies it without its lock", obstacle, strings.Join(unaccepted, ","))
+	}
+	o.Lock = Lock{}
+	return nil
 }
 
 // checkStaysEncrypted refuses to write an encrypted object to a file, unless that loss is accepted.

@@ -229,7 +229,7 @@ def verify_paused(binary: str, work: str) -> None:
     same_objects("paused: objects", {"expired": BLOB_BYTES}, s, "minikv")
     until("paused: the blob from after the backup", lambda: blobs() == 3)
     same_objects("paused: objects at the remote", {}, remote, "copy-paused")
-    s.cli("resume")
+    s.cli("resume", "--yes")
     same("resumed: expiry and collection", [False, False], pauses(s))
     until("resumed: the expiry", lambda: contents(s, "minikv") == {}, 120)
     s.cli("replicate", "resume", "replicated")

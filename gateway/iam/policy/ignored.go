@@ -197,8 +197,8 @@ func conditionWithoutValue(n node) string {
 			}
 			scope := scopeOf(KeyName(m.name))
 			isOutOfScope := scope != nil && actions != actionSet{} && !scope.intersects(&actions)
-			if n.denies() && isOutOfScope {
-				return fmt.Sprintf("the condition key %s never has a value for these actions, so nothing is denied", m.name)
+			if isOutOfScope {
+				return fmt.Sprintf("the condition key %s never has a value for these actions, so it restricts nothing", m.name)
 			}
 		}
 	}

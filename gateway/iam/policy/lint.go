@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -173,6 +174,9 @@ func misspelledKey(key string) string {
 	return ""
 }
 
+// beginsWithBucket matches the resources whose first part can be the name of a bucket.
+var beginsWithBucket = regexp.MustCompile(`^[^/: ]*[*$]|^[^/: ]+(/|$)`)
+
 // resourceActions returns the S3 actions that can apply to at least one of a statement's resources.
 func resourceActions(resource node) (set actionSet) {
 	values, ok := resource.texts()
@@ -181,14 +185,17 @@ func resourceActions(resource node) (set actionSet) {
 	}
 	for _, v := range values {
 		name, ok := strings.CutPrefix(v, resourcePrefix)
-		if !ok && strings.ContainsAny(v, "*?") && !strings.HasPrefix(v, "arn:aws:iam:") {
+		if wildcard := strings.IndexAny(v, "*?"); !ok && wildcard >= 0 && strings.HasPrefix(resourcePrefix, v[:wildcard]) {
 			return allActions
 		}
+		if !ok || !beginsWithBucket.MatchString(name) {
+			continue
+		}
 		for i := range set {
-			if ok && !strings.Contains(name, "/") {
+			if !strings.Contains(name, "/") {
 				set[i] |= bucketActions[i]
 			}
-			if ok && strings.ContainsAny(name, "/*$") {
+			if strings.ContainsAny(name, "/*$") {
 				set[i] |= objectActions[i]
 			}
 		}

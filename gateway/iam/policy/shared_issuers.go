@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -20,6 +21,11 @@ var sharedIssuers = map[string]string{
 	"cognito-identity.amazonaws.com":        "aud",
 	"oidc.vercel.com":                       "aud",
 }
+
+// customerClaim matches the claims that no other customer of an issuer can have, as anybody can
+// have the branch main.
+var customerClaim = regexp.MustCompile(`^(sub|email|hd|(job_)?workflow_ref|(repository|repository_owner|enterprise|actor)(_id)?|` +
+	`(terraform_)?(namespace|project|user|organization)_(id|path|slug|login|email)|terraform_organization_name)$`)
 
 // TrustedStrangers returns an added statement of a trust policy that admits every customer of a
 // shared issuer, or nil.
@@ -48,9 +54,9 @@ func selectsCustomer(n node, issuer string) bool {
 	for _, operator := range n.field("Condition").members {
 		for _, m := range operator.value.members {
 			claim, isClaim := strings.CutPrefix(strings.ToLower(m.name), issuer+":")
-			isChosenByCaller := strings.HasSuffix(claim, "aud") && sharedIssuers[issuer] == "sub"
+			namesCustomer := customerClaim.MatchString(claim) || (strings.HasSuffix(claim, "aud") && sharedIssuers[issuer] == "aud")
 			requiresValue := strings.Contains(operator.name, "String") && !strings.Contains(operator.name, "Not")
-			if !isClaim || isChosenByCaller || !requiresValue || holdsWithoutValue(operator.name, m.value) {
+			if !isClaim || !namesCustomer || !requiresValue || holdsWithoutValue(operator.name, m.value) {
 				continue
 			}
 			if values, _ := m.value.texts(); !matchesAnyCustomer(values) {

@@ -77,7 +77,7 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 		}
 		if s3client.Code(err) == sites.CodeOtherPair {
 			s.contacts.noteDisowned(local, w)
-			return a, errLeftPair
+			return a, fmt.Errorf("%w. Make it a standby again once it is empty, or run here: minikv replicate unpair %s", errLeftPair, s.bucket.Name)
 		}
 		if err != nil {
 			return a, err
@@ -97,8 +97,7 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 	}
 }
 
-var errLeftPair = errors.New("that bucket does not belong to this pair: it was unpaired, replaced, or rolled back to a time before the pair. " +
-	"Make it a standby with minikv replicate standby once it is empty, or run minikv replicate unpair here")
+var errLeftPair = errors.New("that bucket does not belong to this pair: it was unpaired, replaced, or rolled back to a time before the pair")
 
 // recentlyTimedOut reports whether the last exchange of states with the other site's endpoint, for
 // any bucket, timed out within the last few seconds.
@@ -124,7 +123,7 @@ func checkRoles(b *metapb.BucketRow, a *standbypb.Response) error {
 	case pairing.Sends(own) && (peer.Role != pairing.Standby || !pairing.SameTerm(own, peer)):
 		return fmt.Errorf("the other site is no standby, but %s in term %d", pairing.RoleName(peer.Role), peer.Term)
 	case own.GetRole() == pairing.Standby && !pairing.Sends(peer):
-		return errors.New("neither site is the primary: run minikv replicate promote at one of them")
+		return fmt.Errorf("neither site is the primary: promote one of them; for this one, run minikv replicate promote %s", b.Name)
 	}
 	return nil
 }

@@ -2,7 +2,9 @@ package replication
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"minikv/gateway/documents"
 	"minikv/gateway/iam/policy"
 	"minikv/gateway/internal/sites/standbypb"
+	"minikv/internal/lifecycle"
 	"minikv/internal/metaquery"
 	"minikv/proto/metapb"
 )
@@ -17,11 +20,13 @@ import (
 // A pair copies no settings. This file finds out whether the standby protects the bucket less than
 // the primary, so that a switch does not open it unnoticed.
 
-// protection has what restricts the access to a bucket and its data, and what makes it public.
+// protection has what restricts the access to a bucket and its data, what makes it public, and
+// what deletes its objects.
 type protection struct {
 	bucket       *metapb.BucketRow
 	restrictions map[string]string // the name of each, by fingerprint
 	publicGrants [][]byte
+	expirations  [][]byte
 }
 
 func (p *protection) restrictIf(holds bool, name string, details ...any) {
@@ -31,7 +36,7 @@ func (p *protection) restrictIf(holds bool, name string, details ...any) {
 }
 
 func (p *protection) fingerprints() *standbypb.Protection {
-	all := &standbypb.Protection{PublicGrants: p.publicGrants}
+	all := &standbypb.Protection{PublicGrants: p.publicGrants, Expirations: p.expirations}
 	for f := range p.restrictions {
 		all.Restrictions = append(all.Restrictions, []byte(f))
 	}
@@ -73,9 +78,30 @@ func (s *Service) protectionOf(ctx context.Context, b *metapb.BucketRow) (*prote
 	encryption, encrypts := set[documents.EncryptionName].(documents.Encryption)
 	p.restrictIf(encrypts || s.objects.EncryptsByDefault(), "default encryption")
 	p.restrictIf(encryption.Master != "", "a default KMS key")
-	lock := stored.GetBucket().GetLock()
+	row := stored.GetBucket()
+	lock := row.GetLock()
+	p.restrictIf(row.GetObjectLock(), "object lock")
 	p.restrictIf(lock.GetMode() != 0, "the default retention", []uint32{lock.GetMode(), lock.GetDays(), lock.GetYears()})
+	p.restrictIf(*cmp.Or(row.KeepS, new(s.meta.Layout().GetCluster().GetKeepS())) > 0, "soft delete")
+	if rules, ok := set["lifecycle"].(documents.Lifecycle); ok {
+		return p, p.addExpirations(rules.Rules.Rules)
+	}
 	return p, nil
+}
+
+func (p *protection) addExpirations(rules []lifecycle.Rule) error {
+	for _, r := range rules {
+		deletes := r.Expiration != nil || r.Noncurrent != nil
+		if r.Status != "Enabled" || !deletes {
+			continue
+		}
+		text, err := json.Marshal([]any{r.Prefix, r.Filter, r.Expiration, r.Noncurrent})
+		if err != nil {
+			return err
+		}
+		p.expirations = append(p.expirations, fingerprint(p.bucket, "expiration", string(text)))
+	}
+	return nil
 }
 
 // checkProtection refuses a switch to a standby that protects the bucket less than this site.
@@ -112,10 +138,17 @@ func (p *protection) weaknessOf(there *standbypb.Protection) string {
 	if len(lacking) > 0 {
 		return "lacks " + listNames(slices.Compact(slices.Sorted(maps.Values(lacking))))
 	}
-	for _, grant := range there.GetPublicGrants() {
-		if !slices.ContainsFunc(p.publicGrants, func(own []byte) bool { return bytes.Equal(own, grant) }) {
-			return "has a public policy or ACL that this bucket does not have"
-		}
+	if !containsAll(p.publicGrants, there.GetPublicGrants()) {
+		return "has a public policy or ACL that this bucket does not have"
+	}
+	if !containsAll(p.expirations, there.GetExpirations()) {
+		return "has an expiration rule that this bucket does not have"
 	}
 	return ""
+}
+
+func containsAll(own, others [][]byte) bool {
+	return !slices.ContainsFunc(others, func(other []byte) bool {
+		return !slices.ContainsFunc(own, func(f []byte) bool { return bytes.Equal(f, other) })
+	})
 }

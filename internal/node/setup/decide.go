@@ -3,6 +3,7 @@ package setup
 // This file decides what to do about each item. It changes only the record in memory.
 
 import (
+	"cmp"
 	"context"
 	"slices"
 )
@@ -161,7 +162,11 @@ func (d *decision) decideItem(ctx context.Context, it *item, source string) erro
 	}
 	// An operator can resolve a difference by removing what the store has.
 	mayCreate := !e.Declared && (!it.grants || e.By[d.Gateway].Differs == different)
+	isUnknown := !e.Declared && !e.Granted && e.By[d.Gateway].Differs == equal
+	isTaken := it.Property == propertyKey && found == different
 	switch {
+	case isTaken && isUnknown && d.hasRecord:
+		d.differences = append(d.differences, madeByHand(it, source))
 	case d.isChanged(it), found == absent && mayCreate:
 		d.schedule(it, source, found)
 	case found == equal:
@@ -231,6 +236,9 @@ func (e *entry) applied(gateway string, it *item, source string) {
 }
 
 func (e *entry) withdrawn(gateway string) {
+	if e.Property == propertyKey {
+		e.Withdrawn = cmp.Or(e.Value, e.Withdrawn)
+	}
 	e.Value, e.Granted = "", false
 	delete(e.By, gateway)
 }

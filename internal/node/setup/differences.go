@@ -36,6 +36,11 @@ func unexplained(it *item, source string, found state) difference {
 	return difference{fmt.Sprintf("%s: %s %s, and no record shows which is newer; change or remove its declaration", source, it.itemID, how), it.remedy}
 }
 
+func madeByHand(key *item, source string) difference {
+	return difference{text: fmt.Sprintf("%s: %s was not applied: a command has made that key, with another secret or owner; "+
+		"declare another access key", source, key.itemID)}
+}
+
 func leftOver(id itemID, source, remedy string) difference {
 	return difference{fmt.Sprintf("%s: %s is in the store, but is not declared; declare it", source, id), remedy}
 }

@@ -15,15 +15,10 @@ import (
 	"minikv/internal/object"
 )
 
-const (
-	documentCORS      = "cors"
-	documentLifecycle = "lifecycle"
-)
-
 func (w *Worker) documents(b *Bucket) (all []*item) {
 	for _, name := range slices.Sorted(maps.Keys(b.Documents)) {
 		if name != propertyPolicy {
-			all = append(all, w.document(b, name))
+			all = append(all, w.ruleDocument(b, name))
 		}
 	}
 	if b.Documents[propertyPolicy] != nil {
@@ -82,40 +77,19 @@ func (w *Worker) editDocument(ctx context.Context, bucket, name string, edit fun
 	return nil
 }
 
-func (w *Worker) document(b *Bucket, name string) *item {
-	declared := b.Documents[name]
-	it := bucketItem(b, name, digestOf(textOf(declared)))
-	it.compare = func(ctx context.Context) (state, error) {
-		set, err := w.storedDocuments(ctx, b.Name)
-		return compareValues(set[name] != nil, digestOf(textOf(set[name])), it.value), ignoreMissing(err)
-	}
-	it.apply = func(ctx context.Context, _ *entry) error {
-		return w.editDocument(ctx, b.Name, name, func(stored documents.Document) (documents.Document, error) {
-			if name == documentLifecycle {
-				return declared, w.checkExpiry(ctx, b.Name, stored, declared)
-			}
-			return declared, nil
-		})
-	}
-	return it
-}
-
 func (w *Worker) withdrawDocument(ctx context.Context, e *entry, isBucketDeclared bool) error {
 	switch {
 	case !e.Granted:
 		return nil
 	case e.Property == propertyPublic:
-		return w.setPublic(ctx, e.Name, anonymous.Mode{})
+		return w.setPublic(ctx, e.Name, anonymous.Mode{}, "")
 	case e.Property == propertyPolicy:
 		return w.replaceStatements(ctx, e.Name, nil, func(s statement) bool {
 			return strings.Contains(e.Value, s.digest) && (isBucketDeclared || !s.denies)
 		})
 	}
 	return w.editDocument(ctx, e.Name, e.Property, func(stored documents.Document) (documents.Document, error) {
-		if digestOf(textOf(stored)) == e.Value {
-			return nil, nil
-		}
-		return stored, nil
+		return replaceElements(e.Property, stored, nil, e.Value)
 	})
 }
 
@@ -221,7 +195,7 @@ func (w *Worker) publicAccess(b *Bucket) *item {
 		}
 		return compareValues(!stored.IsOff(), strings.Join(stored.Words(), ","), it.value), nil
 	}
-	it.apply = func(ctx context.Context, _ *entry) error { return w.setPublic(ctx, b.Name, b.Public) }
+	it.apply = func(ctx context.Context, e *entry) error { return w.setPublic(ctx, b.Name, b.Public, e.Value) }
 	return it
 }
 
@@ -232,12 +206,23 @@ func asIn060(m anonymous.Mode) anonymous.Mode {
 	return m
 }
 
-func (w *Worker) setPublic(ctx context.Context, bucket string, m anonymous.Mode) error {
+// withoutRevoked removes the words from m that the earlier declaration had, and stored lacks.
+func withoutRevoked(m, stored anonymous.Mode, earlier string) anonymous.Mode {
+	declared, _ := anonymous.ParseMode(earlier) // It is empty if there was none.
+	m.Download = m.Download && (stored.Download || !declared.Download)
+	m.List = m.List && (stored.List || !declared.List)
+	m.Upload = m.Upload && (stored.Upload || !declared.Upload)
+	m.Delete = m.Delete && (stored.Delete || !declared.Delete)
+	return m
+}
+
+func (w *Worker) setPublic(ctx context.Context, bucket string, declared anonymous.Mode, earlier string) error {
 	return w.editDocument(ctx, bucket, propertyPolicy, func(stored documents.Document) (documents.Document, error) {
 		grants, err := anonymous.Parse(bucket, "", string(textOf(stored)))
 		if err != nil {
 			return nil, err
 		}
+		m := withoutRevoked(declared, grants.Mode(), earlier)
 		if grants.Mode() == m {
 			return stored, nil
 		}

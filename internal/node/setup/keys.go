@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/pbkdf2"
 	"crypto/rand"
@@ -48,22 +49,37 @@ func (w *Worker) key(u User) *item {
 		return stateOf(key != nil, err)
 	}
 	it.apply = func(ctx context.Context, e *entry) error {
-		if slices.ContainsFunc(e.Retired, it.is) {
+		declared, retired := e.secretsOfUser()
+		if slices.ContainsFunc(retired, it.is) {
 			return errors.New("this secret was replaced earlier, and may have leaked; declare a new one")
 		}
 		replaced, err := w.putKey(ctx, u)
 		if err != nil {
 			return err
 		}
-		if e.Value != "" && !it.is(e.Value) {
-			e.Retired = append(e.Retired, e.Value)
-		}
+		isRetired := func(hash string) bool { return slices.Contains(retired, hash) }
+		e.Retired = append(e.Retired, slices.DeleteFunc(slices.DeleteFunc(declared, it.is), isRetired)...)
 		if replaced != "" && !isHashOf(replaced, e.Value) {
 			e.Retired = append(e.Retired, newHash(replaced))
 		}
 		return nil
 	}
 	return it
+}
+
+// secretsOfUser returns the hashes of the last secrets and of the replaced ones, for all access
+// keys that were declared for the user of e.
+func (e *entry) secretsOfUser() (last, retired []string) {
+	for _, key := range e.record.Entries {
+		if key.resource() != e.resource() || key.Property != propertyKey {
+			continue
+		}
+		if hash := cmp.Or(key.Value, key.Withdrawn); hash != "" {
+			last = append(last, hash)
+		}
+		retired = append(retired, key.Retired...)
+	}
+	return last, retired
 }
 
 // putKey creates a user's key, or changes its secret and returns the old one.

@@ -60,10 +60,14 @@ type entry struct {
 	Pending string `json:"pending,omitempty"`
 	// Granted says that a declaration has made the item, so that its removal withdraws it.
 	Granted bool `json:"granted,omitempty"`
-	// Retired has the salted hashes of an access key's replaced secrets.
+	// Withdrawn is the salted hash of an access key's secret after its withdrawal.
+	Withdrawn string `json:"withdrawn,omitempty"`
+	// Retired has the salted hashes of the user's secrets that this access key has replaced.
 	Retired []string `json:"retired,omitempty"`
 	// By has the last declaration of each gateway.
 	By map[string]declaration `json:"by,omitempty"`
+
+	record *record
 }
 
 type declaration struct {
@@ -77,7 +81,7 @@ type declaration struct {
 // entry returns the entry of an item, which it adds if there is none.
 func (r *record) entry(id itemID) *entry {
 	if r.byID[id] == nil {
-		r.byID[id] = &entry{itemID: id, By: map[string]declaration{}}
+		r.byID[id] = &entry{itemID: id, By: map[string]declaration{}, record: r}
 		r.Entries = append(r.Entries, r.byID[id])
 	}
 	return r.byID[id]
@@ -124,7 +128,7 @@ func decodeRecord(document []byte) (*record, error) {
 		if e.By == nil {
 			e.By = map[string]declaration{}
 		}
-		r.byID[e.itemID] = e
+		r.byID[e.itemID], e.record = e, r
 	}
 	return r, nil
 }

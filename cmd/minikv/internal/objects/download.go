@@ -27,22 +27,10 @@ func (r *Run) download(ctx context.Context, c *Copy, item *Result) error {
 	}
 	defer out.Body.Close()
 	body := r.metered(out.Body, item)
-	// A file that is replaced keeps its permissions, so that a private one is never readable by
-	// others, not even while it is downloaded.
-	perm, replaces := DefaultPerm, false
-	switch old, err := os.Stat(name); {
-	case err != nil:
-	case old.Mode().IsRegular():
-		perm, replaces = old.Mode().Perm(), true
-	case !c.intoFolder():
-		return WriteFile(name, body, perm, nil)
+	if old, err := os.Stat(name); err == nil && !old.Mode().IsRegular() && !c.intoFolder() {
+		return WriteFile(name, body, nil)
 	}
-	err = file.write(body, perm, func(root *os.Root, part string) error {
-		if replaces { // the umask may have removed some
-			if err := root.Chmod(part, perm); err != nil {
-				return err
-			}
-		}
+	err = file.write(body, func(root *os.Root, part string) error {
 		if err := root.Chtimes(part, time.Time{}, aws.ToTime(out.LastModified)); err != nil {
 			return err
 		}

@@ -24,7 +24,8 @@ const (
 // Encryption chooses how the copies that one command makes in one bucket are encrypted.
 type Encryption struct {
 	// KeepKey gives a copy the KMS key of its source, unless it goes to another bucket whose default
-	// names a key. A move needs that, because the key decides who can read the object.
+	// names a key. A move needs that, because the key decides who can read the object. A copy that
+	// replaces its source always keeps the key.
 	KeepKey bool
 
 	mu        sync.Mutex
@@ -48,7 +49,8 @@ func (r encryptionRule) isKMS() bool { return strings.HasPrefix(r.algorithm, "aw
 
 // keepKey adds the headers that KeepKey needs to h.
 func (e *Encryption) keepKey(ctx context.Context, client *s3.Client, from, to Path, source encryptionRule, h http.Header) error {
-	if !e.KeepKey || !source.isKMS() {
+	replacesSource := from.Bucket == to.Bucket && from.Key == to.Key
+	if keeps := e.KeepKey || replacesSource; !keeps || !source.isKMS() {
 		return nil
 	}
 	if from.Bucket != to.Bucket || source.key == "" {
@@ -69,13 +71,13 @@ func (e *Encryption) keepKey(ctx context.Context, client *s3.Client, from, to Pa
 }
 
 // ForUpload adds the encryption of a copy that passes through this process to h. client is that of
-// the target, and from is zero if the source is in another store. Within a store, an encrypted
-// object stays encrypted, as in CopyObject.
+// the target, and from is zero if the source is in another store. An encrypted object stays
+// encrypted, as in CopyObject.
 func (e *Encryption) ForUpload(ctx context.Context, client *s3.Client, from, to Path, source *s3.GetObjectOutput, h http.Header) error {
 	if err := e.keepKey(ctx, client, from, to, ruleOf(source.ServerSideEncryption, source.SSEKMSKeyId), h); err != nil {
 		return err
 	}
-	if from.Bucket == "" || source.ServerSideEncryption == "" || h.Get(encryptionHeader) != "" {
+	if source.ServerSideEncryption == "" || h.Get(encryptionHeader) != "" {
 		return nil
 	}
 	target, err := e.defaultAt(ctx, client, to)
@@ -108,7 +110,7 @@ func (e *Encryption) defaultAt(ctx context.Context, client *s3.Client, to Path) 
 
 func configuredDefault(ctx context.Context, client *s3.Client, bucket string) (encryptionRule, error) {
 	out, err := client.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: &bucket})
-	if s3client.Code(err) == "ServerSideEncryptionConfigurationNotFoundError" {
+	if code := s3client.Code(err); code == "ServerSideEncryptionConfigurationNotFoundError" || code == "NotImplemented" {
 		return encryptionRule{}, nil
 	}
 	if err != nil || out.ServerSideEncryptionConfiguration == nil {
@@ -133,14 +135,21 @@ func probeDefault(ctx context.Context, client *s3.Client, to Path) (encryptionRu
 	return ruleOf(out.ServerSideEncryption, out.SSEKMSKeyId), nil
 }
 
-// ExplainKey adds a remedy to the error of a write with the headers h, if its KMS key may be the
-// cause.
+// ExplainKey adds a remedy to the error of a write with the headers h, if its encryption may be
+// the cause.
 func ExplainKey(err error, h http.Header) error {
 	refusal, ok := errors.AsType[smithy.APIError](err)
-	if !ok || h.Get(kmsKeyHeader) == "" {
+	if !ok || h.Get(encryptionHeader) == "" {
 		return err
 	}
 	code, message := refusal.ErrorCode(), strings.TrimSuffix(refusal.ErrorMessage(), ".")
+	if code == "NotImplemented" {
+		return statusError{s3client.Status(err), message + ". The copy of an encrypted object stays encrypted; " +
+			"to give that up, use minikv export --accept-loss encryption"}
+	}
+	if h.Get(kmsKeyHeader) == "" {
+		return err
+	}
 	if code != "AccessDenied" && !strings.Contains(strings.ToUpper(code+message), "KMS") {
 		return err
 	}

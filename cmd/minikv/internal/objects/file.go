@@ -9,9 +9,6 @@ import (
 	"path/filepath"
 )
 
-// DefaultPerm has the permissions of a new file, before the umask.
-const DefaultPerm fs.FileMode = 0o666
-
 // Resolve returns the absolute path of a name without symbolic links. The end of the path does not
 // have to exist.
 func Resolve(name string) (string, error) {
@@ -91,10 +88,9 @@ func (c ConfinedPath) Mkdir() error {
 // Finisher sets the attributes of a complete file in root, before the file gets its final name.
 type Finisher func(root *os.Root, name string) error
 
-// Write replaces the file once the new content is complete. The partial file is created with perm.
-// finish may be nil.
-func (c ConfinedPath) Write(body io.Reader, perm fs.FileMode, finish Finisher) error {
-	return c.write(body, perm, func(root *os.Root, part string) error {
+// Write replaces the file once the new content is complete. finish may be nil.
+func (c ConfinedPath) Write(body io.Reader, finish Finisher) error {
+	return c.write(body, func(root *os.Root, part string) error {
 		if finish != nil {
 			if err := finish(root, part); err != nil {
 				return err
@@ -104,8 +100,9 @@ func (c ConfinedPath) Write(body io.Reader, perm fs.FileMode, finish Finisher) e
 	})
 }
 
-// write stores body in a partial file, which publish must rename.
-func (c ConfinedPath) write(body io.Reader, perm fs.FileMode, publish func(root *os.Root, part string) error) (err error) {
+// write stores body in a partial file, which publish must rename. A file that is replaced keeps its
+// permissions, so that a private one is never readable by others, not even while it is written.
+func (c ConfinedPath) write(body io.Reader, publish func(root *os.Root, part string) error) (err error) {
 	root, err := c.open()
 	if err != nil {
 		return err
@@ -113,6 +110,12 @@ func (c ConfinedPath) write(body io.Reader, perm fs.FileMode, publish func(root 
 	defer root.Close()
 	if err := root.MkdirAll(filepath.Dir(c.rel), 0o777); err != nil {
 		return err
+	}
+	perm := fs.FileMode(0o666)
+	old, err := os.Stat(filepath.Join(c.folder, c.rel))
+	replaces := err == nil && old.Mode().IsRegular()
+	if replaces {
+		perm = old.Mode().Perm()
 	}
 	part := filepath.Join(filepath.Dir(c.rel), newPartialName())
 	f, err := root.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
@@ -129,11 +132,16 @@ func (c ConfinedPath) write(body io.Reader, perm fs.FileMode, publish func(root 
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
+	if replaces { // The umask may have removed some permissions.
+		if err := root.Chmod(part, perm); err != nil {
+			return err
+		}
+	}
 	return publish(root, part)
 }
 
 // WriteFile writes a file that the user named. It may be a device or a pipe, such as /dev/stdout.
-func WriteFile(name string, body io.Reader, perm fs.FileMode, finish Finisher) error {
+func WriteFile(name string, body io.Reader, finish Finisher) error {
 	if st, err := os.Stat(name); err == nil && !st.Mode().IsRegular() {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
 		if err != nil {
@@ -142,5 +150,5 @@ func WriteFile(name string, body io.Reader, perm fs.FileMode, finish Finisher) e
 		_, err = io.Copy(f, body)
 		return errors.Join(err, f.Close())
 	}
-	return ConfinedPath{filepath.Dir(name), filepath.Base(name)}.Write(body, perm, finish)
+	return ConfinedPath{filepath.Dir(name), filepath.Base(name)}.Write(body, finish)
 }

@@ -112,7 +112,8 @@ func (f Filter) CheckDeletion() error {
 
 // selects reports whether the filter picks out some names, instead of only leaving some out.
 func (f Filter) selects() bool {
-	return slices.ContainsFunc(f.rules, func(r rule) bool { return r.include })
+	const anyName = "\x00" // only wildcards match it
+	return f.excludes(anyName)
 }
 
 func (f Filter) excludes(name string) bool {

@@ -168,12 +168,15 @@ func (r *Run) guardMoveOut(ctx context.Context, c *Copy) error {
 // a directory.
 func (r *Run) looksRemote(ctx context.Context, c *Copy) bool {
 	first, _, hasKey := strings.Cut(c.Target.Key, "/")
-	if _, err := object.ParseBucket(first); err != nil || !c.Target.isLocal() || !hasKey {
+	if _, err := object.ParseBucket(first); err != nil || !c.Target.isLocal() {
 		return false
 	}
 	if _, err := os.Lstat(first); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
 	_, err := r.bucket(first).List(s3client.ListOptions{PageSize: 1}).Page(ctx)
+	if !hasKey { // Most plain names are meant as files or directories, also that of the source's bucket.
+		return err == nil && first != c.Sources[0].Bucket
+	}
 	return first == c.Sources[0].Bucket || s3client.Code(err) != "NoSuchBucket"
 }

@@ -84,6 +84,12 @@ func (n *Node) S3(ctx context.Context) (string, error) {
 	return "", err
 }
 
+// IsOtherStore reports whether the S3 API at a URL says that it belongs to another store.
+func (n *Node) IsOtherStore(ctx context.Context, s3 string) bool {
+	there := checkHealth(ctx, n.send, s3+s3HealthPath).header.Get(ops.StoreHeader)
+	return n.store != "" && there != "" && there != n.store
+}
+
 // confirm returns nil if the node's store serves S3 at a URL.
 func (n *Node) confirm(ctx context.Context, s3 string) error {
 	h := checkHealth(ctx, n.send, s3+s3HealthPath)

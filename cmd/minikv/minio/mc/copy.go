@@ -62,7 +62,7 @@ func (b *batch) copy(ctx context.Context, j job) error {
 		maps.Copy(attrs, parseAttrs(h))
 	}
 	if j.folder == "" {
-		return objects.WriteFile(j.to.key, body, objects.DefaultPerm, attrs.apply)
+		return objects.WriteFile(j.to.key, body, attrs.apply)
 	}
 	c, err := objects.Confine(j.folder, j.to.key, j.from.isMarker())
 	if err != nil {
@@ -71,7 +71,7 @@ func (b *batch) copy(ctx context.Context, j job) error {
 	if j.from.isMarker() {
 		return c.Mkdir()
 	}
-	return c.Write(body, objects.DefaultPerm, attrs.apply)
+	return c.Write(body, attrs.apply)
 }
 
 // read opens the source of a job, and returns the headers that the copy inherits.
@@ -119,9 +119,9 @@ func (b *batch) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser,
 	return out.Body, h, nil
 }
 
-// keepEncryption adds the encryption of an object that moves through this process to h.
+// keepEncryption adds the encryption of an object that passes through this process to h.
 func (b *batch) keepEncryption(ctx context.Context, j job, source *s3.GetObjectOutput, h http.Header) error {
-	if !b.move || j.to.store == nil {
+	if j.to.store == nil {
 		return nil
 	}
 	var from objects.Path

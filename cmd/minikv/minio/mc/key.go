@@ -116,6 +116,10 @@ func (o *keyOptions) body(prefix string) (fields, error) {
 		if err != nil {
 			return nil, err
 		}
+		var policy struct{ Statement any }
+		if isNew := prefix == ""; isNew && json.Unmarshal(document, &policy) == nil && policy.Statement == nil {
+			return nil, fmt.Errorf("`%s` has no statements, so it would not restrict the key", o.policyFile)
+		}
 		body[prefix+"Policy"] = document
 	}
 	expiration, err := o.expiration()

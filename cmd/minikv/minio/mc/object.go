@@ -129,7 +129,7 @@ func (s *session) pipe() *cobra.Command {
 		case err != nil:
 			return err
 		case p.store == nil:
-			err = objects.WriteFile(p.key, s.in, objects.DefaultPerm, nil)
+			err = objects.WriteFile(p.key, s.in, nil)
 		case p.key == "":
 			err = errNoKey
 		default:

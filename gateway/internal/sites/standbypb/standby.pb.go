@@ -591,6 +591,7 @@ type Protection struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Restrictions  [][]byte               `protobuf:"bytes,1,rep,name=restrictions,proto3" json:"restrictions,omitempty"`
 	PublicGrants  [][]byte               `protobuf:"bytes,2,rep,name=public_grants,json=publicGrants,proto3" json:"public_grants,omitempty"`
+	Expirations   [][]byte               `protobuf:"bytes,3,rep,name=expirations,proto3" json:"expirations,omitempty"` // the lifecycle rules that delete objects or versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -635,6 +636,13 @@ func (x *Protection) GetRestrictions() [][]byte {
 func (x *Protection) GetPublicGrants() [][]byte {
 	if x != nil {
 		return x.PublicGrants
+	}
+	return nil
+}
+
+func (x *Protection) GetExpirations() [][]byte {
+	if x != nil {
+		return x.Expirations
 	}
 	return nil
 }
@@ -705,11 +713,12 @@ const file_standby_proto_rawDesc = "" +
 	"protection\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"U\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"w\n" +
 	"\n" +
 	"Protection\x12\"\n" +
 	"\frestrictions\x18\x01 \x03(\fR\frestrictions\x12#\n" +
-	"\rpublic_grants\x18\x02 \x03(\fR\fpublicGrants*\x95\x01\n" +
+	"\rpublic_grants\x18\x02 \x03(\fR\fpublicGrants\x12 \n" +
+	"\vexpirations\x18\x03 \x03(\fR\vexpirations*\x95\x01\n" +
 	"\tOperation\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\f\n" +
 	"\bDESCRIBE\x10\x01\x12\b\n" +
