@@ -11,12 +11,14 @@ import (
 func TestDecisionsAgreeWithMinIO(t *testing.T) {
 	folder := t.TempDir()
 	minio, stopMinIO := startMinIO(t, folder)
+	trial := startMinikv(t, t.TempDir())
 	all := make([]*scenario, *scenarios)
 	theirs := make([]map[decision]bool, len(all))
 	for i := range all {
 		sc := &scenario{number: i}
 		sc.createBucket(minio)
-		drawScenario(sc, *seed, minio)
+		sc.createBucket(trial)
+		drawScenario(sc, *seed, minio, trial)
 		sc.runSetupJob(minio, false)
 		all[i], theirs[i] = sc, sc.decide(minio)
 	}
@@ -25,9 +27,11 @@ func TestDecisionsAgreeWithMinIO(t *testing.T) {
 	fresh, successor := startMinikv(t, t.TempDir()), startMinikv(t, folder)
 	seen, allowed := map[string]int{}, 0
 	for i, sc := range all {
-		sc.createBucket(fresh)
-		sc.runSetupJob(fresh, false)
-		compare(t, difference{sc: sc, store: newOne, theirs: theirs[i], ours: sc.decide(fresh)}, seen)
+		if sc.suitsNewStore() {
+			sc.createBucket(fresh)
+			sc.runSetupJob(fresh, false)
+			compare(t, difference{sc: sc, store: newOne, theirs: theirs[i], ours: sc.decide(fresh)}, seen)
+		}
 		afterTakeover := sc.decide(successor)
 		compare(t, difference{sc: sc, store: takenOver, theirs: theirs[i], ours: afterTakeover}, seen)
 		sc.runSetupJob(successor, true)
@@ -40,5 +44,5 @@ func TestDecisionsAgreeWithMinIO(t *testing.T) {
 	}
 	total := len(all) * len(callers) * len(requests)
 	assert.Greater(t, allowed, total/20, "the policies allow too little to show anything")
-	t.Logf("%d decisions for each of 3 stores with seed %d, of which MinIO allows %d; differences by class: %v", total, *seed, allowed, seen)
+	t.Logf("%d decisions for each of up to 3 stores with seed %d, of which MinIO allows %d; differences by class: %v", total, *seed, allowed, seen)
 }

@@ -96,9 +96,6 @@ func (g grammar) policy(ofBucket bool) (d document) {
 		if g.chance(20) {
 			s["Sid"] = "Same"
 		}
-		if g.chance(5) {
-			s["Comment"] = "ignored"
-		}
 		d = append(d, s)
 	}
 	return d

@@ -3,6 +3,7 @@
 package accessdiff
 
 import (
+	crand "crypto/rand"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -49,17 +50,38 @@ func (sc *scenario) policiesOf(caller string) document {
 	return sc.policies[caller]
 }
 
-// drawScenario draws each policy until MinIO accepts it. The scenario's bucket must exist there.
-func drawScenario(sc *scenario, seed uint64, minio *store) {
+// suitsNewStore reports whether all restrictions of the scenario have an effect. A new store refuses
+// others, but a takeover and the job that has made them go ahead.
+func (sc *scenario) suitsNewStore() bool { return sc.number%3 != 2 }
+
+// tryPolicy stores a caller's policy in a place without an earlier one.
+func (sc *scenario) tryPolicy(s *store, caller string, d document) error {
+	if caller == visitor {
+		s.send(root, sigv4.ServiceS3, request{method: "DELETE", target: sc.expand("/$B?policy")})
+		return s.putAsRoot(sc.expand("/$B?policy"), string(d.text()))
+	}
+	return s.call("PUT", "add-canned-policy", d.text(), "name", "trial-"+crand.Text())
+}
+
+// drawScenario draws each policy until MinIO accepts it, and if need be the trial store too. The
+// scenario's bucket must exist in both.
+func drawScenario(sc *scenario, seed uint64, minio, trial *store) {
 	g := grammar{rand.New(rand.NewPCG(seed, uint64(sc.number))), sc.name("bucket")}
 	accepts := func(caller string, d document) bool {
-		if caller == visitor {
-			return minio.putAsRoot(sc.expand("/$B?policy"), string(d.text())) == nil
-		}
 		if (caller == key || caller == session) && d.has("", "NotAction") { // MinIO fails to store that.
 			return false
 		}
-		return minio.call("PUT", "add-canned-policy", d.text(), "name", "trial") == nil
+		if sc.tryPolicy(minio, caller, d) != nil {
+			return false
+		}
+		if caller != session && !sc.suitsNewStore() {
+			return true
+		}
+		err := sc.tryPolicy(trial, caller, d)
+		if err != nil {
+			require.Regexp(trial.t, "is not denied|nobody is denied|restricts nothing", err.Error(), "%s", d.text())
+		}
+		return err == nil
 	}
 	sc.policies = map[string]document{}
 	for _, caller := range callers {
