@@ -21,7 +21,7 @@ var eventRows = []row{
 	{line: `mc event ls --json $B`, setup: addEvents, output: "id arn event prefix suffix"},
 	{line: `mc event ls $B`, output: "text"},
 	{line: `mc event rm $B ` + hookTwo + ` && mc event rm $B ` + hookOne, setup: addEvents, output: "text"},
-	{line: `mc event rm --event '' $B ` + hookOne, setup: addEvents, output: "text"},
+	{line: `mc event rm --event '' $B ` + hookOne, setup: addEvents, refused: "--event is empty"},
 	{line: `mc event remove $B ` + hookOne + ` --event put --prefix a/ --suffix .jpg`, setup: addEvents, output: "text"},
 	{line: `mc event rm $B ` + hookOne + ` --event put`, setup: addEvents},
 	{line: `mc event rm $B`, setup: addEvents},

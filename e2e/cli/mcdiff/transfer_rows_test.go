@@ -21,7 +21,7 @@ var copyRows = []row{
 	{line: `mc cp $B/dx $B/d`, objects: tree, want: []string{`/d/dx "dx"`}},
 	{line: `mc cp $B/dx $B/dx`, objects: tree, bucket: versioned},
 	{line: `mc cp $B/missing out`},
-	{line: `mc cp $B/k link`, objects: "k", files: "link>z,z"},
+	{line: `mc cp $B/k link`, objects: "k", files: "link>z,z", differs: reasonKeepsMode, want: []string{`file link "k" -rw-r-----`, `file z "z"`}},
 	{line: `mc cp -r d/ $B/t`, files: tree},
 	{line: `mc cp -r d $B`, files: tree},
 	{line: `mc cp -r . $B/t; mc cp -r ./ $B/u; mc cp -r d/s/.. $B/v; mc cp -r dx $B/w`, files: tree},
@@ -45,7 +45,8 @@ var copyRows = []row{
 	{line: `mc cp -r $B/ out/`, objects: "a,link/b", files: "out/link>../elsewhere,elsewhere/", refused: errOutsideTarget},
 	{line: `mc cp -r $B/ out/`, objects: "a,link/b", files: "out/link>../nowhere", refused: "broken symbolic link"},
 	{line: `mc cp $B/.. out/`, objects: "..", files: "out/", refused: errOutsideTarget},
-	{line: `mc cp -r $B/ out/`, objects: "file,link/b", files: "out/link>real,out/real/,out/file>../z,out/file.part.minio>../z,z", want: []string{`file z "z"`, "file out/real/b"}},
+	{line: `mc cp -r $B/ out/`, objects: "file,link/b", files: "out/link>real,out/real/,out/file>../z,out/file.part.minio>../z,z",
+		differs: reasonKeepsMode, want: []string{`file z "z"`, "file out/real/b"}},
 	{line: `mc cp -r $B/ out/`, objects: "k", files: "out>real,real/"},
 
 	// These rows test headers, tags, checksums and object locks.
@@ -63,7 +64,7 @@ var copyRows = []row{
 	{line: `mc cp -r --attr a=b $B/d/ $B/c`, objects: "+d/r", differs: "MinIO's mc drops the other headers", want: []string{`/c/r "d/r" Cache-Control=max-age=6`, "X-Amz-Meta-A=b"}},
 	{line: `mc cp --tags a=b $B/r $B/c`, objects: "+r", differs: "MinIO's mc stores the tags as metadata", want: []string{"tags=a=b"}},
 	{line: `mc cp $B/r $O/c; mc cp --attr a=b $B/r $O/d`, objects: "+r"},
-	{line: `mc cp $B/r $B/c; mc cp $B/r $O/c`, objects: "%r", bucket: locked},
+	{line: `mc cp $B/r $B/c; mc cp $B/r $O/c`, objects: "%r", bucket: locked, differs: reasonStaysEncrypted, want: []string{`o/NAME/c "r"` + lockedAndEncrypted}},
 	{line: `mc mb $O-plain; mc cp $B/r $O-plain/c`, objects: "%r", bucket: locked},
 	{line: `mc cp --preserve f $B; mc cp -a $B/f kept; mc cp $B/f plain; mc cp -a f copy`, files: "f", want: []string{`file kept "f" -rw-r----- original time`}},
 	{line: `mc cp --checksum sha256 f $B; mc cp --checksum SHA1 $B/k $B/c; mc cp --md5 f $B/m; mc cp --checksum md5 f $B/n`, files: "f", objects: "k"},
@@ -109,9 +110,13 @@ var moveRows = []row{
 }
 
 const (
-	site          = "d/a,d/z,d/s/b b,d/empty/"
-	stale         = "a,old,s/q,m/"
-	reasonSkipped = "what is not copied changes the exit code"
+	site                 = "d/a,d/z,d/s/b b,d/empty/"
+	stale                = "a,old,s/q,m/"
+	reasonSkipped        = "what is not copied changes the exit code"
+	reasonKeepsMode      = "a file that is replaced keeps its permissions"
+	reasonStaysEncrypted = "an encrypted object stays encrypted in another store"
+
+	lockedAndEncrypted = " X-Amz-Object-Lock-Mode=GOVERNANCE X-Amz-Object-Lock-Retain-Until-Date=DAY+5 X-Amz-Server-Side-Encryption=AES256"
 )
 
 var mirrorRows = []row{
@@ -124,7 +129,7 @@ var mirrorRows = []row{
 	{line: `mc mirror --force d $B`, files: site, objects: stale},
 	{line: `echo -n X >d/a; mc mirror --overwrite d $B`, files: site, objects: stale},
 	{line: `mc mirror --overwrite --remove d $B`, files: site, objects: stale, bucket: versioned},
-	{line: `mc mirror --overwrite --remove $B d`, files: site, objects: stale},
+	{line: `chmod 644 d/a; mc mirror --overwrite --remove $B d`, files: site, objects: stale},
 	{line: `mc mirror --overwrite --remove --dry-run d $B`, files: site, objects: stale},
 	{line: `mc mirror --exclude '*.env' --exclude 'cache/*' --exclude '[x]' --exclude 'q?' --exclude s --exclude /e d $B`,
 		files: "d/a.env,d/api/b.env,d/cache/old/c,d/[x],d/x,d/q,d/qq,d/s/t,d/e"},
@@ -153,7 +158,7 @@ var mirrorRows = []row{
 	{line: `mc mirror --attr 'Cache-Control=no-store;a=b' --storage-class STANDARD_IA d $B`, files: site},
 	{line: `mc mirror --tags a=b d $B`, minioLine: `mc cp -r --tags a=b d/ $B`, files: site},
 	{line: `mc mirror $B/d $B/c; mc mirror --attr a=b $B/d $B/e; mc mirror $B/d $O`, objects: "+d/r"},
-	{line: `mc mirror $B/d $B/c; mc mirror $B/d $O`, objects: "%d/r", bucket: locked},
+	{line: `mc mirror $B/d $B/c; mc mirror $B/d $O`, objects: "%d/r", bucket: locked, differs: reasonStaysEncrypted, want: []string{`o/NAME/r "d/r"` + lockedAndEncrypted}},
 	{line: `mc mirror --preserve $B $O`, objects: "+r", differs: "MinIO's mc copies tags only from a MinIO server",
 		want: []string{`o/NAME/r "r" Cache-Control=max-age=6 Content-Disposition=inline Content-Encoding=br Content-Language=de Content-Type=text/x-rich X-Amz-Meta-Color=red tags=keep=yes`}},
 	{line: `mc mirror --remove $B/d $B`, objects: tree, refused: "part of the source"},
