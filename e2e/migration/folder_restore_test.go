@@ -148,7 +148,7 @@ func testRestoreAroundMove(t *testing.T, fromRepository bool) {
 	awaitNoOrigins(t, n)
 	require.Equal(t, before, filesOfMinIO(t, drive))
 	awaitNote(t, n, "takeover.move removes nothing")
-	operator.Run(t, n, 0, "resume")
+	operator.Run(t, n, 0, "resume", "--yes")
 	awaitRemoval(t, drive+"/data/secret")
 	late := operator.TakeBackup(t, n)
 
@@ -167,7 +167,7 @@ func testRestoreAroundMove(t *testing.T, fromRepository bool) {
 		return
 	}
 	require.NotContains(t, restore(late), "moved")
-	operator.Run(t, n, 0, "resume")
+	operator.Run(t, n, 0, "resume", "--yes")
 	require.Equal(t, secret, harness.Get(t, n.AWS(), "data", "secret"))
 }
 
@@ -212,5 +212,5 @@ func TestResumeNeedsWholeFilesInTheFolder(t *testing.T) {
 		require.Contains(t, n.CLI(t, "resume").Err, "--discard-moved", "%s is missing", name)
 		require.NoError(t, os.WriteFile(path, []byte(files[name]), 0o600))
 	}
-	operator.Run(t, n, 0, "resume")
+	operator.Run(t, n, 0, "resume", "--yes")
 }

@@ -130,7 +130,8 @@ func (d *Draft) findMinIOAttachable(who *metapb.IdentityRow, name string) (p *me
 // returns nil if the store follows AWS, or if the name is taken.
 func (d *Draft) addMinIOReadonly() (*metapb.IdentityRow, error) {
 	const name = replacementPrefix + "readonly"
-	if i := slices.IndexFunc(d.change.Put, func(row *metapb.IdentityRow) bool { return row.Kind == object.KindPolicy && row.Name == name }); i >= 0 {
+	isNamed := func(row *metapb.IdentityRow) bool { return row.Kind == object.KindPolicy && row.Name == name }
+	if i := slices.IndexFunc(d.change.Put, isNamed); i >= 0 {
 		return d.change.Put[i], nil
 	}
 	if isLikeMinIO, err := d.isLikeMinIO(); !isLikeMinIO {
@@ -139,7 +140,9 @@ func (d *Draft) addMinIOReadonly() (*metapb.IdentityRow, error) {
 	if taken, err := d.Named(object.KindPolicy, name); err != nil || taken != nil {
 		return nil, err
 	}
-	row := &metapb.IdentityRow{Id: newID("ANPA"), Kind: object.KindPolicy, Name: name, Path: "/", CreatedMs: now(), Description: replacementMark}
+	row := &metapb.IdentityRow{
+		Id: newID("ANPA"), Kind: object.KindPolicy, Name: name, Path: "/", CreatedMs: now(), Description: replacementMark,
+	}
 	text := string(minioBuiltinText("readonly"))
 	addVersion(row, text)
 	addVersion(row, minioadmin.TranslatePolicy(text))

@@ -63,7 +63,8 @@ func emptiedByResync(ctx context.Context, cl *client.Client, q *ops.ReplicateRes
 		return l, nil
 	}
 	// The comparison also tells a caller who may not list the bucket whether it is empty.
-	a, err := ops.Call(ctx, cl, ops.ReplicateVerify, &ops.ReplicateVerifyRequest{ReplicationScope: q.ReplicationScope}, func(line json.RawMessage) error {
+	verify := &ops.ReplicateVerifyRequest{ReplicationScope: q.ReplicationScope}
+	a, err := ops.Call(ctx, cl, ops.ReplicateVerify, verify, func(line json.RawMessage) error {
 		var event ops.ReplicaEvent
 		err := json.Unmarshal(line, &event)
 		if event.Difference != nil && event.Difference.Kind == "extra" {

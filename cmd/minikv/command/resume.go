@@ -57,6 +57,9 @@ func unreferencedData(ctx context.Context, cl *client.Client) (loss, error) {
 	if err != nil || !status.CollectionPaused {
 		return loss{}, err
 	}
+	if slices.ContainsFunc(status.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemMovedSinceBackup.Code }) {
+		return loss{}, nil // The server refuses the request, and names the greater loss.
+	}
 	l := loss{otherwise: "keep the data with minikv resume --keep-unreferenced"}
 	const text = "This permanently deletes the data that was written after the backup: "
 	if slices.ContainsFunc(status.Volumes, func(v ops.StatusVolume) bool { return !v.Up && v.Shards > 0 }) {

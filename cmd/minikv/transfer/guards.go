@@ -17,7 +17,8 @@ import (
 // mounted. A server that is being followed may empty its buckets.
 func (r *run) guardEmptySource(ctx context.Context, p *pair) error {
 	_, isServer := r.from.(*S3)
-	if r.Consent == nil || !r.deletes() || r.readOnly() || (isServer && p.prepared) {
+	isFollowing := isServer && p.prepared
+	if r.Consent == nil || !r.deletes() || r.readOnly() || isFollowing {
 		return nil
 	}
 	for e, err := range r.from.List(ctx, p.from, p.prefix, false) {

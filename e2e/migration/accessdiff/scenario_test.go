@@ -50,8 +50,8 @@ func (sc *scenario) policiesOf(caller string) document {
 	return sc.policies[caller]
 }
 
-// suitsNewStore reports whether all restrictions of the scenario have an effect. A new store refuses
-// others, but a takeover and the job that has made them go ahead.
+// suitsNewStore reports whether all restrictions of the scenario have an effect. A new store
+// refuses others, but a takeover and the job that has made them go ahead.
 func (sc *scenario) suitsNewStore() bool { return sc.number%3 != 2 }
 
 // tryPolicy stores a caller's policy in a place without an earlier one.

@@ -100,7 +100,7 @@ func (f filled) testCommand(t *testing.T) {
 }
 
 func (f filled) testImage(t *testing.T) {
-	n, release := f.startHeldImage(t)
+	n, release := f.clone(t).startHeldImage(t)
 	f.want.requireFrom(t, n)
 	require.Len(t, awaitCopies(t, n, ops.FolderNoSpace), len(rootClient(t, n).buckets())-1, "all but the empty bucket wait")
 	requireCompositeChecksum(rootClient(t, n))

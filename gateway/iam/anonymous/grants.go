@@ -129,7 +129,10 @@ func (g *Grants) Mode() Mode {
 	onObjects := func(action string) bool {
 		return g.find(func(s statement) bool { return !s.conditional() && s.hasResource(g.objects) && s.allows(action) }) != nil
 	}
-	return Mode{Download: onObjects(getObject), List: g.allowsOnBucket(listBucket), Upload: onObjects(putObject), Delete: onObjects(deleteObject)}
+	return Mode{
+		Download: onObjects(getObject), List: g.allowsOnBucket(listBucket),
+		Upload: onObjects(putObject), Delete: onObjects(deleteObject),
+	}
 }
 
 // Set replaces the grants for the prefix, and returns the policy, or "" if no statement is left.

@@ -82,9 +82,7 @@ func (w *Worker) apply(ctx context.Context) error {
 	// one. A full disk must not keep a leaked secret alive, so the steps follow in any case.
 	recordErr := w.writeRecord(ctx, d.record, document)
 	retryErr := d.takeSteps(ctx)
-	if recordErr == nil {
-		recordErr = w.recordResults(ctx)
-	}
+	recordErr = w.recordResultsUnless(ctx, recordErr)
 	if recordErr != nil && len(w.resources) > 0 {
 		text := "what was applied cannot be recorded: " + errs.Plain(recordErr)
 		d.differences = append(d.differences, difference{text: text})
@@ -156,9 +154,10 @@ func (w *Worker) withResults(document []byte) (*record, error) {
 	return r, nil
 }
 
-func (w *Worker) recordResults(ctx context.Context) error {
-	if len(w.unrecorded) == 0 {
-		return nil
+// recordResultsUnless does not wait for a second write if the first has failed with intentErr.
+func (w *Worker) recordResultsUnless(ctx context.Context, intentErr error) error {
+	if intentErr != nil || len(w.unrecorded) == 0 {
+		return intentErr
 	}
 	document, err := w.readRecord(ctx)
 	if err != nil {

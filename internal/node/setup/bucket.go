@@ -256,7 +256,8 @@ func (w *Worker) setQuota(ctx context.Context, name string, bytes, objects uint6
 	if _, err := w.ownBucket(ctx, name); err != nil {
 		return err
 	}
-	if _, err := callIdentity[none](ctx, w, identity.Usage, "PutQuota", request{"BucketName": name, "Bytes": bytes, "Objects": objects}); err != nil {
+	q := request{"BucketName": name, "Bytes": bytes, "Objects": objects}
+	if _, err := callIdentity[none](ctx, w, identity.Usage, "PutQuota", q); err != nil {
 		return err
 	}
 	w.recordChange(kindBucket, name, "quota set", "usage:PutQuota")

@@ -76,7 +76,8 @@ func (w *Worker) AddProblems(ctx context.Context, st *ops.StatusAnswer) {
 	}
 	all := w.knownDifferences()
 	for _, d := range all[:min(len(all), differencesMax)] {
-		st.AddProblem(ops.Problem{Code: ops.ProblemSetupDiffers.Code, Health: ops.ProblemSetupDiffers.Health, Message: d.Error(), Remedy: d.remedy})
+		kind := ops.ProblemSetupDiffers
+		st.AddProblem(ops.Problem{Code: kind.Code, Health: kind.Health, Message: d.Error(), Remedy: d.remedy})
 	}
 }
 

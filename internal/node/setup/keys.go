@@ -84,7 +84,8 @@ func (e *entry) secretsOfUser() (last, retired []string) {
 
 // putKey creates a user's key, or changes its secret and returns the old one.
 func (w *Worker) putKey(ctx context.Context, u User) (replaced string, _ error) {
-	made, err := w.create(ctx, identity.MinIO, "add-service-account", request{"TargetUser": u.Name, "AccessKey": u.AccessKey, "SecretKey": u.SecretKey})
+	q := request{"TargetUser": u.Name, "AccessKey": u.AccessKey, "SecretKey": u.SecretKey}
+	made, err := w.create(ctx, identity.MinIO, "add-service-account", q)
 	if made {
 		w.recordChange(kindUser, u.Name, "access key "+u.AccessKey+" created", "iam:CreateAccessKey")
 	}

@@ -79,7 +79,8 @@ func replaceElements(name string, stored, declared documents.Document, earlier s
 		if d, ok := declared.(documents.Lifecycle); ok {
 			added = d.Rules.Rules
 		}
-		next = documents.Lifecycle{Rules: &lifecycle.Rules{Rules: replace(stored.Rules.Rules, added, earlier, isSameRule), Smallest: stored.Smallest}}
+		rules := replace(stored.Rules.Rules, added, earlier, isSameRule)
+		next = documents.Lifecycle{Rules: &lifecycle.Rules{Rules: rules, Smallest: stored.Smallest}}
 	case documents.Tagging:
 		added, _ := declared.(documents.Tagging)
 		next = replace(stored, added, earlier, func(a, b s3.Tag) bool { return a.Key == b.Key })

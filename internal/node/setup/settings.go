@@ -34,8 +34,10 @@ type period struct {
 
 func (w *Worker) settings() (all []*resource) {
 	for _, p := range []period{
-		{softDeleteSetting, w.plan.SoftDeletePeriod, "minikv undo set --default %s --yes", "kept object", w.softDeletePeriod, w.Settings.SetSoftDeletePeriod},
-		{uploadExpirySetting, w.plan.UploadExpiry, "minikv store --upload-expiry %s --yes", "incomplete upload", w.uploadExpiry, w.Settings.SetUploadExpiry},
+		{softDeleteSetting, w.plan.SoftDeletePeriod, "minikv undo set --default %s --yes", "kept object",
+			w.softDeletePeriod, w.Settings.SetSoftDeletePeriod},
+		{uploadExpirySetting, w.plan.UploadExpiry, "minikv store --upload-expiry %s --yes", "incomplete upload",
+			w.uploadExpiry, w.Settings.SetUploadExpiry},
 	} {
 		if p.declared != nil {
 			all = append(all, &resource{source: p.name, items: []*item{w.setting(p)}})
