@@ -22,7 +22,7 @@ func TestFullDiskLimitsGrowthOfPolicies(t *testing.T) {
 	ck := &clock{now: time.UnixMilli(1_700_000_000_000)}
 	var free atomic.Uint64
 	setFree := func(n uint64) { free.Store(n); ck.move(2 * time.Second) }
-	cfg.Clock, cfg.FoundLevel = ck, 1 // at level 1, the first policy must also raise the format level
+	cfg.Clock = ck
 	cfg.Space = func() (uint64, uint64, error) { return free.Load(), 1 << 40, nil }
 	setFree(1 << 40)
 	m := connect(t, open(t, cfg))

@@ -16,7 +16,6 @@ import (
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
 	"minikv/internal/metaquery"
-	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -169,12 +168,7 @@ func (c *Coordinator) ResumeOnlyCollection(ctx context.Context) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	isolated := l.GetCluster().GetIsolated()
-	if isolated && l.GetCluster().GetLevel() < object.LevelStayIsolated {
-		return errs.E(op, errs.InvalidRequest, "below format level %d, this would also let the restored store contact standbys, remotes "+
-			"and notification targets: run minikv resume --yes to allow that, or first run minikv format raise", object.LevelStayIsolated)
-	}
-	return c.resumeCollection(ctx, &metapb.DropUnnamed{StayIsolated: isolated})
+	return c.resumeCollection(ctx, &metapb.DropUnnamed{StayIsolated: l.GetCluster().GetIsolated()})
 }
 
 func (c *Coordinator) resumeCollection(ctx context.Context, drop *metapb.DropUnnamed) error {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"minikv/coordinator"
+	"minikv/coordinator/meta"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -45,7 +46,8 @@ func BenchmarkReadIndex(b *testing.B) {
 	m := connect(b, c)
 	bucket := createBucket(b, m, "bucket")
 	must(b, put(b.Context(), m, bucket, "key"))
-	q := &metapb.Query{Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: "bucket", Key: "key"}}}
+	q := &metapb.Query{Asker: &metapb.Asker{Level: meta.Level},
+		Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: "bucket", Key: "key"}}}
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {

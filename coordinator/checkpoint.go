@@ -61,8 +61,8 @@ func (c *Coordinator) releaseIfShort(ctx context.Context, pinned *consensus.Pinn
 	}
 }
 
-// Position returns the store's log position, which is nil below object.LevelTimelines. lost reports
-// whether any of the other positions is not in the store's past. It must be called on the leader.
+// Position returns the store's log position. lost reports whether any of the other positions is not
+// in the store's past. It must be called on the leader.
 func (c *Coordinator) Position(ctx context.Context, others ...*metapb.LogPosition) (now *metapb.LogPosition, lost bool, err error) {
 	err = c.node.Search(ctx, func(m *meta.Machine) (err error) {
 		now, lost, err = m.Position(others...)

@@ -13,7 +13,6 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/leadership"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -104,10 +103,7 @@ func (r clockReading) credible() bool {
 // warning explains to the operator why the leader does not follow its wall clock, and what to do.
 // It returns "" if the leader does follow it.
 func (r clockReading) warning() string {
-	accept := "minikv clock accept"
-	if r.cluster.GetLevel() < object.LevelLimits {
-		accept = "minikv format raise and " + accept
-	}
+	const accept = "minikv clock accept"
 	by := fmt.Sprintf("%.0f hours", r.ahead().Abs().Hours())
 	if days := r.ahead().Abs().Hours() / 24; days >= 3 {
 		by = fmt.Sprintf("%.0f days", days)
@@ -194,17 +190,14 @@ func (c *Coordinator) Times() (wall, trusted time.Time) {
 }
 
 // AcceptClock sets the trusted time to the leader's wall clock. It returns errs.Conflict if the
-// clocks of most nodes differ from the leader's, or if the store is below object.LevelLimits.
+// clocks of most nodes differ from the leader's.
 func (c *Coordinator) AcceptClock(ctx context.Context) error {
 	const op = "coordinator.AcceptClock"
 	if c.cfg.Raft.Transport != nil {
 		c.awaitHeartbeats(ctx)
 	}
 	r := c.readClock()
-	switch level := r.cluster.GetLevel(); {
-	case level < object.LevelLimits:
-		return errs.E(op, errs.Conflict, "the metadata has format level %d, and this needs %d: run minikv format raise first", level, object.LevelLimits)
-	case !r.majorityAgrees:
+	if !r.majorityAgrees {
 		return errs.E(op, errs.Conflict, "the clocks of most nodes differ from the leader's: first correct the clocks that minikv status lists")
 	}
 	accept := &metapb.AcceptClock{TimeMs: r.wall.UnixMilli()}
@@ -228,7 +221,7 @@ func (c *Coordinator) clockDuty() upkeep.Duty {
 		}
 		r := c.readClock()
 		warning := r.warning()
-		acceptable := r.majorityAgrees && r.wall.Year() > 2020 && r.cluster.GetLevel() >= object.LevelLimits
+		acceptable := r.majorityAgrees && r.wall.Year() > 2020
 		if warning != "" && acceptable && c.isUnused(ctx) {
 			return c.AcceptClock(ctx) // the clock of a new machine is often set after the first start
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator"
-	"minikv/internal/errs"
+	"minikv/coordinator/meta"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
@@ -47,8 +47,9 @@ func openClockFixture(t *testing.T, level uint32) *clockFixture {
 	return s
 }
 
+// atBothLevels runs f in a migrated store and in a new one.
 func atBothLevels(t *testing.T, f func(t *testing.T, s *clockFixture)) {
-	for _, level := range []uint32{object.LevelSealed, object.LevelLimits} {
+	for _, level := range []uint32{1, meta.Level} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { f(t, openClockFixture(t, level)) })
 	}
 }
@@ -147,11 +148,6 @@ func TestClockBrieflyAheadHasNoLastingEffect(t *testing.T) {
 		must(t, s.TickOnce(t.Context()))
 		s.clock.jump(-3650 * day)
 		require.Equal(t, s.real.UnixMilli(), s.put().ModifiedMs)
-		if s.cfg.FoundLevel < object.LevelLimits {
-			require.Equal(t, errs.NotProposed, errs.KindOf(err))
-			require.ErrorContains(t, err, "default retention")
-			return
-		}
 		require.NoError(t, err)
 		require.InDelta(t, 25, s.lockedHours(r.GetPut()), 1)
 	})
@@ -171,11 +167,6 @@ func TestTrustedTimeCatchesUpAfterDowntime(t *testing.T) {
 		s.put()
 		must(t, s.CheckClock(t.Context()))
 		require.Greater(t, s.clock.Now().Sub(s.ExpiryTime()), 30*day)
-		if s.cfg.FoundLevel < object.LevelLimits {
-			require.ErrorContains(t, s.AcceptClock(t.Context()), "minikv format raise")
-			_, err := s.RaiseFormat(t.Context())
-			must(t, err)
-		}
 		must(t, s.AcceptClock(t.Context()))
 		require.WithinDuration(t, s.clock.Now(), s.ExpiryTime(), 0)
 		require.Empty(t, s.Status().ClockWarning)
@@ -199,33 +190,14 @@ func TestUnusedStoreAcceptsClockAutomatically(t *testing.T) {
 // TestLeaderDistrustsClockThatDiffersFromMajority checks that the leader does not follow its wall
 // clock if most nodes have another time, even if a downtime could explain that clock.
 func TestLeaderDistrustsClockThatDiffersFromMajority(t *testing.T) {
-	s := openClockFixture(t, object.LevelLimits)
+	s := openClockFixture(t, meta.Level)
 	s.restart(day)
 	for i, at := range []time.Time{s.clock.Now(), s.real, s.real} {
-		_, err := s.Join(t.Context(), &coordpb.JoinRequest{Node: fmt.Sprint("n", i), Fsync: "always", Info: &coordpb.NodeInfo{ClockMs: at.UnixMilli()}})
+		_, err := s.Join(t.Context(), &coordpb.JoinRequest{Node: fmt.Sprint("n", i), Level: meta.Level, Fsync: "always", Info: &coordpb.NodeInfo{ClockMs: at.UnixMilli()}})
 		must(t, err)
 	}
 	require.WithinDuration(t, s.real, s.ExpiryTime(), 0)
 	require.ErrorContains(t, s.AcceptClock(t.Context()), "most nodes")
-}
-
-// TestLeaderEnforcesLimitsAtOldFormatLevel checks that the leader enforces the limits of commands
-// below the format level at which Apply does, without raising the level.
-func TestLeaderEnforcesLimitsAtOldFormatLevel(t *testing.T) {
-	s := openClockFixture(t, object.LevelSealed)
-	put := s.putCommand()
-	put.GetPutObject().Object.Tags = []*metapb.Pair{{Name: "n", Value: string(make([]byte, 10<<10))}}
-	s.do(put)
-	batch := &metapb.Batch{Bucket: s.bucket}
-	for range 1000 {
-		batch.Ops = append(batch.Ops, &metapb.BatchOp{Key: "k", Op: &metapb.BatchOp_Get{Get: true}})
-	}
-	_, err := s.Propose(t.Context(), &metapb.Command{Op: &metapb.Command_Batch{Batch: batch}})
-	require.Equal(t, errs.LimitExceeded, errs.KindOf(err))
-	batch.Ops = batch.Ops[:200]
-	s.do(&metapb.Command{Op: &metapb.Command_Batch{Batch: batch}})
-	s.pass(2)
-	require.EqualValues(t, object.LevelSealed, s.LastLayout().Cluster.Level)
 }
 
 // TestRestorePausesTTLExpiry checks that times to live do not expire after a restore from a backup
@@ -246,6 +218,5 @@ func TestRestorePausesTTLExpiry(t *testing.T) {
 		must(t, s.ResumeExpiry(t.Context()))
 		must(t, s.ExpireDue(t.Context()))
 		require.Zero(t, s.Counts().NextDueMs)
-		require.Equal(t, s.cfg.FoundLevel, s.LastLayout().Cluster.Level)
 	})
 }

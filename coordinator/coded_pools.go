@@ -133,10 +133,9 @@ func (c *Coordinator) NarrowPool(ctx context.Context, name string) (string, erro
 	return fmt.Sprintf("the empty pool %v was replaced by %v, which suits the other %d disks", old, code, len(rest)), nil
 }
 
-// formatOf returns the format to record in a volume's row. It returns 0 below object.LevelPools,
-// because recording a format must not raise the cluster's format level.
-func formatOf(l *metapb.Layout, v *coordpb.NodeVolume) uint32 {
-	if l.GetCluster().GetLevel() < object.LevelPools || v.Format < object.VolumeFormatPieces {
+// formatOf returns the format to record in a volume's row. It is 0 for a volume without pieces.
+func formatOf(v *coordpb.NodeVolume) uint32 {
+	if v.Format < object.VolumeFormatPieces {
 		return 0
 	}
 	return v.Format
@@ -151,9 +150,9 @@ type PoolRequest struct {
 	Confirmed bool
 }
 
-// AddPool creates an erasure-coded pool on the volumes that are up, and raises the format level if
-// necessary. If the pool exists already, only q.Default has an effect. It returns errs.Invalid if
-// the code is malformed, and errs.Conflict if the volumes do not suit it.
+// AddPool creates an erasure-coded pool on the volumes that are up. If the pool exists already,
+// only q.Default has an effect. It returns errs.Invalid if the code is malformed, and
+// errs.Conflict if the volumes do not suit it.
 func (c *Coordinator) AddPool(ctx context.Context, q PoolRequest) (code object.Code, warnings []string, err error) {
 	const op = "coordinator.AddPool"
 	l, err := c.layout(ctx)
@@ -190,12 +189,6 @@ func (c *Coordinator) AddPool(ctx context.Context, q PoolRequest) (code object.C
 	if risk != "" && !q.Confirmed {
 		return 0, nil, errs.E(op, errs.Conflict, "%s; add --yes to create it anyway", risk)
 	}
-	// Raise the level first, because the volumes register their formats only at that level.
-	done, err := c.allowLevel(ctx, op, cmd)
-	if err != nil {
-		return 0, nil, err
-	}
-	done()
 	if err := c.awaitFormats(ctx, rows); err != nil {
 		return 0, nil, errs.Wrap(op, err)
 	}

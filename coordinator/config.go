@@ -68,6 +68,10 @@ type Config struct {
 	// one of the nodes runs an older release.
 	FoundLevel uint32
 
+	// OwnInfo describes the node of a single process, which need not send heartbeats. It is nil in a
+	// cluster.
+	OwnInfo func() *coordpb.NodeInfo
+
 	// FoundWith, if not 0, is the number of volumes that must have joined before a new cluster is
 	// founded with them. Volumes is then ignored.
 	FoundWith int

@@ -10,6 +10,7 @@ import (
 
 	"minikv/coordinator"
 	"minikv/coordinator/kv"
+	"minikv/coordinator/meta"
 	"minikv/internal/metaclient"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -81,7 +82,8 @@ func put(ctx context.Context, m *metaclient.Client, b *metapb.BucketRef, key str
 
 func exists(t testing.TB, m *metaclient.Client, bucket, key string) bool {
 	t.Helper()
-	a, err := m.Read(t.Context(), &metapb.Query{Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: bucket, Key: key}}})
+	a, err := m.Read(t.Context(), &metapb.Query{Asker: &metapb.Asker{Level: meta.Level},
+		Q: &metapb.Query_GetObject{GetObject: &metapb.GetObjectQuery{Bucket: bucket, Key: key}}})
 	must(t, err)
 	return a.GetGetObject().GetRow() != nil
 }
@@ -120,7 +122,8 @@ func TestAcknowledgedWritesSurviveReopening(t *testing.T) {
 // createBucketOnce returns the bucket named "bucket", which it creates if necessary.
 func createBucketOnce(t testing.TB, m *metaclient.Client) *metapb.BucketRef {
 	t.Helper()
-	a, err := m.Read(t.Context(), &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "bucket"}}})
+	a, err := m.Read(t.Context(), &metapb.Query{Asker: &metapb.Asker{Level: meta.Level},
+		Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "bucket"}}})
 	if err == nil && a.GetBucket() != nil {
 		return &metapb.BucketRef{Name: "bucket", Id: a.GetBucket().Id}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"minikv/coordinator"
+	"minikv/coordinator/meta"
 	"minikv/internal/disks"
 	"minikv/internal/metaclient"
 	"minikv/internal/testenv"
@@ -170,9 +171,10 @@ func checkAfterRestart(t *testing.T, fs vfs.FS, acked, life int) error {
 func listKeys(ctx context.Context, m *metaclient.Client) (map[string]bool, error) {
 	have, after := map[string]bool{}, ""
 	for {
-		a, err := m.Read(ctx, &metapb.Query{Q: &metapb.Query_ListObjects{ListObjects: &metapb.ListObjectsQuery{
-			Bucket: "bucket", After: after, Limit: 1000,
-		}}})
+		a, err := m.Read(ctx, &metapb.Query{Asker: &metapb.Asker{Level: meta.Level},
+			Q: &metapb.Query_ListObjects{ListObjects: &metapb.ListObjectsQuery{
+				Bucket: "bucket", After: after, Limit: 1000,
+			}}})
 		if err != nil {
 			return nil, err
 		}

@@ -49,6 +49,7 @@ func (c *Coordinator) duties() []upkeep.Duty {
 		c.trimDuty(),
 		c.feedDuty(),
 		c.restoreDuty(),
+		c.raiseDuty(),
 	}
 	if c.cfg.Raft.Transport != nil {
 		duties = append(duties, upkeep.Duty{Name: "forget reached goals", Next: upkeep.Every(watchEvery), Step: c.forgetReachedGoals})

@@ -10,7 +10,6 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
-	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/internal/space"
 	"minikv/proto/metapb"
@@ -64,11 +63,6 @@ func (c *Coordinator) Forget(ctx context.Context, scope meta.Scope) (f Forgotten
 			return f, errs.Wrap(op, err)
 		}
 		if meta.Named(t.Prune) == 0 {
-			break
-		}
-		if c.node.Cluster().GetLevel() < object.LevelSettings { // the prune command would raise the format level
-			t.Left = append(t.Left, fmt.Sprintf("below format level %d, the metadata keeps the names of some purged keys: "+
-				"run minikv format raise", object.LevelSettings))
 			break
 		}
 		if err := c.prune(ctx, t.Prune); err != nil {

@@ -33,9 +33,6 @@ func (c *Coordinator) expiryDuties() []upkeep.Duty {
 	idle, pause := min(walkIdle, c.cfg.Day/10), min(walkPause, c.cfg.Day/100)
 	next := pause
 	applyRules := func(ctx context.Context, _ time.Time) error {
-		if c.node.Cluster().GetLevel() >= object.LevelSoftDelete {
-			w.By = object.LifecycleActor
-		}
 		more, err := w.Step(ctx, c.expiryTime())
 		next = idle
 		if more && err == nil {
@@ -64,7 +61,7 @@ func (c *Coordinator) uploadExpiryDuty() upkeep.Duty {
 		if s := c.Counts(); s.GetUploads() == 0 || meta.ExpiryPaused(s) {
 			return nil
 		}
-		settings, err := storesettings.Read(ctx, peek, c.node.Cluster())
+		settings, err := storesettings.Read(ctx, peek)
 		after := settings.OrZero().UploadExpiry
 		if err != nil || after == 0 || now.Sub(lastScan).Abs() < expiry.UploadScanInterval(after) {
 			return err

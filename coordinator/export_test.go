@@ -7,6 +7,7 @@ import (
 
 	"minikv/coordinator/upkeep"
 	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
 )
 
 func (c *Coordinator) ExpiryTime() time.Time { return c.expiryTime() }
@@ -55,4 +56,10 @@ func (c *Coordinator) OutlookFor(v *coordpb.NodeVolume) *coordpb.SpaceOutlook {
 // KeepRefusingWrites makes the coordinator act as if its full disk held up a command all the time.
 func (c *Coordinator) KeepRefusingWrites() {
 	c.reclaiming.commandWaitsUntil.Store(new(time.Duration(math.MaxInt64)))
+}
+
+// ProposeAtAnyLevel proposes a command as the leader of an earlier release would.
+func (c *Coordinator) ProposeAtAnyLevel(ctx context.Context, cmd *metapb.Command) error {
+	_, err := c.node.Propose(ctx, cmd)
+	return err
 }

@@ -15,7 +15,6 @@ import (
 	"minikv/coordinator/rebalance"
 	"minikv/coordinator/register"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -47,7 +46,7 @@ func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 	id := make([]byte, 16)
 	rand.Read(id)
 	cmd := &metapb.Command{Op: &metapb.Command_CreateCluster{CreateCluster: &metapb.CreateCluster{
-		Id: id, Fsync: c.cfg.Fsync,
+		Id: id, Fsync: c.cfg.Fsync, KeepS: uint32(c.cfg.SoftDelete / time.Second),
 		Pool:    &metapb.PoolRow{Shards: c.cfg.Pool.Shards, Replication: c.cfg.Pool.Replication, BlobSize: c.cfg.Pool.BlobSize},
 		Volumes: volumes,
 		Shards:  shards,
@@ -60,11 +59,8 @@ func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 		return err
 	}
 	defer done()
-	if cmd.Level, err = c.foundingLevel(ctx, op, meta.LevelOf(cmd)); err != nil {
+	if cmd.Level, err = c.foundingLevel(ctx, op); err != nil {
 		return err
-	}
-	if cmd.Level >= object.LevelSoftDelete {
-		cmd.GetCreateCluster().KeepS = uint32(c.cfg.SoftDelete / time.Second)
 	}
 	r, err := c.node.Propose(ctx, cmd)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator"
+	"minikv/coordinator/meta"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 )
@@ -37,7 +38,7 @@ func TestFoundingWaitsWhileAnotherRaftGroupExists(t *testing.T) {
 			t.Helper()
 			soon(node+" is heard", func() bool {
 				_, err := c.Join(t.Context(), &coordpb.JoinRequest{
-					Node: node, Fsync: "always", Address: node + ":5001", Info: &coordpb.NodeInfo{Id: []byte(node), Coordinator: id},
+					Node: node, Level: meta.Level, Fsync: "always", Address: node + ":5001", Info: &coordpb.NodeInfo{Id: []byte(node), Coordinator: id},
 					Volumes: []*coordpb.NodeVolume{{Incarnation: []byte(strings.Repeat(node, 8)), Address: node + ":5001", DiskTotal: 1 << 30}},
 				})
 				return err == nil

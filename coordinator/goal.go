@@ -47,11 +47,11 @@ func (t *Topology) recordGrowth(ctx context.Context, l *metapb.Layout, g redunda
 	takesShards := v.Weight == nil || *v.Weight > 0
 	isNewNode := takesShards && !redundancy.NodesWithVolumes(l)[node]
 	to := g.WithNewNode()
-	if !isNewNode || to == g.GrowTo || !redundancy.CanRecord(l) {
+	if !isNewNode || to == g.GrowTo {
 		return nil
 	}
 	g.GrowTo = to
-	return t.storeRecord(ctx, l, &g.Record)
+	return t.storeRecord(ctx, &g.Record)
 }
 
 // AcceptVoters records that the store is meant to have no more voters than it has. It returns
@@ -64,7 +64,7 @@ func (c *Coordinator) AcceptVoters(ctx context.Context) error {
 		if g.Voters >= redundancy.VotersSafe {
 			return errs.E("", errs.Conflict, "the cluster has %d voters, which is enough: there is nothing to accept", g.Voters)
 		}
-		return c.storeRecord(ctx, l, &g.Record)
+		return c.storeRecord(ctx, &g.Record)
 	}))
 }
 
@@ -96,6 +96,6 @@ func (c *Coordinator) forgetReachedGoals(ctx context.Context, _ time.Time) error
 		if !forget(&g) {
 			return nil
 		}
-		return c.storeRecord(ctx, l, &g.Record)
+		return c.storeRecord(ctx, &g.Record)
 	})
 }

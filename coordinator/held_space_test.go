@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"minikv/coordinator/meta"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
@@ -66,7 +67,7 @@ func TestEarlyCollectionWaitsForAllGateways(t *testing.T) {
 	decided := uint64(0)
 	join := func(node string, unread uint64) {
 		t.Helper()
-		r, err := c.Join(t.Context(), &coordpb.JoinRequest{Node: node, Fsync: "always", Info: &coordpb.NodeInfo{Unread: unread}})
+		r, err := c.Join(t.Context(), &coordpb.JoinRequest{Node: node, Level: meta.Level, Fsync: "always", Info: &coordpb.NodeInfo{Unread: unread}})
 		must(t, err)
 		if decided = r.Decided; decided == 0 || r.Held.GetDeletedBytes() != testBlobSize {
 			t.Fatalf("%v", r)

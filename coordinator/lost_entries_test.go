@@ -3,6 +3,7 @@ package coordinator_test
 import (
 	"testing"
 
+	"minikv/coordinator/meta"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 )
@@ -17,7 +18,7 @@ func TestLeaderDetectsLostEntriesFromHeartbeat(t *testing.T) {
 		var in string
 		join := func(decided uint64) uint64 {
 			t.Helper()
-			r, err := c.Join(t.Context(), &coordpb.JoinRequest{Node: "gateway", Fsync: "always", Info: &coordpb.NodeInfo{Decided: decided, DecidedIn: in}})
+			r, err := c.Join(t.Context(), &coordpb.JoinRequest{Node: "gateway", Level: meta.Level, Fsync: "always", Info: &coordpb.NodeInfo{Decided: decided, DecidedIn: in}})
 			must(t, err)
 			in = r.Cluster
 			return r.Decided

@@ -13,6 +13,7 @@ import (
 	"minikv/coordinator/redundancy"
 	"minikv/coordinator/register"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -38,6 +39,9 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	if err := register.Check(r); err != nil {
 		return nil, err
 	}
+	if err := c.checkNodeLevel(r); err != nil {
+		return nil, err
+	}
 	l, err := c.layoutForJoin(ctx, r)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
@@ -57,7 +61,7 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 		return reply, nil
 	}
 	if len(r.Incarnation) > 0 && r.RaftAddress != "" {
-		if err := c.admitCoordinator(ctx, r); err != nil {
+		if err := c.admitCoordinator(r); err != nil {
 			return nil, err
 		}
 	}
@@ -101,10 +105,10 @@ func (c *Coordinator) layoutForJoin(ctx context.Context, r *coordpb.JoinRequest)
 }
 
 // registerVolume registers a new volume of a node, or updates its row if something has changed. It
-// returns the volume's number, or 0 if there is no cluster yet or the volume is refused.
+// returns the volume's number, or 0 if the store does not serve yet or the volume is refused.
 func (c *Coordinator) registerVolume(ctx context.Context, l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) (uint32, error) {
 	row := rowOf(l, v.Incarnation)
-	if len(l.GetCluster().GetId()) == 0 || isRegistered(l, r, v) {
+	if c.level() < object.LevelFloor || isRegistered(l, r, v) {
 		return row.GetNumber(), nil
 	}
 	if row.GetState() == meta.VolumeRemoved { // saves proposing a command each second that Apply would refuse
@@ -112,7 +116,7 @@ func (c *Coordinator) registerVolume(ctx context.Context, l *metapb.Layout, r *c
 	}
 	registration := &metapb.Command{Op: &metapb.Command_RegisterVolume{RegisterVolume: &metapb.RegisterVolume{
 		Id: v.Incarnation, Node: r.Node, Zone: r.Zone, Address: v.Address, Capacity: v.DiskTotal, Weight: weightOf(row, v),
-		Format: formatOf(l, v),
+		Format: formatOf(v),
 	}}}
 	var res *metapb.Result
 	err := c.withGoal(ctx, func(l *metapb.Layout, g redundancy.Goal) (err error) {
@@ -152,7 +156,7 @@ func isRegistered(l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolum
 		return false
 	}
 	samePlace := row.Node == r.Node && row.Zone == r.Zone && row.Address == v.Address
-	return samePlace && row.Format >= formatOf(l, v) && sameSize(row.Capacity, v.DiskTotal)
+	return samePlace && row.Format >= formatOf(v) && sameSize(row.Capacity, v.DiskTotal)
 }
 
 // sameSize reports whether two sizes of a disk differ by at most 1/64. In a shared storage pool
@@ -173,11 +177,9 @@ func rowOf(l *metapb.Layout, id []byte) *metapb.VolumeRow {
 // propose proposes an internal command, and returns a refusal by the state machine as an error. It
 // checks the format level, but not the free disk space.
 func (c *Coordinator) propose(ctx context.Context, op string, cmd *metapb.Command) (*metapb.Result, error) {
-	done, err := c.allowLevel(ctx, op, cmd)
-	if err != nil {
+	if err := c.checkLevel(op, cmd); err != nil {
 		return nil, err
 	}
-	defer done()
 	r, err := c.node.Propose(ctx, cmd)
 	if err != nil {
 		return nil, errs.Wrap(op, err)

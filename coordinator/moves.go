@@ -30,7 +30,7 @@ func (t *Topology) runMover(ctx context.Context) {
 	}
 	cfg := rebalance.Config{
 		Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.isUsable, Started: t.startedAt, Spread: t.cfg.Spread, Policy: t.cfg.Balance,
-		Report: t.lastHeartbeat, Probe: t.cfg.Probe, Upgraded: t.checkUpgraded, Replaced: t.replaced,
+		Report: t.lastHeartbeat, Probe: t.cfg.Probe, Replaced: t.replaced,
 		Goal: t.goal, Raise: t.RaiseReplication, Idle: t.idle, Applied: t.applied,
 	}
 	if t.cfg.Care != nil {

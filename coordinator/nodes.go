@@ -35,6 +35,7 @@ func (c *Coordinator) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
 		Nodes:       c.registry.Nodes.All(now),
 		Differences: c.registry.Nodes.Differences(now),
 		Copies:      c.registry.Processes.Copies(now),
+		TooOld:      c.registry.Nodes.TooOld(now),
 	}, nil
 }
 
@@ -128,7 +129,7 @@ func (c *Coordinator) admitProcess(r *coordpb.JoinRequest) (copied string, end b
 // HeardOfReaders records the list of reading gateways in the leader's response to a heartbeat, in
 // case this coordinator becomes the leader.
 func (c *Coordinator) HeardOfReaders(r *coordpb.JoinReply) {
-	if len(r.Readers) > 0 { // a leader of an older release sends no list
+	if len(r.Readers) > 0 {
 		c.registry.Readers.Listen(r.Readers, c.cfg.Clock.Now())
 	}
 }

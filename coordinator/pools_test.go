@@ -4,9 +4,10 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator"
 	"minikv/coordinator/consensus"
@@ -109,85 +110,35 @@ func TestSingleProcessRefusesMoreReplicas(t *testing.T) {
 	}
 }
 
-// TestNewLevelNeedsSupportOfAllCoordinators checks that a command of a higher format level is
-// proposed only after every coordinator has confirmed its support, and that they are not asked
-// again afterward.
-func TestNewLevelNeedsSupportOfAllCoordinators(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		cfg := poolConfig(t, 1, "n1", "n2", "n3")
-		cfg.FoundLevel = 1
-		var level atomic.Int32
-		var asked atomic.Int32
-		cfg.LevelOf = func(context.Context, consensus.Member) (uint32, error) {
-			asked.Add(1)
-			if n := level.Load(); n > 0 {
-				return uint32(n), nil
-			}
-			return 0, errs.E("test", errs.Unavailable, "it does not answer")
-		}
-		c := open(t, cfg)
-		must(t, c.Admit(strings.Repeat("ab", 16), "elsewhere"))
-		levelNow := func() uint32 {
-			l, err := c.Layout(t.Context())
-			must(t, err)
-			return l.Cluster.Level
-		}
-		raise := coordinator.ReplicationChange{Replication: 3}
-		if _, err := c.SetReplication(t.Context(), raise); !errs.Is(err, errs.Unavailable) {
-			t.Errorf("one does not answer: %v", err)
-		}
-		level.Store(1)
-		if _, err := c.SetReplication(t.Context(), raise); !errs.Is(err, errs.Unsupported) {
-			t.Errorf("one is old: %v", err)
-		}
-		if _, err := c.Propose(t.Context(), &metapb.Command{Op: &metapb.Command_SetVolumeWeight{SetVolumeWeight: &metapb.SetVolumeWeight{Number: 1}}}); !errs.Is(err, errs.NotProposed) {
-			t.Errorf("by another way: %v", err)
-		}
-		createBucket(t, connect(t, c), "bucket") // commands of level 1 still work
-		if n := levelNow(); n != 1 || replicationOf(t, c) != 1 {
-			t.Fatalf("level %d", n)
-		}
-		level.Store(meta.Level)
-		_, err := c.SetReplication(t.Context(), raise)
-		must(t, err)
-		if n := levelNow(); n != 2 {
-			t.Fatalf("level %d", n)
-		}
-		late := &coordpb.JoinRequest{Node: "late", Fsync: "always", Incarnation: strings.Repeat("cd", 16), RaftAddress: "late", Level: 1}
-		if _, err := c.Join(t.Context(), late); !errs.Is(err, errs.Conflict) || !strings.Contains(err.Error(), "too old") {
-			t.Errorf("an old coordinator: %v", err)
-		}
-		level.Store(0)
-		before := asked.Load()
-		_, err = c.SetReplication(t.Context(), coordinator.ReplicationChange{Replication: 2, Fewer: true})
-		must(t, err)
-		if asked.Load() != before {
-			t.Error("asked again for a level that is in use")
-		}
-	})
-}
-
 // TestOldCoordinatorCannotJoinWhileLevelIsRaised checks that a coordinator of an older release
 // cannot join while the members are being asked about a new format level. It would stop at the
 // first entry of that level.
 func TestOldCoordinatorCannotJoinWhileLevelIsRaised(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		cfg := poolConfig(t, 1, "n1", "n2", "n3")
-		cfg.FoundLevel = 1
+		cfg.FoundLevel = object.LevelFloor
 		var c *coordinator.Coordinator
 		old := &coordpb.JoinRequest{Node: "old", Fsync: "always", Incarnation: strings.Repeat("cd", 16), RaftAddress: "old", Level: meta.Level - 1}
 		var joined error
+		isJoining := false
 		cfg.LevelOf = func(ctx context.Context, _ consensus.Member) (uint32, error) {
-			_, joined = c.Join(ctx, old)
+			if isJoining {
+				_, joined = c.Join(ctx, old)
+			}
 			return meta.Level, nil
 		}
 		c = open(t, cfg)
 		must(t, c.Admit(strings.Repeat("ab", 16), "elsewhere"))
-		_, err := c.Propose(t.Context(), &metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: meta.Level}}})
-		must(t, err)
+		isJoining = true
+		_, err := c.RaiseFormat(t.Context())
+		require.ErrorContains(t, err, "runs an older version")
 		if !errs.Is(joined, errs.Unavailable) {
 			t.Errorf("while the level was raised: %v", joined)
 		}
+		isJoining = false
+		time.Sleep(time.Minute)
+		_, err = c.RaiseFormat(t.Context())
+		must(t, err)
 		if _, err := c.Join(t.Context(), old); !errs.Is(err, errs.Conflict) {
 			t.Errorf("afterwards: %v", err)
 		}

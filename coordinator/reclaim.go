@@ -9,7 +9,6 @@ import (
 
 	"minikv/coordinator/internal/spaceplan"
 	"minikv/coordinator/meta"
-	"minikv/internal/object"
 )
 
 // Package spaceplan decides what a store gives up when space is short. This file observes the store
@@ -22,13 +21,6 @@ const (
 	pendingRowsMax = 20_000
 	// earlyTrimLogEvery is the least time between two log lines with the same reason.
 	earlyTrimLogEvery = time.Minute
-)
-
-// These constants limit the search for shared data in the histories of a store below
-// object.LevelRecovery.
-const (
-	overcountRowsMax     = 1_000_000
-	overcountPauseFactor = 10 // the pause after a search, as a multiple of the time that it took
 )
 
 // reclaimState is what the trimmer shares with the collector and with the replies to heartbeats.
@@ -109,23 +101,6 @@ func (t *trimmer) makeRoom(ctx context.Context, a spaceplan.Action) error {
 	t.plan.Trimmed(a, freed, t.c.historySize())
 	t.publish()
 	return nil
-}
-
-// enforceLimit carries out an action for the soft delete limit. Below object.LevelRecovery, the
-// totals count shared data several times, so it first takes that off.
-func (t *trimmer) enforceLimit(ctx context.Context, a spaceplan.Action) error {
-	c := t.c
-	if a.Wanted().Volumes > 0 && c.node.Cluster().GetLevel() < object.LevelRecovery {
-		began := time.Now()
-		shared, err := c.node.Overcount(overcountRowsMax)
-		if err != nil {
-			return err
-		}
-		t.limitAt = c.cfg.Clock.Elapsed() + min(overcountPauseFactor*time.Since(began), time.Minute)
-		a.Amount = a.Amount.Minus(meta.Space{Volumes: shared})
-	}
-	_, err := t.drop(ctx, a)
-	return err
 }
 
 // drop drops history before its period has ended, and returns how much that has freed.

@@ -16,8 +16,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-var errCannotRecord = errs.E("", errs.Conflict, "the decision can be stored only from format level %d: run minikv format raise", object.LevelImport)
-
 // ReplicationChange is an operator's request to change the replication factor of a pool.
 type ReplicationChange struct {
 	Pool, Replication uint32
@@ -52,7 +50,7 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 		if err := t.changeFactor(ctx, g.Factor, q.Replication); err != nil {
 			return err
 		}
-		return t.recordChange(ctx, l, &g, q)
+		return t.recordChange(ctx, &g, q)
 	})
 	return warnings, errs.Wrap(op, err)
 }
@@ -109,7 +107,7 @@ func (t *Topology) recordLowering(ctx context.Context, l *metapb.Layout, g *redu
 }
 
 func (t *Topology) storeLowering(ctx context.Context, l *metapb.Layout, g *redundancy.Goal, from uint32, q ReplicationChange) error {
-	if err := t.storeDocument(ctx, l, object.LoweredReplicationDocument, []byte(strconv.Itoa(int(from)))); err != nil {
+	if err := t.storeDocument(ctx, object.LoweredReplicationDocument, []byte(strconv.Itoa(int(from)))); err != nil {
 		return err
 	}
 	stored, err := redundancy.Read(ctx, t.meta.Read, l)
@@ -118,7 +116,7 @@ func (t *Topology) storeLowering(ctx context.Context, l *metapb.Layout, g *redun
 	}
 	g.LoweredFrom, g.Lowering = from, stored.Lowering
 	g.Kept, g.Refusing = q.Outage.keptOf(g.Kept, q.Replication), q.Outage.Refusing
-	return t.storeRecord(ctx, l, &g.Record)
+	return t.storeRecord(ctx, &g.Record)
 }
 
 // keptOf returns the volumes that a lowering to the given factor keeps. A volume that an earlier
@@ -133,11 +131,11 @@ func (o *Outage) keptOf(earlier []uint32, factor uint32) []uint32 {
 
 // recordChange stores what the change q means for the goal g from before it. A factor that only
 // meets the target is no choice, so the store still follows new nodes.
-func (t *Topology) recordChange(ctx context.Context, l *metapb.Layout, g *redundancy.Goal, q ReplicationChange) error {
+func (t *Topology) recordChange(ctx context.Context, g *redundancy.Goal, q ReplicationChange) error {
 	lowers := q.Replication < g.Factor
 	deliberate := q.Accept || (lowers && q.Outage == nil)
 	staysLowered := !deliberate && (lowers || q.Replication < g.LoweredFrom)
-	if staysLowered || !redundancy.CanRecord(l) {
+	if staysLowered {
 		return nil
 	}
 	r := g.Record
@@ -149,25 +147,22 @@ func (t *Topology) recordChange(ctx context.Context, l *metapb.Layout, g *redund
 		r.Kept, r.Refusing = nil, nil
 	}
 	if g.Lowering != 0 {
-		if err := t.storeDocument(ctx, l, object.LoweredReplicationDocument, nil); err != nil {
+		if err := t.storeDocument(ctx, object.LoweredReplicationDocument, nil); err != nil {
 			return err
 		}
 	}
-	return t.storeRecord(ctx, l, &r)
+	return t.storeRecord(ctx, &r)
 }
 
-func (t *Topology) storeRecord(ctx context.Context, l *metapb.Layout, r *redundancy.Record) error {
+func (t *Topology) storeRecord(ctx context.Context, r *redundancy.Record) error {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	return t.storeDocument(ctx, l, redundancy.Document, text)
+	return t.storeDocument(ctx, redundancy.Document, text)
 }
 
-func (t *Topology) storeDocument(ctx context.Context, l *metapb.Layout, name string, text []byte) error {
-	if !redundancy.CanRecord(l) {
-		return errCannotRecord
-	}
+func (t *Topology) storeDocument(ctx context.Context, name string, text []byte) error {
 	set := &metapb.SetStoreDocument{Name: name, Document: text}
 	_, err := t.meta.propose(ctx, "", &metapb.Command{Op: &metapb.Command_SetStoreDocument{SetStoreDocument: set}})
 	return err
@@ -185,8 +180,6 @@ func (t *Topology) checkChange(l *metapb.Layout, q ReplicationChange) (warnings 
 		return nil, errs.E("", errs.Conflict, "this is a single-process store with one volume, so it has 1 replica of each blob; %d replicas need as many disks (minikv disk add), or a cluster, created with --node and --cluster", q.Replication)
 	case q.Replication < 1 || q.Replication > meta.ReplicationMax:
 		return nil, errs.E("", errs.Invalid, "a pool has 1 to %d replicas of each blob, not %d", meta.ReplicationMax, q.Replication)
-	case q.Accept && !redundancy.CanRecord(l):
-		return nil, errCannotRecord
 	case q.Replication == was:
 		return nil, nil
 	case q.Replication < was && !q.Fewer:

@@ -91,7 +91,7 @@ func (s *spaceStore) configure(a scriptArgs) {
 	s.cfg = testConfig(s.t, vfs.NewMem(), "/c")
 	cfg := &s.cfg
 	s.logs = observeLogs(cfg)
-	cfg.Clock, cfg.Blobs, cfg.FoundLevel = s.clock, s.blobs, uint32(a.count("level", 0))
+	cfg.Clock, cfg.Blobs = s.clock, s.blobs
 	cfg.SoftDeleteLimit = uint64(a.bytes("limit", 0))
 	if !a.has("no-history") {
 		cfg.SoftDelete = 24 * time.Hour

@@ -21,14 +21,12 @@ type Topology struct {
 	nodes      *register.Nodes
 	goalMu     pace.Mutex // see withGoal
 	// startedAt returns when a volume's process started. It is nil if Config.Care is nil.
-	startedAt func(volume uint32) (time.Time, bool)
-	// checkUpgraded returns nil if all coordinators support the format level of automatic rebalancing.
-	checkUpgraded func(context.Context) error
-	replaced      func() []uint32                  // see rebalance.Config.Replaced
-	idle          func() bool                      // see rebalance.Config.Idle
-	applied       func() uint64                    // see rebalance.Config.Applied; nil in a cluster
-	lastCopies    atomic.Pointer[map[uint32]int64] // see LastCopies
-	mover         atomic.Pointer[rebalance.Mover]  // set only while this coordinator is the leader
+	startedAt  func(volume uint32) (time.Time, bool)
+	replaced   func() []uint32                  // see rebalance.Config.Replaced
+	idle       func() bool                      // see rebalance.Config.Idle
+	applied    func() uint64                    // see rebalance.Config.Applied; nil in a cluster
+	lastCopies atomic.Pointer[map[uint32]int64] // see LastCopies
+	mover      atomic.Pointer[rebalance.Mover]  // set only while this coordinator is the leader
 }
 
 // topologyMeta is the part of Coordinator that Topology uses.

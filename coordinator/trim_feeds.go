@@ -9,7 +9,6 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -41,9 +40,6 @@ func (c *Coordinator) feedDuty() upkeep.Duty {
 // delivered changes are dropped after shortKeep. If the feeds still exceed their size limit, the
 // largest then lose their oldest changes, even undelivered ones.
 func (c *Coordinator) trimFeeds(ctx context.Context) error {
-	if c.node.Cluster().GetLevel() < object.LevelChanges {
-		return nil
-	}
 	a, err := c.node.Peek(&metapb.Query{Q: &metapb.Query_Feeds{Feeds: &metapb.FeedsQuery{ForTrimming: true}}})
 	feeds := a.GetFeeds().GetFeeds()
 	if err != nil || len(feeds) == 0 {

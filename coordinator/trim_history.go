@@ -13,7 +13,6 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/metaquery"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -43,10 +42,9 @@ type trimmer struct {
 	epoch   uint64        // the epoch at the last trim by age
 
 	plan     *spaceplan.Planner
-	size     meta.Space    // the capacity of the store in this step
-	paused   bool          // see spaceplan.Observation
-	limitAt  time.Duration // earliest time of the next enforceLimit
-	measured uint64        // the log index at which the size of the metadata was last measured
+	size     meta.Space // the capacity of the store in this step
+	paused   bool       // see spaceplan.Observation
+	measured uint64     // the log index at which the size of the metadata was last measured
 	loggedAt map[spaceplan.Reason]time.Duration
 }
 
@@ -89,9 +87,6 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 	if err := t.makeRoom(ctx, t.plan.ForWrites(t.observe(ctx))); err != nil {
 		return err
 	}
-	if cluster.GetLevel() < object.LevelSoftDelete {
-		return nil
-	}
 	return t.trimHistories(ctx)
 }
 
@@ -114,8 +109,9 @@ func (t *trimmer) trimHistories(ctx context.Context) error {
 	if err := t.makeRoom(ctx, t.plan.ForFullDisk(t.observe(ctx))); err != nil {
 		return err
 	}
-	ready := counted && c.cfg.Clock.Elapsed() >= t.limitAt
-	return t.enforceLimit(ctx, t.plan.ForLimit(t.observe(ctx), c.cfg.SoftDeleteLimit, ready))
+	// Until the counts are complete, they can have shared data several times.
+	_, err = t.drop(ctx, t.plan.ForLimit(t.observe(ctx), c.cfg.SoftDeleteLimit, counted))
+	return err
 }
 
 // finishCounts makes the state machine finish the soft delete totals that were too much work for
@@ -123,10 +119,7 @@ func (t *trimmer) trimHistories(ctx context.Context) error {
 // changes that were recorded while a clock was ahead.
 func (t *trimmer) finishCounts(ctx context.Context) (done bool, err error) {
 	c := t.c
-	more := c.Counts().GetUncounted() > 0
-	if !more && c.node.Cluster().GetLevel() >= object.LevelRecovery {
-		more = c.node.LastChangeMs() > c.entryTime().UnixMilli()
-	}
+	more := c.Counts().GetUncounted() > 0 || c.node.LastChangeMs() > c.entryTime().UnixMilli()
 	for n := 0; more && n < trimCommands; n++ {
 		r, err := t.trim(ctx, &metapb.TrimHistory{})
 		if err != nil {

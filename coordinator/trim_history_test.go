@@ -32,7 +32,7 @@ type trimFixture struct {
 // atHistoryLevels runs f in a store at an older format level and in a new store. disk is the size
 // of the disk in bytes, and limit is the soft delete limit in blobs.
 func atHistoryLevels(t *testing.T, disk, limit uint64, f func(s *trimFixture)) {
-	for _, level := range []uint32{object.LevelPools, meta.Level} {
+	for _, level := range []uint32{object.LevelFloor, meta.Level} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			s, cfg := &trimFixture{t: t, clock: &clock{now: time.UnixMilli(1_800_000_000_000)}}, testConfig(t, vfs.NewMem(), "/c")
 			cfg.Clock, cfg.FoundLevel, cfg.SoftDelete, cfg.SoftDeleteLimit = s.clock, level, time.Hour, limit*testBlobSize

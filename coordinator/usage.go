@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"minikv/coordinator/upkeep"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -22,10 +21,6 @@ const (
 func (c *Coordinator) countBuckets(ctx context.Context, _ time.Time) error {
 	if c.bucketsCounted.Load() {
 		return nil
-	}
-	l, err := c.layout(ctx)
-	if err != nil || l.GetCluster().GetLevel() < object.LevelIdentity {
-		return err
 	}
 	steps := countSteps
 	for after := ""; ; {

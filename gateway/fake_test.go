@@ -223,7 +223,7 @@ func (f *fakeStore) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, er
 		return nil, errs.E("fake", errs.NoSuchBucket, "")
 	}
 	switch q := q.Q.(type) {
-	case *metapb.Query_Caller: // there are no IAM users
+	case *metapb.Query_Caller, *metapb.Query_StoreDocument, *metapb.Query_Usage: // there are no IAM users, settings or quotas
 		return &metapb.Answer{}, nil
 	case *metapb.Query_GetBucket:
 		b, err := named(q.GetBucket.Name)

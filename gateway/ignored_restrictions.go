@@ -58,7 +58,7 @@ func (g *Gateway) ignoredInPolicies(ctx context.Context) (all []identity.Ignored
 		if err != nil && !errs.Is(err, errs.NoSuchBucket) {
 			return all, err
 		}
-		if message != "" {
+		if err == nil && message != "" {
 			all = append(all, identity.IgnoredRestriction{Policy: "the policy of the bucket " + row.Name, Message: message})
 		}
 	}
@@ -80,6 +80,9 @@ func (g *Gateway) ignoredInBucket(ctx context.Context, row *metapb.BucketRow) (m
 		}
 		if ignored != nil {
 			return ignored.Message, nil
+		}
+		if isNarrowed, err := g.hasNarrowedDeny(ctx, rules.Policy.Text()); isNarrowed || err != nil {
+			return narrowedDeny, err
 		}
 	}
 	g.soundPolicies.Store(row.Name, row.Revision)

@@ -107,9 +107,6 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 				g.log.Warn("the spool has failed or lacks space; until it works again, slow clients keep their memory", zap.Error(err))
 			})
 		},
-		OnInlineRefused: func(err error) {
-			g.log.Warn("small objects are stored on volumes until all coordinators support inline.max", zap.Error(err))
-		},
 	})
 	g.onClose(g.Objects.Close)
 	g.Origins.Serve(g.Objects)

@@ -9,7 +9,6 @@ import (
 
 	"minikv/gateway/internal/softdelete"
 	"minikv/gateway/metadata"
-	"minikv/internal/errs"
 	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -37,16 +36,13 @@ func (g *Gateway) changeSettings(ctx context.Context, change func(*storesettings
 	if err := g.Origins.RefreshLayout(ctx); err != nil {
 		return storesettings.Settings{}, err
 	}
-	old, err := storesettings.Read(ctx, g.Origins.Read, g.Origins.Layout().GetCluster())
+	old, err := storesettings.Read(ctx, g.Origins.Read)
 	if err != nil {
 		return storesettings.Settings{}, err
 	}
 	changed := change(old)
 	if changed == old.OrZero() {
 		return changed, nil
-	}
-	if !g.Objects.HasLevel(object.LevelImport) {
-		return changed, errs.E(ops.StoreSet.Name, errs.Conflict, "the store's settings need format level %d: run minikv format raise", object.LevelImport)
 	}
 	text, err := json.Marshal(changed)
 	if err != nil {

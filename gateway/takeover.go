@@ -44,14 +44,15 @@ type takeoverRecord struct {
 	FolderState    string `json:"folder_state,omitempty"`
 	HasIdentities  bool   `json:"has_identities,omitempty"`
 	HasPolicyNames bool   `json:"has_policy_names,omitempty"` // see completePolicyNames
+	// HasWholeDenies is set by completeDenies, and NarrowDenies has the digests of the bucket policies
+	// that it has left as they were.
+	HasWholeDenies bool     `json:"has_whole_denies,omitempty"`
+	NarrowDenies   []string `json:"narrow_denies,omitempty"`
 	ops.TakeoverLosses
 }
 
 // readTakeover returns the zero record if no takeover has begun.
 func (g *Gateway) readTakeover(ctx context.Context) (r takeoverRecord, err error) {
-	if g.Origins.Layout().GetCluster().GetLevel() < object.LevelImport {
-		return r, nil
-	}
 	text, err := metadata.StoreDocument(object.WithCaller(ctx, nil), g.Origins, takeoverDocument)
 	if err == nil && len(text) > 0 {
 		err = json.Unmarshal(text, &r)
@@ -91,6 +92,9 @@ func (g *Gateway) openMinIOFolder(ctx context.Context, ready func(context.Contex
 	}
 	if err := g.completeTranslatedPolicies(ctx); err != nil {
 		g.log.Warn("a bucket policy of MinIO also applies to users if it is set again; the next start tries again", zap.Error(err))
+	}
+	if err := g.completeDenies(ctx); err != nil {
+		g.log.Warn("cannot check the Deny statements of bucket policies; the next start tries again", zap.Error(err))
 	}
 	for _, l := range r.Losses {
 		if !l.Accepted {

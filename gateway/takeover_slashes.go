@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -15,10 +14,6 @@ import (
 // adoptSlashRule makes the buckets of a takeover, and all later ones, drop leading slashes as MinIO
 // does. A bucket whose policy prevents that keeps the policy, and is added to the losses in result.
 func (g *Gateway) adoptSlashRule(ctx context.Context, result *ops.TakeoverLosses) error {
-	// An earlier release may have begun the takeover.
-	if err := metadata.RaiseLevel(ctx, g.Origins, object.LevelLeadingSlashes); err != nil {
-		return err
-	}
 	buckets, err := g.Origins.Buckets(ctx)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/coordinator/meta"
 	"minikv/proto/metapb"
 )
 
@@ -40,7 +41,8 @@ func (f *forwarding) tickEpoch() {
 }
 
 func bucketQuery() *metapb.Query {
-	return &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "bucket"}}}
+	return &metapb.Query{Asker: &metapb.Asker{Level: meta.Level},
+		Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "bucket"}}}
 }
 
 // A follower answers only from exactly the state that the leader has confirmed (C10, I2).

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -166,7 +167,8 @@ func TestThreeCoordinators(t *testing.T) {
 
 		g.stop(t, first)
 		next := g.leader(t)
-		a, err := next.Read(t.Context(), &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "after-the-snapshot"}}})
+		a, err := next.Read(t.Context(), &metapb.Query{Asker: &metapb.Asker{Level: meta.Level},
+			Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "after-the-snapshot"}}})
 		must(t, err)
 		if a.GetBucket() == nil {
 			t.Fatal("the new leader lacks what was acknowledged")

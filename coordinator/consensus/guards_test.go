@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"minikv/coordinator/kv"
+	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -36,7 +37,8 @@ func TestANewLeaderHasAppliedAllBeforeItIsReady(t *testing.T) {
 		for i := range buckets {
 			createBucket(t, n, fmt.Sprintf("bucket-%03d", i))
 		}
-		last := &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: fmt.Sprintf("bucket-%03d", buckets-1)}}}
+		last := &metapb.Query{Asker: &metapb.Asker{Level: meta.Level},
+			Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: fmt.Sprintf("bucket-%03d", buckets-1)}}}
 		for range 3 {
 			left := fs.CrashClone(vfs.Survival{})
 			old, err := openState(left, left.PathJoin(testDir, stateDir), kv.Options{})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"minikv/coordinator/meta"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -115,7 +116,8 @@ func TestDivergedHistoriesAreDetected(t *testing.T) {
 
 func bucketExists(t *testing.T, n *Node, name string) bool {
 	t.Helper()
-	a, err := n.Peek(&metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}})
+	a, err := n.Peek(&metapb.Query{Asker: &metapb.Asker{Level: meta.Level},
+		Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}})
 	return err == nil && len(a.GetBucket().GetId()) > 0
 }
 

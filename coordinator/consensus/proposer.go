@@ -391,7 +391,7 @@ func (p *proposer) encodeEntry(group []*proposal, undecided uint64) []byte {
 	}
 	b := make([]byte, 0, size)
 	if undecided > groupsInFlight {
-		level = max(level, object.LevelUndecided)
+		level = max(level, object.LevelFloor)
 		b = protowire.AppendTag(b, fieldEntryUndecided, protowire.VarintType)
 		b = protowire.AppendVarint(b, undecided)
 	}

@@ -22,13 +22,3 @@ func (n *Node) TakeWrites() meta.Writes { return fromMachine(n.state, (*meta.Mac
 // LastChangeMs calls meta.Machine.LastChangeMs. It returns 0 if the node is closed or is restoring
 // a snapshot.
 func (n *Node) LastChangeMs() int64 { return fromMachine(n.state, (*meta.Machine).LastChangeMs) }
-
-// Overcount calls meta.Machine.Overcount. It returns 0 if the node is closed or is restoring a
-// snapshot.
-func (n *Node) Overcount(rows int) (bytes uint64, err error) {
-	err = fromMachine(n.state, func(m *meta.Machine) (err error) {
-		bytes, err = m.Overcount(rows)
-		return err
-	})
-	return bytes, err
-}

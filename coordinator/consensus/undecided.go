@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"minikv/internal/object"
 	"minikv/internal/pace"
 )
 
@@ -23,8 +22,6 @@ const (
 // decides when the next may follow.
 type undecided struct {
 	*backlog
-	// level returns the format level of the store. A nil function stands for the lowest.
-	level func() uint32
 
 	latency  pace.Latency // from proposing an entry to its result
 	proposed time.Time    // when the latest entry was proposed; used only by proposer.run
@@ -55,7 +52,7 @@ func (u *undecided) awaitTurn(alone bool, stop <-chan struct{}) bool {
 
 // mayExceed reports whether more than groupsInFlight entries may be undecided.
 func (u *undecided) mayExceed() bool {
-	return u.bytes.Load() < undecidedBytesMax && u.level != nil && u.level() >= object.LevelUndecided
+	return u.bytes.Load() < undecidedBytesMax
 }
 
 // awaitNone waits until every entry has an outcome, for at most limit.

@@ -57,18 +57,16 @@ func TestCertainCommitFollowsWhatEntriesState(t *testing.T) {
 }
 
 // TestEntriesStateHowManyAreUndecided checks that no entry implies fewer undecided ones than there
-// are (I29), and that a leader has more than two only if entries are slow and the level allows it.
+// are (I29), and that a leader has more than two only if entries are slow.
 func TestEntriesStateHowManyAreUndecided(t *testing.T) {
 	for name, c := range map[string]struct {
-		level   uint32
 		latency time.Duration
 		bytes   int
 		most    int
 	}{
-		"slow":          {object.LevelUndecided, 101 * time.Millisecond, 10, 21},
-		"quick":         {object.LevelUndecided, 9 * time.Millisecond, 10, groupsInFlight},
-		"a lower level": {object.LevelUndecided - 1, 101 * time.Millisecond, 10, groupsInFlight},
-		"large entries": {object.LevelUndecided, 101 * time.Millisecond, groupBytesMax, 4},
+		"slow":          {101 * time.Millisecond, 10, 21},
+		"quick":         {9 * time.Millisecond, 10, groupsInFlight},
+		"large entries": {101 * time.Millisecond, groupBytesMax, 4},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := &fakeRaft{held: true}
@@ -82,13 +80,12 @@ func TestEntriesStateHowManyAreUndecided(t *testing.T) {
 					decidedAt = decidedAt[1:]
 				}
 				e := r.entries[len(r.entries)-1]
-				if undecidedAt(b) < uint64(len(decidedAt)) || (e.Undecided > 0) != (e.Level == object.LevelUndecided) {
+				if undecidedAt(b) < uint64(len(decidedAt)) || (e.Undecided > 0) != (e.Level == object.LevelFloor) {
 					t.Errorf("%s: with %d undecided, an entry of level %d states %d", name, len(decidedAt), e.Level, e.Undecided)
 				}
 				most = max(most, int(undecidedAt(b)))
 				return f
 			}, always, time.Now, nil)
-			p.undecided.level = func() uint32 { return c.level }
 			var wg sync.WaitGroup
 			propose := func(key string) {
 				if _, err := p.propose(t.Context(), sizedCommand(key, c.bytes)); err != nil {

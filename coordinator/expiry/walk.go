@@ -35,7 +35,6 @@ const (
 type Walker struct {
 	Metadata upkeep.Metadata
 	Day      lifecycle.Day
-	By       string // the actor that its commands record; empty below object.LevelSoftDelete
 
 	walk       *metapb.Walk // the scan's position; nil until it is read from the metadata
 	unsaved    int          // pages scanned since the position was last stored
@@ -191,7 +190,8 @@ func (w *Walker) positionAfterBucket(ctx context.Context, now time.Time) (*metap
 // configuration has changed, the position stays, so the page is scanned again.
 func (w *Walker) save(ctx context.Context, e *metapb.Expire, skipTo string) error {
 	if w.unsaved++; len(e.Items) > 0 || w.unsaved >= savePages || e.Walk.Bucket == "" {
-		_, err := upkeep.Propose(ctx, w.Metadata, "expiry.Step", &metapb.Command{By: w.By, Op: &metapb.Command_Expire{Expire: e}})
+		expire := &metapb.Command{By: object.LifecycleActor, Op: &metapb.Command_Expire{Expire: e}}
+		_, err := upkeep.Propose(ctx, w.Metadata, "expiry.Step", expire)
 		if errs.Is(err, errs.StaleIAM) || errs.Is(err, errs.StaleBucket) || errs.Is(err, errs.NoSuchBucket) {
 			w.noncurrent = noncurrentCount{}
 			return nil

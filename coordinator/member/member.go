@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -103,12 +104,14 @@ type Node struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	name         *nameState
-	nameTaken    atomic.Bool // the leader reports a running node with the same name or data
-	waiting      *Waiting
-	clock        clockSkew
-	compared     atomic.Pointer[Comparison] // the latest comparison, while this node is the leader
-	statusErrors statusErrors
+	name      *nameState
+	nameTaken atomic.Bool // the leader reports a running node with the same name or data
+	// migrationProblem says why the leader has refused to raise the store to the floor, or is nil.
+	migrationProblem atomic.Pointer[string]
+	waiting          *Waiting
+	clock            clockSkew
+	compared         atomic.Pointer[Comparison] // the latest comparison, while this node is the leader
+	statusErrors     statusErrors
 
 	heartbeatRequests chan chan<- struct{} // each is closed after the heartbeat
 	refreshMu         pace.Mutex           // guards refreshedAt
@@ -192,7 +195,7 @@ func (n *Node) alignIfAlone(d time.Duration) time.Duration {
 func (n *Node) awaitLayout(ctx context.Context) (*metapb.Layout, error) {
 	for logged := false; ; logged = true {
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
-		l, err := n.Leader.Layout(attempt)
+		l, err := n.migratedLayout(attempt)
 		cancel()
 		if err == nil && len(l.GetCluster().GetId()) > 0 {
 			n.Layout.Found(l)
@@ -210,6 +213,25 @@ func (n *Node) awaitLayout(ctx context.Context) (*metapb.Layout, error) {
 			return nil, errs.E("cluster", errs.Unavailable, "stopped before the cluster was initialized")
 		}
 	}
+}
+
+// migratedLayout returns the layout, unless the store is below the floor. A leader of this release
+// migrates it by itself, but one of the previous release has to be asked.
+func (n *Node) migratedLayout(ctx context.Context) (*metapb.Layout, error) {
+	l, err := n.Leader.Layout(ctx)
+	level := l.GetCluster().GetLevel()
+	if err != nil || level == 0 || level >= object.LevelFloor {
+		return l, err
+	}
+	raise := &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelFloor}}
+	if _, err = n.Leader.Propose(ctx, &metapb.Command{Op: raise}); err == nil {
+		return nil, errs.E("", errs.Unavailable, "the store has just been migrated")
+	}
+	n.migrationProblem.Store(new(fmt.Sprintf("the store has format level %d, and its leader does not migrate it to level %d (%s): "+
+		"stop all nodes and start them with this version, or upgrade the others to 0.6.0 first and remove dead members",
+		level, object.LevelFloor, errs.Plain(err))))
+	n.pause(ctx, time.Second) // The leader asks all coordinators for each attempt.
+	return nil, err
 }
 
 // awaitName waits until the leader has accepted this node's name. If the leader has not replied

@@ -95,7 +95,12 @@ func (n *Node) blockers(ctx context.Context) []string {
 		})
 	}
 	wg.Wait()
-	return blockersOf(all)
+	reasons := blockersOf(all)
+	isExplained := slices.ContainsFunc(all, func(p peerStatus) bool { return p.reply.GetWaiting() != "" })
+	if problem := n.migrationProblem.Load(); problem != nil && !isExplained {
+		reasons = append(reasons, *problem)
+	}
+	return reasons
 }
 
 // blockersOf derives from the coordinators' responses why there is no cluster yet. It lists the

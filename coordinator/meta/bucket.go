@@ -81,10 +81,10 @@ func (t *txn) createBucket(op *metapb.CreateBucket, res *metapb.Result) error {
 	}
 	b := &metapb.BucketRow{
 		Id: bucketID(t.index, t.number), Name: op.Name, Owner: op.Owner, CreatedMs: t.c.TimeMs, Region: op.Region,
-		System: op.System, Ownership: op.Ownership, Location: op.Location, ObjectWriter: t.m.cluster.Level >= object.LevelLimits,
+		System: op.System, Ownership: op.Ownership, Location: op.Location, ObjectWriter: t.follows(writersOwnObjects),
 		DropsSlashes: t.m.cluster.DropsSlashes,
 	}
-	if seed := t.c.Seed; t.m.cluster.Level >= object.LevelBucketNonce && len(seed) >= bucketNonceBytes {
+	if seed := t.c.Seed; t.follows(givesBucketsNonces) && len(seed) >= bucketNonceBytes {
 		b.Nonce = bytes.Clone(seed[:bucketNonceBytes])
 	}
 	if len(op.Documents) > 0 {
@@ -113,7 +113,7 @@ func (t *txn) createBucket(op *metapb.CreateBucket, res *metapb.Result) error {
 	t.buckets = append(t.buckets, op.Name)
 	t.stats.buckets++
 	// The bucket is empty, so a new UsageRow is correct without a count.
-	if op.ObjectLock || t.countsNewBuckets() {
+	if op.ObjectLock || t.follows(countsNewBuckets) {
 		if _, err := t.usage(bucketUsageKey(b.Id), true); err != nil {
 			return err
 		}

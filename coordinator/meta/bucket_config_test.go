@@ -68,9 +68,7 @@ func TestWritesWithAStaleRevisionAreRefused(t *testing.T) {
 	h.put(b, "k", 5)
 }
 
-// A gateway that does not support documents cannot read a bucket that has ever had one, but can
-// read all other buckets.
-func TestOldGatewaysCannotReadBucketsWithDocuments(t *testing.T) {
+func TestGatewaysBelowTheStoresLevelCannotReadBuckets(t *testing.T) {
 	h := newHarness(t, 1)
 	b := h.bucket("photos")
 	queries := func(bucket string) []*metapb.Query {
@@ -84,15 +82,14 @@ func TestOldGatewaysCannotReadBucketsWithDocuments(t *testing.T) {
 			{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: bucket}}},
 		}
 	}
-	h.bucket("plain")
-	b = refOf(h.do(setConfig(b, "tags", "1")).GetBucket())
-	h.do(setConfig(b, "tags", ""))
-	for i, q := range queries("photos") {
-		_, err := h.m.Read(q)
-		require.Equal(t, errs.StaleIAM, errs.KindOf(err), "%v", q)
+	h.do(raiseCommand(object.LevelFloor))
+	for _, q := range queries(b.Name) {
+		for _, level := range []uint32{0, object.LevelFloor - 1} {
+			q.Asker = &metapb.Asker{Level: level}
+			_, err := h.m.Read(q)
+			require.Equal(t, errs.StaleIAM, errs.KindOf(err), "%v", q)
+		}
 		h.read(q)
-		_, err = h.m.Read(queries("plain")[i])
-		require.NoError(t, err)
 	}
 }
 

@@ -59,8 +59,6 @@ func TestOriginObjectIsWrittenOnlyToUnknownKey(t *testing.T) {
 	page := gone(&metapb.ListObjectsQuery{WantGone: 1, After: "a/deleted"})
 	require.Equal(t, []string{"a/deleted too"}, page.Keys)
 	require.True(t, page.Truncated)
-	_, err := h.m.Read(&metapb.Query{Asker: &metapb.Asker{Level: object.LevelIdentity}, Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "b"}}})
-	require.True(t, errs.Is(err, errs.StaleIAM), "a gateway that knows no origins would miss objects")
 
 	require.Zero(t, h.setOrigin(b, "").Origin)
 	require.Zero(t, h.countRows(tableGone))

@@ -66,7 +66,7 @@ func TestACompressedRunCountsItsLogicalSize(t *testing.T) {
 		h.refused(errs.Invalid, put(change))
 	}
 	good := put(func(*metapb.Run) {})
-	require.EqualValues(t, object.LevelPools, LevelOf(good))
+	require.EqualValues(t, levelPools, LevelOf(good))
 	h.do(good)
 	require.EqualValues(t, size, h.stats().Bytes)
 }

@@ -142,11 +142,6 @@ func (t *txn) countPartBytes(b *metapb.BucketRow, by int64) error {
 	return t.addUsage(b, u, 0, 0, by)
 }
 
-// countsNewBuckets reports whether a new bucket gets a UsageRow when it is created. Every
-// coordinator agrees on that, because a release without usage totals cannot open a store of this
-// level.
-func (t *txn) countsNewBuckets() bool { return t.m.cluster.Level >= object.LevelIdentity }
-
 // endUsage subtracts a deleted bucket from the totals of its account, and removes its UsageRow.
 func (t *txn) endUsage(b *metapb.BucketRow) error {
 	key := bucketUsageKey(b.Id)

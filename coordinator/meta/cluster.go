@@ -6,7 +6,6 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -34,7 +33,7 @@ func (t *txn) createCluster(op *metapb.CreateCluster, res *metapb.Result) error 
 		Id: op.Id, CreatedMs: t.c.TimeMs, Level: t.c.Level, Epoch: epochFirst, Fsync: op.Fsync, HorizonIndex: t.index,
 		LayoutIndex: t.index, KeepS: op.KeepS,
 	}
-	if c.Level >= object.LevelWorkers {
+	if recordsCreatedLevel.at(c.Level) {
 		c.CreatedLevel = c.Level
 	}
 	if op.CodedPool.GetMakeDefault() {

@@ -4,7 +4,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -25,10 +24,10 @@ const (
 	plausibleClockMinMs = 1_600_000_000_000
 )
 
-// now returns the time that a command writes into rows. From object.LevelLimits on, it is never
+// now returns the time that a command writes into rows. From levelLimits on, it is never
 // before the trusted time, so that a clock that is behind does not make new objects look old.
 func (t *txn) now() int64 {
-	if t.m.cluster.Level < object.LevelLimits {
+	if !t.follows(datesFromTrustedTime) {
 		return t.c.TimeMs
 	}
 	return max(t.c.TimeMs, t.m.cluster.SureMs)
@@ -64,10 +63,10 @@ func (t *txn) advanceTrustedTime(c *metapb.ClusterRow, stepMs int64) {
 
 // tickClock advances the trusted time by at most the length of the epoch that has ended. To catch
 // up after a downtime, the step is doubled if the leader has checked its clock, and always below
-// object.LevelLimits.
+// levelLimits.
 func (t *txn) tickClock(c *metapb.ClusterRow, op *metapb.TickEpoch) {
 	step := int64(min(op.LastedMs, 7*dayMs))
-	if op.ClockTrusted || c.Level < object.LevelLimits {
+	if op.ClockTrusted || !doublesOnlyCheckedTicks.at(c.Level) {
 		step *= 2
 	}
 	if step > 0 {
@@ -75,10 +74,10 @@ func (t *txn) tickClock(c *metapb.ClusterRow, op *metapb.TickEpoch) {
 	}
 }
 
-// startClock initializes the trusted time of a cluster that has reached object.LevelLimits, so that
+// startClock initializes the trusted time of a cluster that has reached levelLimits, so that
 // a later command with a wrong time does not initialize it.
 func (t *txn) startClock(c *metapb.ClusterRow) {
-	if c.Level >= object.LevelLimits {
+	if startsTrustedTime.at(c.Level) {
 		t.advanceTrustedTime(c, 0)
 	}
 }
@@ -101,7 +100,7 @@ func (t *txn) acceptClock(op *metapb.AcceptClock) error {
 // records the difference for effectiveLock.
 func (t *txn) retentionStart(row *metapb.ObjectRow) int64 {
 	c := t.m.cluster
-	if c.Level < object.LevelLimits || c.SureMs == 0 || t.c.TimeMs <= c.SureMs+DowntimeMaxMs {
+	if !t.follows(limitsRetentionStart) || c.SureMs == 0 || t.c.TimeMs <= c.SureMs+DowntimeMaxMs {
 		return max(t.c.TimeMs, c.SureMs)
 	}
 	row.LockClockMs, row.LockAheadMs = t.c.TimeMs, t.c.TimeMs-t.lockTime()

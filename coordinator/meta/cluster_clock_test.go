@@ -43,7 +43,7 @@ func TestWritesUnderASlowClockDoNotExpireEarly(t *testing.T) {
 		`<NoncurrentVersionExpiration><NoncurrentDays>30</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>`))
 	require.NoError(t, err)
 	day := lifecycle.Day(24 * time.Hour)
-	h := harnessAt(t, object.LevelLimits)
+	h := harnessAt(t, levelLimits)
 	b, kept := h.bucket("plain"), h.bucket("versions")
 	kept.Revision = h.do(setVersioning(kept, metapb.Versioning_ENABLED)).GetBucket().Revision
 	h.put(kept, "k", 1)
@@ -71,7 +71,7 @@ func TestWritesUnderASlowClockDoNotExpireEarly(t *testing.T) {
 // A clock that is set ahead ends a retention at most two hours early, as docs/guides/versioning.md
 // promises.
 func TestAClockAheadDoesNotShortenRetention(t *testing.T) {
-	h := harnessAt(t, object.LevelLimits)
+	h := harnessAt(t, levelLimits)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 30})
 	version := object.VersionText(h.put(b, "k", 1).Version, false)
 	h.time += 365 * dayMs
@@ -85,7 +85,7 @@ func TestAClockAheadDoesNotShortenRetention(t *testing.T) {
 // Nobody can shorten a COMPLIANCE retention, so a clock that is years ahead must not extend it by
 // years.
 func TestAClockAheadDoesNotExtendRetention(t *testing.T) {
-	h := harnessAt(t, object.LevelLimits)
+	h := harnessAt(t, levelLimits)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 1})
 	h.time += 3650 * dayMs
 	h.put(b, "k", 1)
@@ -96,7 +96,7 @@ func TestAClockAheadDoesNotExtendRetention(t *testing.T) {
 // A store has a trusted time as soon as it reaches the format level, so a first tick with a wrong
 // time does not initialize it.
 func TestAWrongFirstTickIsNotTrusted(t *testing.T) {
-	h := harnessAt(t, object.LevelLimits)
+	h := harnessAt(t, levelLimits)
 	h.time = testTime + 365*dayMs
 	h.tickHour()
 	h.time = testTime
@@ -119,7 +119,7 @@ func TestTrustedTimeCatchesUp(t *testing.T) {
 		level   uint32
 		checked bool
 		hours   int64
-	}{{object.LevelLimits, true, 2}, {object.LevelLimits, false, 1}, {object.LevelSealed, false, 2}} {
+	}{{levelLimits, true, 2}, {levelLimits, false, 1}, {levelSealed, false, 2}} {
 		h := harnessAt(t, c.level)
 		h.tickHour()
 		h.time += dayMs
@@ -134,7 +134,7 @@ func TestTrustedTimeCatchesUp(t *testing.T) {
 func TestAcceptClockLowersTheTrustedTime(t *testing.T) {
 	h := newHarness(t, 1)
 	h.time += 365 * dayMs
-	h.do(raiseCommand(object.LevelLimits))
+	h.do(raiseCommand(levelLimits))
 	h.time = testTime
 	b := h.lockedBucket("b", nil)
 	o := newObject("k", 0)
@@ -148,7 +148,7 @@ func TestAcceptClockLowersTheTrustedTime(t *testing.T) {
 // The store was off for a year, so its clock is right but not trusted when a version is written.
 // Accepting the clock must give that version its full default retention.
 func TestAcceptClockKeepsDefaultRetentions(t *testing.T) {
-	h := harnessAt(t, object.LevelLimits)
+	h := harnessAt(t, levelLimits)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 30})
 	h.time += 3650 * dayMs
 	h.put(b, "wrong", 1)
@@ -168,7 +168,7 @@ func TestAcceptClockKeepsDefaultRetentions(t *testing.T) {
 // After a long downtime, a default retention appears to end early until the clock is accepted.
 // Extending it past that apparent date must not make it end sooner than it really would.
 func TestExtendingARetentionDoesNotShortenIt(t *testing.T) {
-	h := harnessAt(t, object.LevelLimits)
+	h := harnessAt(t, levelLimits)
 	b := h.lockedBucket("b", &metapb.LockDefault{Mode: object.Compliance, Days: 30})
 	h.time += 365 * dayMs
 	for key, days := range map[string]int64{"sooner": 1, "later": 40} {

@@ -88,7 +88,7 @@ func TestCreatePoolRefusesBadSlots(t *testing.T) {
 	l := h.layout()
 	require.Len(t, l.Slots, 4*object.Groups)
 	require.EqualValues(t, testCode, l.Cluster.DefaultPool)
-	require.EqualValues(t, object.LevelPools, l.Cluster.Level)
+	require.EqualValues(t, levelPools, l.Cluster.Level)
 }
 
 // A stripe is published only if all of its pieces are confirmed (I23).

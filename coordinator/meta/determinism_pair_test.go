@@ -28,7 +28,7 @@ func (w *commandGenerator) pair(t *rapid.T, b *metapb.BucketRef, key string, siz
 	}
 	own, step := row.Pair.GetState(), rapid.IntRange(0, 7).Draw(t, "step of a pair")
 	switch {
-	case own == nil && step == 7 && row.Versioning == metapb.Versioning_ENABLED && w.h.m.cluster.Level >= object.LevelChanges:
+	case own == nil && step == 7 && row.Versioning == metapb.Versioning_ENABLED && w.h.m.cluster.Level >= levelChanges:
 		return set(rapid.SampledFrom([]metapb.PairAction{metapb.PairAction_PAIR_PRIMARY, metapb.PairAction_PAIR_STANDBY}).Draw(t, "role"), nil)
 	case own == nil, step < 3:
 		return nil
@@ -53,7 +53,7 @@ func (w *commandGenerator) pair(t *rapid.T, b *metapb.BucketRef, key string, siz
 	v := &metapb.ReplicaVersion{
 		Version: object.WithTerm(id, own.Term), Etag: newObject(key, size).Etag, DeleteMarker: step == 3, NullVersion: id[7] == 1,
 	}
-	if id[7] > 2 && w.h.m.cluster.Level >= object.LevelImport {
+	if id[7] > 2 && w.h.m.cluster.Level >= levelImport {
 		v.Uuid = testUUID(0)
 	}
 	c := putCommand(b, key, newObject(key, size), written, nil)

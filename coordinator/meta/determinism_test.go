@@ -38,7 +38,7 @@ func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
 		written = inlineWrite(key + "123"[len(key)%3:])
 		size = uint64(len(written.Inline.Data))
 	}
-	if size == 3 && h.m.cluster.Level >= object.LevelWorkers {
+	if size == 3 && h.m.cluster.Level >= levelWorkers {
 		written = stagedWrite("abc")
 	}
 	lock := rapid.SampledFrom([]*metapb.Lock{nil, nil, {Hold: 1}, {Hold: 2}, {Mode: 1, UntilMs: testTime + hourMs}, {Mode: 2, UntilMs: testTime + dayMs}}).Draw(t, "lock")
@@ -49,7 +49,7 @@ func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
 	if c := w.importStep(t, b, key, size, written); c != nil {
 		return c
 	}
-	if h.m.cluster.Level >= object.LevelPacked && rapid.IntRange(0, 7).Draw(t, "packed") == 7 {
+	if h.m.cluster.Level >= levelPacked && rapid.IntRange(0, 7).Draw(t, "packed") == 7 {
 		return w.packedBatch(t, b)
 	}
 	switch rapid.IntRange(0, 36).Draw(t, "op") {
@@ -90,7 +90,7 @@ func (w *commandGenerator) command(t *rapid.T) *metapb.Command {
 		case 0:
 			return acceptCommand(h.time)
 		case 1, 2:
-			c.GetTickEpoch().ClockTrusted = h.m.cluster.Level >= object.LevelLimits
+			c.GetTickEpoch().ClockTrusted = h.m.cluster.Level >= levelLimits
 		}
 		return c
 	case 9:
@@ -237,7 +237,7 @@ func TestReplicasAgree(tb *testing.T) {
 		entries = append(entries, &metapb.Entry{Level: Level, Commands: []*metapb.Command{h.createClusterCommand()}})
 		answers = append(answers, nil)
 		// The store begins at a random format level, and later commands may raise it.
-		send(h.stamped(raiseCommand(rapid.SampledFrom([]uint32{1, object.LevelSealed, object.LevelLimits, Level, Level}).Draw(t, "level"))))
+		send(h.stamped(raiseCommand(rapid.SampledFrom([]uint32{1, levelSealed, levelLimits, Level, Level}).Draw(t, "level"))))
 		for i := range 2 {
 			w.buckets = append(w.buckets, refOf(send(h.stamped(createBucket(fmt.Sprint("b", i), "alice")))[0].GetBucket()))
 			for _, c := range rapid.SampledFrom([][]*metapb.Command{

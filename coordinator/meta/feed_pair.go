@@ -50,7 +50,7 @@ func (t *txn) setPair(op *metapb.SetPair, res *metapb.Result) error {
 
 // storePair stores the bucket b, which differs from old at most in its pair.
 func (t *txn) storePair(old, b *metapb.BucketRow) error {
-	if t.m.cluster.Level >= object.LevelTimelines && object.TakesOver(old, b) {
+	if t.follows(walksAfterTakeover) && object.TakesOver(old, b) {
 		if err := t.startRuleWalks(b); err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func (t *txn) startPairWorker(b *metapb.BucketRow, state *metapb.ReplicationStat
 	if err := t.removeWorker(b.Id, name); err != nil {
 		return err
 	}
-	if t.m.cluster.Level >= object.LevelCut {
+	if t.follows(recordsArrivals) {
 		if err := t.startArrivals(b.Id, 0); err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
 		}
 		pairing.Begin(p, pairing.Standby, own.Term+1, random)
 		p.State.Handover = true
-		if t.m.cluster.Level >= object.LevelTimelines {
+		if t.follows(datesHandovers) {
 			w.Replication.CompleteMs = t.now()
 			return t.store(workerKey(b.Id, w.Name), w)
 		}
@@ -191,7 +191,7 @@ func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
 		return t.startPairWorker(b, &metapb.ReplicationState{
 			Held:        w.Replication.GetHeld(),
 			LeftOutHere: w.Replication.GetLeftOutHere(),
-			DeepWalkDue: t.m.cluster.Level >= object.LevelLeftOut && pairing.NeedsDeepWalk(w),
+			DeepWalkDue: t.follows(keepsDeepWalkDue) && pairing.NeedsDeepWalk(w),
 		})
 	default:
 		return refuse(errs.InvalidBucketState, "that is not possible while the role of bucket %q is %s", b.Name, pairing.RoleName(own.Role))
@@ -222,7 +222,7 @@ func (t *txn) applyPeerState(b *metapb.BucketRow, w *metapb.WorkerRow, op *metap
 	// nor, after a rejoin, such versions with SSE-C. The bucket sends them with a walk of its own when
 	// it next becomes the primary.
 	r := w.Replication
-	if t.m.cluster.Level >= object.LevelTimelines && p.State.Role == pairing.Standby {
+	if t.follows(walksOwnVersions) && p.State.Role == pairing.Standby {
 		if len(p.State.Behind) > 0 && r.Walk != nil && !object.Walking(w) {
 			r.Walk, changed = nil, true
 		}

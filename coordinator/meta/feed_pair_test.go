@@ -269,9 +269,6 @@ func TestStandbyRefusesClientsAndOldGateways(t *testing.T) {
 	stranger := putCommand(ref, "k", newObject("k", 0), nil, nil)
 	stranger.Replica = &metapb.Replica{Pair: make([]byte, pairing.IDLen), Token: a.pair().Token}
 	require.Equal(t, object.ReplicaOtherPair, b.refused(errs.InvalidBucketState, stranger).Message)
-
-	_, err := b.m.Read(&metapb.Query{Asker: &metapb.Asker{Level: object.LevelSoftDelete}, Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "photos"}}})
-	require.Equal(t, errs.StaleIAM, errs.KindOf(err))
 }
 
 func TestHandOverNeedsEveryChange(t *testing.T) {

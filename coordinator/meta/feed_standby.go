@@ -98,7 +98,7 @@ func (t *txn) acceptPrimaryRequest(b *metapb.BucketRow, key string) (v *metapb.R
 	case v.Lock.GetMode() > object.Compliance || v.Lock.GetHold() > object.HoldOff:
 		return nil, p, refuse(errs.Invalid, "the lock is of a kind that is not known")
 	}
-	if t.c.Level >= object.LevelImport {
+	if replicasRaiseLevel.at(t.c.Level) {
 		if err := t.announceLevel(); err != nil {
 			return nil, p, err
 		}
@@ -141,7 +141,7 @@ func validReplicaVersion(v *metapb.ReplicaVersion, term uint32) bool {
 // primary reuses version IDs. It also refuses a request that was meant for an earlier timeline of
 // this store, because the lanes that would reject it as late may have been rolled back.
 func (t *txn) holdPrimaryPosition(b *metapb.BucketRow, r *metapb.Replica) error {
-	if t.m.cluster.Level < object.LevelTimelines {
+	if !t.follows(holdsPrimaryPosition) {
 		return nil
 	}
 	w, err := t.replicator(b.Id, object.ReplicatorOf(b.Pair.GetRemote()))

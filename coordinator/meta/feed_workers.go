@@ -165,7 +165,7 @@ func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 	// Skipping clears the error, so that a further skip must wait until the worker's gateway reports
 	// that the next change fails too.
 	w.Skipped += skipped
-	if skipped > 0 && (through == f.Head || t.m.cluster.Level >= object.LevelSettings) {
+	if skipped > 0 && (through == f.Head || t.follows(anySkipClearsError)) {
 		w.Error, w.ErrorKind = "", 0
 	}
 	if op.Acknowledge {

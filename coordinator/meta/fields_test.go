@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -87,7 +86,7 @@ func TestNewFieldsHaveALevel(t *testing.T) {
 			f := fields.Get(i)
 			switch {
 			case !isKnown(f):
-				if level := proto.GetExtension(f.Options(), metapb.E_NeedsLevel).(uint32); level <= object.LevelInline {
+				if level := proto.GetExtension(f.Options(), metapb.E_NeedsLevel).(uint32); level <= levelInline {
 					t.Errorf("%s is newer than the first release, and its needs_level is %d", f.FullName(), level)
 				}
 			case !slices.ContainsFunc(path, func(f protoreflect.FieldDescriptor) bool { return !isKnown(f) }):
@@ -131,21 +130,21 @@ func firstLevelOf(c *metapb.Command) uint32 {
 		return 2
 	case *metapb.Command_PutObject:
 		if op.PutObject.GetWritten().GetInline() != nil {
-			return object.LevelInline
+			return levelInline
 		}
 	case *metapb.Command_Batch:
 		for _, o := range op.Batch.GetOps() {
 			if o.GetPut().GetWritten().GetInline() != nil {
-				return object.LevelInline
+				return levelInline
 			}
 		}
 	case *metapb.Command_PutPart:
 		if op.PutPart.GetWritten().GetInline() != nil {
-			return object.LevelInline
+			return levelInline
 		}
 	case *metapb.Command_CopyPart:
 		if op.CopyPart.GetWritten() != nil {
-			return object.LevelInline
+			return levelInline
 		}
 	case *metapb.Command_RaiseLevel:
 		return max(1, op.RaiseLevel.GetLevel())

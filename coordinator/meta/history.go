@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -101,7 +100,7 @@ func (t *txn) markCurrent(b *metapb.BucketRow, row *metapb.ObjectRow) {
 // canPushOutHistory reports whether the command's writes count toward trimming histories for space.
 // That is so while any history is not empty, except for restores, which need no new space.
 func (t *txn) canPushOutHistory() bool {
-	keptMetadata := t.m.cluster.GetLevel() >= object.LevelSettings && t.m.stats.KeptMetadataBytes > 0
+	keptMetadata := t.follows(countsKeptMetadata) && t.m.stats.KeptMetadataBytes > 0
 	kept := t.m.stats.KeptRows > 0 || keptMetadata
 	return kept && t.c.GetPutBack() == nil && t.c.GetStartRestore() == nil
 }
@@ -167,7 +166,7 @@ func (t *txn) storePast(b *metapb.BucketRow, key string, kind byte, was *metapb.
 		}
 	}
 	now, row := t.version(), &metapb.PastRow{Was: was, By: t.by, TimeMs: t.now(), Last: last}
-	if t.usesHolds() && !(last && neverShared(b, was)) {
+	if t.follows(usesHolds) && !(last && neverShared(b, was)) {
 		row.Held, row.Last = true, false
 	}
 	t.put(orderKey(b.Id, now, kind, key), []byte{})

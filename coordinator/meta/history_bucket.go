@@ -30,7 +30,7 @@ func createdAt(b *metapb.BucketRow) []byte {
 // endUsage.
 func (t *txn) keepDeletedBucket(b *metapb.BucketRow) error {
 	kept := t.keepsHistory(b)
-	if !kept && t.m.cluster.Level >= object.LevelSoftDelete {
+	if !kept && t.follows(keepsBucketsWithHistory) {
 		var err error
 		if _, kept, err = t.peek(historyKey(b.Id)); err != nil {
 			return err
@@ -64,7 +64,7 @@ func (t *txn) forgetBucket(b *metapb.BucketRow) error {
 // disownDeleted marks the deleted buckets of an account that is being removed, so that they cannot
 // be restored.
 func (t *txn) disownDeleted(account string) error {
-	if t.m.cluster.Level < object.LevelRecovery {
+	if !t.follows(disownsDeletedBuckets) {
 		return nil
 	}
 	return scanTable(t.b, []byte{tableDeleted}, func(k, _ []byte) (bool, error) {

@@ -16,7 +16,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// From object.LevelSettings on, the history of a bucket includes its configuration. A setting that
+// From levelSettings on, the history of a bucket includes its configuration. A setting that
 // is replaced is stored as a PastSettingRow. The setting as of a moment is therefore in its first
 // such row from that moment on, or else it is the current setting. These rows are trimmed together
 // with the PastRows. They count as kept metadata, but not as objects.
@@ -72,7 +72,7 @@ func storedDocument(r getter, b *metapb.BucketRow, name string) (*metapb.Setting
 }
 
 func (t *txn) keepsSettings(b *metapb.BucketRow) bool {
-	return t.m.cluster.Level >= object.LevelSettings && t.keepsHistory(b)
+	return t.follows(keepsSettings) && t.keepsHistory(b)
 }
 
 // keepSetting adds a replaced setting to the bucket's history, unless it equals the new setting
@@ -230,7 +230,7 @@ func (p historyReader) settingsKnown(b *metapb.BucketRow, at *metapb.Moment) (kn
 		recorded = since.GetTimeMs() < at.TimeMs
 		_, from, err = timeBefore(p.r, timeKey(at.TimeMs))
 	}
-	if p.c.Level >= object.LevelSettings && (recorded || stampBefore(since.GetStamp(), createdAt(b))) {
+	if recorded || stampBefore(since.GetStamp(), createdAt(b)) {
 		return true, err
 	}
 	revised := stamp(b.Revision, 0, 0)
@@ -246,7 +246,7 @@ func (v *view) pastConfig(b *metapb.BucketRow) (*metapb.GetConfigAnswer, error) 
 	}
 	if known, err := p.settingsKnown(b, b.At); err != nil || !known {
 		return nil, cmp.Or(err, refuse(errs.NoSuchBucket, "the configuration of bucket %q may have changed since that moment, "+
-			"and is only kept from format level %d on", b.Name, object.LevelSettings))
+			"and is only kept from format level %d on", b.Name, levelSettings))
 	}
 	documents := map[string]*metapb.Document{}
 	err = scanConfig(v.s, b.Id, func(name string, row *metapb.ConfigRow) {

@@ -114,10 +114,10 @@ func TestDocumentsWithSecretsAreNotKept(t *testing.T) {
 }
 
 // While versioning is suspended, a restore does not discard the null version of a key (I21). From
-// object.LevelSettings on, it gives the restored object its own version ID. Below that level, it
+// levelSettings on, it gives the restored object its own version ID. Below that level, it
 // reports a conflict.
 func TestRestorePreservesTheNullVersion(t *testing.T) {
-	for _, level := range []uint32{object.LevelRecovery, object.LevelSettings} {
+	for _, level := range []uint32{levelRecovery, levelSettings} {
 		for _, deletes := range []bool{false, true} {
 			h, b := softDeleteHarnessAt(t, level)
 			h.put(b, "a", 1)
@@ -134,7 +134,7 @@ func TestRestorePreservesTheNullVersion(t *testing.T) {
 			all := h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 100}).Entries
 			require.EqualValues(t, 1, all[len(all)-1].Row.Size)
 			switch newest := all[0].Row; {
-			case level < object.LevelSettings:
+			case level < levelSettings:
 				require.Equal(t, []string{"a"}, job.Conflicts)
 			case deletes:
 				require.True(t, newest.DeleteMarker)
@@ -150,7 +150,7 @@ func TestRestorePreservesTheNullVersion(t *testing.T) {
 // While versioning is suspended, a delete discards the key's noncurrent null version. A restore
 // must bring that version back.
 func TestRestoreBringsBackADisplacedNullVersion(t *testing.T) {
-	h, b := softDeleteHarnessAt(t, object.LevelSettings)
+	h, b := softDeleteHarnessAt(t, levelSettings)
 	h.put(b, "a", 1)
 	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
 	h.put(b, "a", 2)

@@ -5,11 +5,10 @@ import (
 	"cmp"
 	"slices"
 
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
-// Copies, versions and history rows share data. From object.LevelRecovery on, the row that counts
+// Copies, versions and history rows share data. From levelRecovery on, the row that counts
 // the references to a run, a body or inline bytes also lists the references from histories, which
 // are called holds. The data is charged to the usage of one history, and only while it has no live
 // reference (M10). Every change of a reference compares the charge before and after, so the order
@@ -301,7 +300,7 @@ func (t *txn) countBodies() (more bool, err error) {
 }
 
 // startRecount schedules the conversion of all PastRows to holds, when a store is raised to
-// object.LevelRecovery. Each PastRow keeps counting its own size until recount converts it, so the
+// levelRecovery. Each PastRow keeps counting its own size until recount converts it, so the
 // usage totals are consistent throughout.
 func (t *txn) startRecount() {
 	if t.m.stats.KeptRows > 0 || t.m.stats.SnapshotBytes > 0 {
@@ -352,7 +351,3 @@ func (t *txn) recountRow(rowKey, value []byte) error {
 	row.Held, row.Last = true, false
 	return t.putPast(b, key, rowKey, row, liveRef)
 }
-
-// usesHolds reports whether the store is at object.LevelRecovery or above, where new PastRows get
-// holds.
-func (t *txn) usesHolds() bool { return t.m.cluster.Level >= object.LevelRecovery }

@@ -176,7 +176,7 @@ func auditHistory(t require.TestingT, h *harness) {
 	s := h.stats()
 	require.EqualValues(t, h.countRows(tableUncounted), s.Uncounted)
 	_, recounting, _ := h.db.Get(nil, recountKey)
-	if h.m.cluster.Level >= object.LevelRecovery && !recounting {
+	if h.m.cluster.Level >= levelRecovery && !recounting {
 		require.Zero(t, o.unheld, "rows that may share their data have no hold")
 	}
 	require.Less(t, max(s.KeptBytes, s.KeptMetadataBytes, s.SnapshotBytes), uint64(1<<40), "a sum is below 0")

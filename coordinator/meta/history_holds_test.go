@@ -191,10 +191,10 @@ func TestDataInManyHistoriesHasABoundedRow(t *testing.T) {
 	require.EqualValues(t, 10, h.trimAll(b))
 }
 
-// An upgraded store counts shared data several times until its format level is raised, and
-// Overcount reports the excess. The raise recounts the history in steps.
+// An upgraded store counts shared data several times until its format level is raised. The raise
+// recounts the history in steps.
 func TestRaiseRecountsTheHistory(t *testing.T) {
-	h, b := softDeleteHarnessAt(t, object.LevelPools)
+	h, b := softDeleteHarnessAt(t, levelPools)
 	h.put(b, "a", 1000)
 	h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: "first"}))
 	h.retag(b, "a")
@@ -206,9 +206,6 @@ func TestRaiseRecountsTheHistory(t *testing.T) {
 		h.copyTo(b, "a", b, "a")
 	}
 	h.requireKeptBytes(10*1000 + 2*7)
-	shared, err := h.m.Overcount(100)
-	require.NoError(t, err)
-	require.EqualValues(t, 10*1000+7, shared)
 
 	h.do(raiseCommand(Level))
 	steps := 1

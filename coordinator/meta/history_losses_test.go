@@ -47,7 +47,7 @@ func TestARestoreFilterSelectsKeysAndPrefixes(t *testing.T) {
 		}
 		filter := &metapb.RestoreFilter{Keys: []string{"a", "dir/a", "gone", "m"}, Prefixes: []string{"dir/", "none/"}, KeepNew: true}
 		start := startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, Filter: filter})
-		require.EqualValues(t, object.LevelRestoreFilters, LevelOf(start))
+		require.EqualValues(t, levelRestoreFilters, LevelOf(start))
 		h.finishRestore(h.do(start).GetRestore())
 		listed := h.listAll(b.Name, "")
 		require.Len(t, listed, 5)

@@ -230,7 +230,7 @@ func (m *historyModel) restore(then bucketCopy) {
 	for _, key := range modelKeys {
 		switch want, got := then.objects[key].content, m.now[then.bucket].objects[key].content; {
 		case racing || !shown || spec.AccessKey != "":
-		case h.m.cluster.Level < object.LevelSettings && slices.Contains(job.Conflicts, key): // a conflict that protects the key's null version
+		case h.m.cluster.Level < levelSettings && slices.Contains(job.Conflicts, key): // a conflict that protects the key's null version
 			require.Equal(t, metapb.Versioning_SUSPENDED, h.bucketRow(then.bucket).Versioning)
 		case spec.Undelete:
 			require.True(t, want == "" || got != "", "%s is still deleted", key)
@@ -262,7 +262,7 @@ func checkHistoryModel(tb *testing.T) {
 			entries: []*metapb.Entry{{Level: Level, Commands: []*metapb.Command{h.createClusterCommand()}}}, answers: [][]*metapb.Result{nil},
 		}
 		countSlicesMax = rapid.SampledFrom([]int{0, 1, countSlicesClient}).Draw(t, "slices")
-		m.do(raiseCommand(rapid.SampledFrom([]uint32{object.LevelPools, Level, Level}).Draw(t, "level")))
+		m.do(raiseCommand(rapid.SampledFrom([]uint32{levelPools, Level, Level}).Draw(t, "level")))
 		m.do(setSoftDelete("", 3600))
 		for i := range 2 {
 			m.buckets = append(m.buckets, &metapb.BucketRef{Name: fmt.Sprint("bucket", i)})

@@ -22,12 +22,12 @@ type historyReader struct {
 	restoring bool   // a restore job is running
 	nowMs     int64  // time of the last command, or 0 if unknown
 	// trustsTimes turns off the correction of stored times in boundTime. It is set for commands below
-	// object.LevelRecovery.
+	// levelRecovery.
 	trustsTimes bool
 }
 
 func (t *txn) history() historyReader {
-	return historyReader{t.b, t.m.cluster, t.currentMoment().Stamp, t.m.stats.Restoring > 0, t.now(), !t.usesHolds()}
+	return historyReader{t.b, t.m.cluster, t.currentMoment().Stamp, t.m.stats.Restoring > 0, t.now(), !t.follows(usesHolds)}
 }
 
 func (v *view) history() (historyReader, error) {

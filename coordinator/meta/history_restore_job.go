@@ -8,7 +8,6 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -306,7 +305,7 @@ func (t *txn) putBackKey(b *metapb.BucketRow, job *metapb.RestoreRow, item *meta
 // revertPublicACL gives the version that a restore has copied its earlier ACL again, if it has been
 // made public since. Anyone could otherwise still read the restored data by that version's ID.
 func (t *txn) revertPublicACL(b *metapb.BucketRow, item *metapb.PutBackItem) error {
-	if b.Versioning == metapb.Versioning_UNVERSIONED || t.m.cluster.Level < object.LevelRestoreFilters {
+	if b.Versioning == metapb.Versioning_UNVERSIONED || !t.follows(revertsPublicACLs) {
 		return nil
 	}
 	past, row := new(metapb.PastRow), new(metapb.ObjectRow)
@@ -329,7 +328,7 @@ func (t *txn) revertPublicACL(b *metapb.BucketRow, item *metapb.PutBackItem) err
 // If that one is noncurrent, or was just restored (returned), the result is a copy of b with
 // versioning enabled, so that the new version gets an ID of its own.
 func (t *txn) bucketPreservingNull(b *metapb.BucketRow, key string, returned bool) (*metapb.BucketRow, error) {
-	if b.Versioning != metapb.Versioning_SUSPENDED || t.m.cluster.Level < object.LevelSettings {
+	if b.Versioning != metapb.Versioning_SUSPENDED || !t.follows(preservesNullVersions) {
 		return b, nil
 	}
 	s, err := stackOf(t, b.Id, key)

@@ -308,9 +308,9 @@ func (l *planner) planKey(w *keyWalk) error {
 }
 
 // displacesNull reports whether reverting a key would discard its noncurrent null version. From
-// object.LevelSettings on, putBackKey avoids that.
+// levelSettings on, putBackKey avoids that.
 func (l *planner) displacesNull(key string, r *changeStreak) (bool, error) {
-	if !r.lastSelected || l.b.Versioning != metapb.Versioning_SUSPENDED || l.c.Level >= object.LevelSettings {
+	if !r.lastSelected || l.b.Versioning != metapb.Versioning_SUSPENDED || plansForNullVersions.at(l.c.Level) {
 		return false, nil
 	}
 	stack, err := stackOf(l.r, l.b.Id, key)
@@ -402,7 +402,7 @@ func (l *planner) selectsCreation(o *metapb.ObjectRow) bool {
 // has another null version. That applies only to a version that was noncurrent, since a restore
 // publishes a current one as a new version.
 func keepsItsID(c *metapb.ClusterRow, removed *metapb.ObjectRow) bool {
-	return c.Level >= object.LevelSettings && !removed.DeleteMarker && removed.ReplacedMs != 0
+	return revivesNullVersions.at(c.Level) && !removed.DeleteMarker && removed.ReplacedMs != 0
 }
 
 func hasNullVersion(cur *metapb.ObjectRow, s *metapb.StackRow) bool {

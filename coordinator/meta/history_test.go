@@ -65,7 +65,7 @@ func softDeleteHarnessAt(t *testing.T, level uint32) (*harness, *metapb.BucketRe
 	return h, h.bucket("photos")
 }
 
-// With soft delete off, a store at object.LevelSoftDelete writes the same rows as one at the level
+// With soft delete off, a store at levelSoftDelete writes the same rows as one at the level
 // before, even if the commands name their actor (I22).
 func TestUnusedHistoryChangesNoRow(t *testing.T) {
 	rows := func(level uint32, by string) map[string]string {
@@ -89,7 +89,7 @@ func TestUnusedHistoryChangesNoRow(t *testing.T) {
 		delete(all, string(clusterKey)) // the cluster's row has the level, so it differs
 		return all
 	}
-	require.Equal(t, rows(object.LevelWorkers, ""), rows(object.LevelSoftDelete, "ann"))
+	require.Equal(t, rows(levelWorkers, ""), rows(levelSoftDelete, "ann"))
 }
 
 // A restore brings back a deleted bucket and all its versions under their old IDs, even if a quota

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 
 	"minikv/coordinator/kv"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -29,7 +28,7 @@ func (t *txn) noteTime() error {
 	if t.m.notedSecond == second {
 		return nil
 	}
-	clockBehind := t.usesHolds() && t.c.TimeMs < t.m.cluster.SureMs
+	clockBehind := t.follows(usesHolds) && t.c.TimeMs < t.m.cluster.SureMs
 	if clockBehind && second < t.m.lastSecond.Load() {
 		return nil
 	}
@@ -63,7 +62,7 @@ func (t *txn) noteTime() error {
 // must correct. Any command does that, so that their changes are not attributed to the time of the
 // next change of a history, which may be much later.
 func (t *txn) correctsTime() bool {
-	return t.m.cluster.GetLevel() >= object.LevelRecovery && t.now()/msPerSecond < t.m.lastSecond.Load()
+	return t.follows(correctsTimes) && t.now()/msPerSecond < t.m.lastSecond.Load()
 }
 
 // LastChangeMs returns the start of the last second in which a history changed, in Unix

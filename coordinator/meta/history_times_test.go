@@ -29,7 +29,7 @@ func TestAWrongClockHidesNoHistory(t *testing.T) {
 		"new bucket": func(h *harness, b **metapb.BucketRef) { *b = h.bucket("newer") },
 		"turned on":  func(h *harness, _ **metapb.BucketRef) { h.do(setSoftDelete("", 0)); h.do(setSoftDelete("", 60)) },
 	} {
-		for _, level := range []uint32{object.LevelPools, Level} {
+		for _, level := range []uint32{levelPools, Level} {
 			for _, wrong := range []int64{365 * dayMs, hourMs, -365 * dayMs} {
 				for _, later := range []int64{5000, 10 * dayMs} {
 					t.Run(fmt.Sprint(name, "/", level, "/", wrong, "/", later), func(t *testing.T) {

@@ -68,7 +68,7 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	err = scan(t.b, slices.Concat(table, h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
 		place := k[len(table):]
 		at := bytes.Clone(place[:versionLen])
-		exhausted := t.usesHolds() && kept.GetKeptBytes() == 0 // further rows would free nothing on volumes
+		exhausted := t.follows(usesHolds) && kept.GetKeptBytes() == 0 // further rows would free nothing on volumes
 		enough := forSpace && (out.Bytes >= op.Bytes || exhausted) && out.MetadataBytes >= op.MetadataBytes
 		if enough || !stampBefore(at, end) {
 			ended = false

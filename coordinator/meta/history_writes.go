@@ -1,21 +1,15 @@
 package meta
 
 import (
-	"cmp"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
 
-	"minikv/coordinator/kv"
-	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
-// When space is short, the leader trims histories to make room for new writes. This file provides
-// two inputs for that decision. Neither is stored in a row, so neither depends on the format level.
-// One is how much was written to each bucket. The other, below object.LevelRecovery, is how much
-// data the histories really hold.
+// When space is short, the leader trims histories to make room for new writes. This file tells it
+// how much was written to each bucket. That is stored in no row.
 
 // Space is a number of bytes on volumes and in the metadata.
 type Space struct{ Volumes, Metadata uint64 }
@@ -116,86 +110,4 @@ func (m *Machine) noteWrites(t *txn) {
 	m.writes.mu.Lock()
 	defer m.writes.mu.Unlock()
 	m.writes.all.Add(Writer{string(t.writer.Id), t.writer.Owner}, s)
-}
-
-// Overcount returns by how much the stored total of kept bytes on volumes exceeds the bytes that
-// only histories reference. Below object.LevelRecovery, that total counts shared data once for each
-// row. Overcount reads about the given number of rows at most, and assumes that the rest share no
-// data. It is safe for concurrent use.
-func (m *Machine) Overcount(rows int) (uint64, error) {
-	const op = "meta.Overcount"
-	s, err := m.db.Newest()
-	if err != nil {
-		return 0, errs.Wrap(op, err)
-	}
-	c := overcount{r: s, rowsLeft: rows, seen: map[string]uint64{}}
-	err = scanTable(s, []byte{tablePast}, c.row)
-	return c.stored - min(c.stored, c.exact), errs.Wrap(op, cmp.Or(err, s.Close()))
-}
-
-// overcount holds the state of Machine.Overcount.
-type overcount struct {
-	r        kv.Reader
-	rowsLeft int
-	// seen counts the references from histories, by the row key of a run or body.
-	seen          map[string]uint64
-	stored, exact uint64
-}
-
-func (c *overcount) row(_, value []byte) (more bool, err error) {
-	row := new(metapb.PastRow)
-	if err := decodeRow(value, row); err != nil {
-		return false, err
-	}
-	if row.Last && !row.Spared && !row.Was.Inline {
-		c.stored += row.Was.Size
-	}
-	switch run := object.RunOf(row.Was); {
-	case row.Spared: // trimming cannot free data that a snapshot holds
-	case run != nil:
-		err = c.run(run.Base)
-	case len(row.Was.BodyId) > 0:
-		err = c.body(row.Was.BodyId)
-	}
-	c.rowsLeft--
-	return c.rowsLeft > 0, err
-}
-
-// isLastReference counts one reference from a history to the run or body with the given row key. It
-// reports whether all of its references have now been found in histories.
-func (c *overcount) isLastReference(key []byte, references uint64) bool {
-	if c.seen[string(key)]++; c.seen[string(key)] < references {
-		return false
-	}
-	delete(c.seen, string(key))
-	return true
-}
-
-func (c *overcount) run(base []byte) error {
-	row := new(metapb.RunRow)
-	_, err := load(c.r, runKey(base), row)
-	if c.isLastReference(runKey(base), row.References) {
-		c.exact += row.Run.GetLength()
-	}
-	return err
-}
-
-func (c *overcount) body(id []byte) error {
-	row := new(metapb.BodyRow)
-	if _, err := load(c.r, bodyKey(id), row); err != nil || !c.isLastReference(bodyKey(id), row.References) {
-		return err
-	}
-	return scanTable(c.r, tableKey(tableParts, id), func(_, value []byte) (bool, error) {
-		p := new(metapb.PartRow)
-		if err := decodeRow(value, p); err != nil {
-			return false, err
-		}
-		for _, s := range p.Slices {
-			c.rowsLeft--
-			if err := c.run(object.RunOfSlice(s).Base); err != nil {
-				return false, err
-			}
-		}
-		return true, nil
-	})
 }

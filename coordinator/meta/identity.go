@@ -117,7 +117,7 @@ func (c *identityChange) noteRulesChanged(row, old *metapb.IdentityRow) {
 // put creates or replaces an identity of the account, and updates the indexes of names and
 // memberships. An identity cannot change its kind, or take the name of another.
 func (c *identityChange) put(row *metapb.IdentityRow) error {
-	indexed := indexesMembers(c.t.m.cluster)
+	indexed := indexesMembers.at(c.t.m.cluster.GetLevel())
 	if indexed {
 		row.Members = nil
 	}

@@ -7,7 +7,6 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -37,7 +36,7 @@ func (t *txn) setRing(op *metapb.SetRing, res *metapb.Result) error {
 		if !found {
 			return nil
 		}
-		if t.m.cluster.Level >= object.LevelChanges && !op.KnowsRemotes {
+		if t.follows(protectsRemoteSecrets) && !op.KnowsRemotes {
 			return refuse(errs.Conflict, "the key may encrypt the secrets of remotes, which this gateway does not know")
 		}
 		if err := t.checkRingKeyUnused(op.Number); err != nil {
@@ -105,7 +104,7 @@ func (t *txn) reseal(op *metapb.Reseal) error {
 // because nobody could decrypt it. gateway/keyring prefixes a secret with the format byte 1 and the
 // key's number.
 func (t *txn) checkSecretRingKey(secret []byte) error {
-	if t.m.cluster.Level < object.LevelLimits || len(secret) < 1+numberLen || secret[0] != 1 {
+	if !t.follows(checksSecretRingKeys) || len(secret) < 1+numberLen || secret[0] != 1 {
 		return nil
 	}
 	return t.checkRingKey(binary.BigEndian.Uint32(secret[1:]))

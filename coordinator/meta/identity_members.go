@@ -19,8 +19,6 @@ import (
 // for it. Gateways allow 100 groups and 20 policies.
 const membershipsMax = 128
 
-func indexesMembers(c *metapb.ClusterRow) bool { return c.GetLevel() >= object.LevelLimits }
-
 // memberships returns the IDs of the groups and of the account's own policies that row lists. It
 // omits built-in policies, which are named by ARN and have no member rows. row may be nil.
 func memberships(row *metapb.IdentityRow) []string {
@@ -31,7 +29,7 @@ func memberships(row *metapb.IdentityRow) []string {
 // indexMemberships stores the memberships that an identity gains and removes those that it loses.
 // old is nil for a new identity, and row is nil for one that is removed.
 func (t *txn) indexMemberships(id string, old, row *metapb.IdentityRow) error {
-	if !indexesMembers(t.m.cluster) {
+	if !indexesMembers.at(t.m.cluster.GetLevel()) {
 		return nil
 	}
 	had, has := memberships(old), memberships(row)

@@ -29,7 +29,7 @@ func (a account) putRows(rows ...*metapb.IdentityRow) {
 }
 
 func (a account) raise() {
-	a.do(&metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelLimits}}})
+	a.do(&metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: levelLimits}}})
 }
 
 // The members of a group are those in its list from below level 10 together with its membership

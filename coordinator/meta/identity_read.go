@@ -94,7 +94,7 @@ func (v *view) identities(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer, 
 		return nil, err
 	}
 	c := new(metapb.ClusterRow)
-	if _, err := load(v.s, clusterKey, c); err != nil || !indexesMembers(c) {
+	if _, err := load(v.s, clusterKey, c); err != nil || !indexesMembers.at(c.GetLevel()) {
 		return a, err
 	}
 	a.MembersIndexed = true

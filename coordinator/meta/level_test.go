@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
 
@@ -78,11 +79,23 @@ func TestRestoreWithDataIsRecordedFromLevel20(t *testing.T) {
 	}
 }
 
-func TestLostVolumesRaiseTheLevelToAtLeast2(t *testing.T) {
-	for level, want := range map[uint32]uint32{1: 2, 2: 2, 3: 3} {
-		s := newScriptStore(t, level)
-		s.apply(t, `$cluster(volumes{number:2 id:"volume-2-2345678"})`)
-		assert.Equal(t, level, rebasedCluster(t, s).Level)
-		assert.Equal(t, want, rebasedCluster(t, s, 2).Level)
+// A gateway below the store's level could admit callers that a bucket's settings deny.
+func TestAGatewayBelowTheStoresLevelReadsNothing(t *testing.T) {
+	h := harnessAt(t, Level)
+	h.bucket("b")
+	bucket := &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "b"}}
+	layout := &metapb.Query_Layout{Layout: new(metapb.LayoutQuery)}
+	for _, c := range []struct {
+		query   *metapb.Query
+		refused bool
+	}{
+		{&metapb.Query{Q: bucket, Asker: &metapb.Asker{Level: Level}}, false},
+		{&metapb.Query{Q: bucket, Asker: &metapb.Asker{Level: Level - 1}}, true},
+		{&metapb.Query{Q: bucket}, true},
+		{&metapb.Query{Q: layout, Asker: &metapb.Asker{Level: Level - 1}}, true},
+		{&metapb.Query{Q: layout}, false},
+	} {
+		_, err := h.m.Read(c.query)
+		assert.Equal(t, c.refused, errs.Is(err, errs.StaleIAM), "%v: %v", c.query, err)
 	}
 }

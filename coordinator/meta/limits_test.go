@@ -9,34 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
-	"minikv/internal/metacmd"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
-// overLimit checks that a command exceeds a limit. From object.LevelLimits on, Apply must refuse
-// it. Below that level, CheckLimits must.
 func (h *harness) overLimit(c *metapb.Command) {
 	h.t.Helper()
-	if h.m.cluster.Level >= object.LevelLimits {
-		h.refused(errs.LimitExceeded, c)
-		return
-	}
-	before := h.hash()
-	require.True(h.t, metacmd.Of(c).NeedsCheck)
-	require.Equal(h.t, errs.LimitExceeded, errs.KindOf(h.m.CheckLimits(c)))
-	require.Equal(h.t, before, h.hash(), "the check left a trace")
-}
-
-// withinLimit checks that a command passes both CheckLimits and Apply.
-func (h *harness) withinLimit(c *metapb.Command) *metapb.Result {
-	h.t.Helper()
-	require.NoError(h.t, h.m.CheckLimits(c))
-	return h.do(c)
+	h.refused(errs.LimitExceeded, c)
 }
 
 func atBothLevels(t *testing.T, f func(t *testing.T, h *harness)) {
-	for _, level := range []uint32{object.LevelSealed, object.LevelLimits} {
+	for _, level := range []uint32{levelSealed, levelLimits} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { f(t, harnessAt(t, level)) })
 	}
 }
@@ -61,21 +44,20 @@ func repeatOps(n int, ops ...*metapb.BatchOp) (all []*metapb.BatchOp) {
 
 // The size of a batch's result and of the rows that it rewrites is limited (M6).
 func TestBatchesAreBounded(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, h *harness) {
-		b := h.bucket("b")
-		h.putHeavy(b, "k")
-		h.put(b, "light", 1)
-		h.overLimit(batchCommand(b, repeatOps(5000, batchGet("k"))...))
-		h.overLimit(batchCommand(b, repeatOps(2500, batchMove("k", "l"), batchMove("l", "k"))...))
-		h.withinLimit(batchCommand(b, repeatOps(5000, batchGet("light"))...))
-		h.withinLimit(batchCommand(b, repeatOps(2500, batchMove("light", "l"), batchMove("l", "light"))...))
-		r := h.withinLimit(batchCommand(b, repeatOps(200, batchGet("k"))...))
-		require.Len(t, r.GetBatch().Results[0].Row.Tags, object.TagsMax, "policies decide by them")
-	})
+	h := harnessAt(t, levelLimits)
+	b := h.bucket("b")
+	h.putHeavy(b, "k")
+	h.put(b, "light", 1)
+	h.overLimit(batchCommand(b, repeatOps(5000, batchGet("k"))...))
+	h.overLimit(batchCommand(b, repeatOps(2500, batchMove("k", "l"), batchMove("l", "k"))...))
+	h.do(batchCommand(b, repeatOps(5000, batchGet("light"))...))
+	h.do(batchCommand(b, repeatOps(2500, batchMove("light", "l"), batchMove("l", "light"))...))
+	r := h.do(batchCommand(b, repeatOps(200, batchGet("k"))...))
+	require.Len(t, r.GetBatch().Results[0].Row.Tags, object.TagsMax, "policies decide by them")
 }
 
 func TestResultRowsOfBatchesAreBounded(t *testing.T) {
-	h := harnessAt(t, object.LevelLimits)
+	h := harnessAt(t, levelLimits)
 	b := h.bucket("b")
 	h.putHeavy(b, "k")
 	o := newObject("headers", 0)
@@ -109,24 +91,23 @@ func (h *harness) putFragmented(b *metapb.BucketRef) *metapb.PutResult {
 	src := h.do(completeCommand(u.complete())).GetPut()
 	for range 12 {
 		u = h.upload(b, "src", 0, 0)
-		h.withinLimit(u.copyTail(1, src, 0))
-		h.withinLimit(u.copyTail(2, src, object.PartBytesMin))
-		src = h.withinLimit(completeCommand(u.complete())).GetPut()
+		h.do(u.copyTail(1, src, 0))
+		h.do(u.copyTail(2, src, object.PartBytesMin))
+		src = h.do(completeCommand(u.complete())).GetPut()
 	}
 	return src
 }
 
 // The slices of a copied part are limited, and the limit falls as the part number rises (M6).
 func TestPartCopiesAreBounded(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, h *harness) {
-		b := h.bucket("b")
-		src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
-		h.withinLimit(u.copyTail(2, src, object.PartBytesMin))
-		h.overLimit(u.copyTail(3, src, object.PartBytesMin))
-		h.withinLimit(u.copyTail(object.PartsMax, src, src.Size-3))
-		h.overLimit(u.copyTail(object.PartsMax, src, src.Size-4))
-	})
-	limited, sum := &harnessAt(t, object.LevelLimits).m.txn, 0
+	h := harnessAt(t, levelLimits)
+	b := h.bucket("b")
+	src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
+	h.do(u.copyTail(2, src, object.PartBytesMin))
+	h.overLimit(u.copyTail(3, src, object.PartBytesMin))
+	h.do(u.copyTail(object.PartsMax, src, src.Size-3))
+	h.overLimit(u.copyTail(object.PartsMax, src, src.Size-4))
+	limited, sum := &harnessAt(t, levelLimits).m.txn, 0
 	for n := range uint32(object.PartsMax) {
 		sum += limited.partSlicesMax(n + 1)
 	}
@@ -136,14 +117,13 @@ func TestPartCopiesAreBounded(t *testing.T) {
 // The work of CompleteUpload is limited even for parts that were copied before the store had limits
 // (M6).
 func TestCompleteIsBounded(t *testing.T) {
-	h := harnessAt(t, object.LevelSealed)
+	h := harnessAt(t, levelSealed)
 	b := h.bucket("b")
 	src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
 	for n := range uint32(40) {
 		h.do(u.copyTail(n+1, src, object.PartBytesMin))
 	}
-	h.overLimit(completeCommand(u.complete()))
-	h.do(raiseCommand(object.LevelLimits))
+	h.do(raiseCommand(levelLimits))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	r := h.try(completeCommand(u.complete()))
@@ -157,19 +137,18 @@ func TestCompleteIsBounded(t *testing.T) {
 
 // Apply must accept what the coordinators of a release without limits accept.
 func TestApplyLimitsNoUploadBelowLevel10(t *testing.T) {
-	h := harnessAt(t, object.LevelSealed)
+	h := harnessAt(t, levelSealed)
 	b := h.bucket("b")
 	src, u := h.putFragmented(b), h.upload(b, "dst", 0, 0)
 	for n := range uint32(40) {
 		h.do(u.copyTail(n+1, src, object.PartBytesMin))
 	}
 	u.parts = u.parts[:1]
-	h.overLimit(completeCommand(u.complete()))
 	h.do(completeCommand(u.complete()))
 }
 
 // One TickEpoch ends a limited number of idle sessions, and later ticks end the rest (M6). Below
-// object.LevelLimits, it ends them all.
+// levelLimits, it ends them all.
 func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, h *harness) {
 		const full = sessionRowsMax / OutstandingMax
@@ -182,13 +161,13 @@ func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) {
 		}
 		require.NoError(t, batch.Commit())
 		h.tickEpochs(sessionIdleEpochs + 1)
-		require.EqualValues(t, map[uint32]int{object.LevelSealed: 0, object.LevelLimits: 2}[h.m.cluster.Level], h.stats().Sessions)
+		require.EqualValues(t, map[uint32]int{levelSealed: 0, levelLimits: 2}[h.m.cluster.Level], h.stats().Sessions)
 		h.tickEpochs(1)
 		require.Zero(t, h.countRows(tableSessions)+h.countRows(tableResults))
 	})
 }
 
-// From object.LevelLimits on, deleting an object also removes its DueRow.
+// From levelLimits on, deleting an object also removes its DueRow.
 func TestDueRowsAreRemovedWithTheirObjects(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, h *harness) {
 		b, versioned := h.bucket("b"), h.bucket("versioned")
@@ -206,6 +185,6 @@ func TestDueRowsAreRemovedWithTheirObjects(t *testing.T) {
 			h.do(deleteCommand(versioned, &metapb.DeleteKey{Key: "k", Version: version}))
 		}
 		put(b, "stays")
-		require.Equal(t, map[uint32]int{object.LevelSealed: 6, object.LevelLimits: 1}[h.m.cluster.Level], h.countRows(tableDue))
+		require.Equal(t, map[uint32]int{levelSealed: 6, levelLimits: 1}[h.m.cluster.Level], h.countRows(tableDue))
 	})
 }

@@ -23,7 +23,7 @@ func TestObjectHasOnlyTheACLItWasWrittenWith(t *testing.T) {
 	o := newObject("x", 5)
 	o.Acl = public
 	h.do(putCommand(b, "k", o, h.newWrite(5), nil))
-	require.EqualValues(t, object.LevelACL, h.m.cluster.Level)
+	require.EqualValues(t, levelACL, h.m.cluster.Level)
 	equal(t, public, h.get(b, "k").Acl)
 
 	source := &metapb.Source{Bucket: b, Key: "k"}
@@ -62,7 +62,7 @@ func TestCommandIsRefusedAfterTagsOrACLChange(t *testing.T) {
 	}
 	seen := object.Seen(h.get(b, "k"))
 	h.do(tags(seen, "no"))
-	require.EqualValues(t, object.LevelIdentity, h.m.cluster.Level)
+	require.EqualValues(t, levelIdentity, h.m.cluster.Level)
 	h.refused(errs.SourceChanged, tags(seen, "yes"))
 	source := &metapb.Source{Bucket: b, Key: "k", Seen: seen}
 	copied := &metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: &metapb.CopyObject{Source: source, Bucket: b, Key: "copy"}}}

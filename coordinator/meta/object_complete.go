@@ -142,7 +142,7 @@ func (c *completion) loadParts() error {
 		if err != nil {
 			return false, err
 		}
-		if slices += n; slices > uploadSlicesMax && c.t.enforcesLimits() {
+		if slices += n; slices > uploadSlicesMax && c.t.follows(enforcesLimits) {
 			return false, refuse(errs.LimitExceeded, "the parts of the upload were copied from more than %d pieces: copy them again", uploadSlicesMax)
 		}
 		// Both lists are sorted by number, so the client has left this part out.

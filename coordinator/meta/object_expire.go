@@ -148,10 +148,10 @@ func (t *txn) postponeExpiry(b *metapb.BucketRow, row *metapb.DueRow, version []
 	return t.store(pairDueKey(b, nowMs+postponeExpiryMs, version), row)
 }
 
-// dropDue removes the DueRow of a version that is deleted. Below object.LevelLimits, the row stays
+// dropDue removes the DueRow of a version that is deleted. Below levelLimits, the row stays
 // until it is due.
 func (t *txn) dropDue(o *metapb.ObjectRow) {
-	if o.ExpiresMs != 0 && t.enforcesLimits() {
+	if o.ExpiresMs != 0 && t.follows(enforcesLimits) {
 		t.remove(dueKey(o))
 	}
 }

@@ -58,7 +58,7 @@ func (w *commandGenerator) importStep(t *rapid.T, b *metapb.BucketRef, key strin
 	progress, err := importOf(w.h.db, b.Id, key)
 	require.NoError(t, err)
 	step := rapid.IntRange(0, 11).Draw(t, "step of an import")
-	if w.h.m.cluster.Level < object.LevelImport || step < 4 || step < 9 && !importBegun(progress) {
+	if w.h.m.cluster.Level < levelImport || step < 4 || step < 9 && !importBegun(progress) {
 		return nil
 	}
 	count := rapid.SampledFrom([]uint32{2, 2, 3, 1}).Draw(t, "versions")
@@ -79,7 +79,7 @@ func (w *commandGenerator) importStep(t *rapid.T, b *metapb.BucketRef, key strin
 	current := new(metapb.ObjectRow)
 	exists, err := load(w.h.db, objectKey(b.Id, key), current)
 	require.NoError(t, err)
-	if exists && w.h.m.cluster.Level >= object.LevelInventory {
+	if exists && w.h.m.cluster.Level >= levelInventory {
 		c.Import.After = object.Fingerprint(current)
 	}
 	return c
@@ -238,7 +238,7 @@ func TestOnlyItsUUIDNamesAnImportedVersion(t *testing.T) {
 	h, b := importHarness(t)
 	internal := versionQuery(b, "k", object.VersionText(h.do(h.importCommand(b, "k", 0, 1)).GetPut().Version, false))
 	require.Nil(t, h.read(internal).GetGetObject().Row)
-	internal.Asker.Level = object.LevelChanges
+	internal.Asker.Level = levelChanges
 	_, err := h.m.Read(internal)
 	require.ErrorContains(t, err, "too old")
 	h.refused(errs.Invalid, setLock(b, "k", strings.ToUpper(uuidID(0)), nil, false))
@@ -250,13 +250,13 @@ func TestOnlyItsUUIDNamesAnImportedVersion(t *testing.T) {
 }
 
 func TestUUIDIsMalformedBelowItsLevel(t *testing.T) {
-	h, b := softDeleteHarnessAt(t, object.LevelImport-1)
+	h, b := softDeleteHarnessAt(t, levelImport-1)
 	remove := func() string {
 		return h.do(deleteCommand(b, &metapb.DeleteKey{Key: "k", Version: uuidID(0)})).GetDeletes().Results[0].Message
 	}
 	require.Equal(t, object.BadVersion, remove())
 	require.Equal(t, object.BadVersion, h.refused(errs.Invalid, setLock(b, "k", uuidID(0), nil, false)).Message)
-	h.do(raiseCommand(object.LevelImport))
+	h.do(raiseCommand(levelImport))
 	require.Empty(t, remove())
 }
 
@@ -333,6 +333,6 @@ func TestStoreDocumentIsSetAndRemoved(t *testing.T) {
 		a := h.read(&metapb.Query{Q: &metapb.Query_StoreDocument{StoreDocument: &metapb.StoreDocumentQuery{Name: "n"}}})
 		require.Equal(t, text, string(a.GetStoreDocument().Document))
 	}
-	require.EqualValues(t, object.LevelImport, h.m.cluster.Level)
+	require.EqualValues(t, levelImport, h.m.cluster.Level)
 	h.refused(errs.LimitExceeded, set(strings.Repeat("x", object.DocumentBytesMax+1)))
 }

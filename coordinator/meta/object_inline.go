@@ -46,7 +46,7 @@ func inlineOf(o *metapb.ObjectRow) []byte {
 // changeInline replaces a reference to the inline bytes of an object, and reports whether any
 // reference is left. Bytes whose only reference is a live one have no SharedRow.
 func (t *txn) changeInline(o *metapb.ObjectRow, from, to ref) (left bool, err error) {
-	if to == noRef && t.m.cluster.Level < object.LevelSoftDelete {
+	if to == noRef && !t.follows(sharesInlineBytes) {
 		return false, nil
 	}
 	key, row := sharedKey(inlineOf(o)), new(metapb.SharedRow)

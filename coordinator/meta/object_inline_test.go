@@ -208,20 +208,20 @@ func TestInlineLevel(t *testing.T) {
 		return h.read(&metapb.Query{Q: &metapb.Query_Layout{Layout: new(metapb.LayoutQuery)}}).GetLayout().Cluster
 	}
 	before := layout()
-	require.Less(t, before.Level, uint32(object.LevelInline))
-	raise := &metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelInline}}}
-	require.EqualValues(t, object.LevelInline, LevelOf(raise))
+	require.Less(t, before.Level, uint32(levelInline))
+	raise := &metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: levelInline}}}
+	require.EqualValues(t, levelInline, LevelOf(raise))
 	h.do(raise)
 	after := layout()
-	require.EqualValues(t, object.LevelInline, after.Level)
+	require.EqualValues(t, levelInline, after.Level)
 	require.Greater(t, after.LayoutIndex, before.LayoutIndex)
 	h.do(raise)
 	require.Equal(t, after.LayoutIndex, layout().LayoutIndex, "nothing changed")
 
-	require.EqualValues(t, object.LevelInline, LevelOf(putCommand(b, "k", newObject("x", 1), inlineWrite("x"), nil)))
+	require.EqualValues(t, levelInline, LevelOf(putCommand(b, "k", newObject("x", 1), inlineWrite("x"), nil)))
 	require.EqualValues(t, 1, LevelOf(putCommand(b, "k", newObject("x", 1), h.newWrite(1), nil)))
 	withPut := batchCommand(b, batchGet("a"), &metapb.BatchOp{Key: "b", Op: &metapb.BatchOp_Put{Put: &metapb.BatchPut{Written: inlineWrite("x")}}})
-	require.EqualValues(t, object.LevelInline, LevelOf(withPut))
+	require.EqualValues(t, levelInline, LevelOf(withPut))
 	require.EqualValues(t, 1, LevelOf(batchCommand(b, batchGet("a"), h.batchPut("b", 3, nil))))
 }
 
@@ -243,12 +243,12 @@ func TestInlineBytesRaiseTheLevel(t *testing.T) {
 			}
 			require.EqualValues(t, 1, level())
 			h.do(command(h, b))
-			require.EqualValues(t, object.LevelInline, level())
+			require.EqualValues(t, levelInline, level())
 			require.Equal(t, "x", h.inlineBytesOf(b, "k"))
 		})
 	}
 	part := &metapb.Command{Op: &metapb.Command_PutPart{PutPart: &metapb.PutPart{Written: inlineWrite("x")}}}
-	require.EqualValues(t, object.LevelInline, LevelOf(part), "it is refused, by who knows the field")
+	require.EqualValues(t, levelInline, LevelOf(part), "it is refused, by who knows the field")
 }
 
 // A gateway of an older release mistakes an inline object for a multipart one. It must get

@@ -145,7 +145,8 @@ func TestListRowsAreTheStoredOnes(t *testing.T) {
 	row := new(metapb.ObjectRow)
 	require.NoError(t, proto.Unmarshal(e.Row, row))
 	equal(t, h.get(b, "k"), row)
-	_, err := h.m.Read(&metapb.Query{Q: &metapb.Query_ListObjects{ListObjects: &metapb.ListObjectsQuery{Bucket: "nix", Limit: 1}}})
+	_, err := h.m.Read(&metapb.Query{Asker: &metapb.Asker{Level: Level},
+		Q: &metapb.Query_ListObjects{ListObjects: &metapb.ListObjectsQuery{Bucket: "nix", Limit: 1}}})
 	require.Equal(t, errs.NoSuchBucket, errs.KindOf(err))
 }
 

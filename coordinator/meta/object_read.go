@@ -25,12 +25,9 @@ func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, err
 	} else {
 		p, err = placeOf(v.s, v.m.Cluster(), b, q.Key, q.Version)
 	}
-	switch {
-	case err != nil && v.level >= object.LevelImport && isRefusal(err, errs.Unavailable):
+	if err != nil && isRefusal(err, errs.Unavailable) {
 		r.Unfinished = b.Origin == 0 // the gateway authorizes the request before it tells the client
 		return r, nil
-	case err == nil && v.level < object.LevelImport && p.row == nil && q.Version != "":
-		err = v.refuseInternalID(b, q)
 	}
 	r.Row = p.row
 	if err != nil {
@@ -64,17 +61,6 @@ func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, err
 	}
 	r.Parts, r.MoreParts, err = partsAt(v.s, r.Row, offset, q.PartsLimit)
 	return r, err
-}
-
-// refuseInternalID refuses the query of an older gateway that names an imported version by its
-// internal ID. The gateway would conclude that the version is gone, and remove it from a standby.
-func (v *view) refuseInternalID(b *metapb.BucketRow, q *metapb.GetObjectQuery) error {
-	id, _, _ := object.ParseVersion(q.Version)
-	p, err := placeByID(v.s, b, q.Key, id)
-	if len(p.row.GetUuid()) > 0 {
-		return refuse(errs.StaleIAM, "the version was imported, which the gateway's program is too old to know: update it")
-	}
-	return err
 }
 
 // likelyPart returns the part that contains the byte at offset, or the one before it, if the parts

@@ -25,11 +25,6 @@ const (
 func stagedKey(version []byte) []byte { return tableKey(tableStaged, version) }
 func movedKey(key []byte) []byte      { return tableKey(tableMoved, key) }
 
-// Stages reports whether a command stores a staged object.
-func Stages(c *metapb.Command) bool {
-	return c.GetPutObject().GetWritten().GetStaged()
-}
-
 // stage queues an object for the mover, or records its new key after a rename.
 func (t *txn) stage(b *metapb.BucketRow, key string, o *metapb.ObjectRow) error {
 	row := &metapb.StagedRow{BucketId: b.Id, Key: key}

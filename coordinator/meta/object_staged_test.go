@@ -57,7 +57,7 @@ func (h *harness) inlines(versions ...[]byte) []*metapb.InlineBytes {
 func (w *commandGenerator) mover(t *rapid.T) *metapb.Command {
 	row := w.h.moverRow()
 	switch n := rapid.IntRange(0, 9).Draw(t, "mover"); {
-	case w.h.m.cluster.Level < object.LevelWorkers:
+	case w.h.m.cluster.Level < levelWorkers:
 		return raiseCommand(Level)
 	case row.Node == "" || n == 0:
 		return claim("g", row.Beat)

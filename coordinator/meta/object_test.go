@@ -254,7 +254,8 @@ func TestBuckets(t *testing.T) {
 	require.True(t, more)
 	got, _ = names(&metapb.ListBucketsQuery{Limit: 10, Prefix: "t", After: "three"})
 	require.Equal(t, []string{"two"}, got)
-	_, err := h.m.Read(&metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "nix"}}})
+	_, err := h.m.Read(&metapb.Query{Asker: &metapb.Asker{Level: Level},
+		Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "nix"}}})
 	require.Equal(t, errs.NoSuchBucket, errs.KindOf(err))
 }
 
@@ -293,7 +294,8 @@ func TestConcurrentReadsSeeWholeEntries(t *testing.T) {
 	go func() {
 		last := uint64(0)
 		for {
-			a, err := h.m.Read(&metapb.Query{Q: &metapb.Query_ListObjects{ListObjects: &metapb.ListObjectsQuery{Bucket: "photos", Limit: 1000}}})
+			a, err := h.m.Read(&metapb.Query{Asker: &metapb.Asker{Level: Level},
+				Q: &metapb.Query_ListObjects{ListObjects: &metapb.ListObjectsQuery{Bucket: "photos", Limit: 1000}}})
 			if err == nil && a.Index < last {
 				err = errs.E("test", errs.Other, "index %d after %d", a.Index, last)
 			}

@@ -201,7 +201,7 @@ func (t *txn) copyPart(op *metapb.CopyPart, res *metapb.Result) error {
 	}
 	another := up.Seal.GetKind() == object.SealedByCustomer && op.Written != nil // the SSE-C key may differ from the source's
 	// The source may have been staged when the gateway read it, and moved to volumes since.
-	moved := t.m.cluster.Level >= object.LevelWorkers && op.Written != nil && src.Size <= object.InlineMax
+	moved := t.follows(copiesMovedSources) && op.Written != nil && src.Size <= object.InlineMax
 	if src.Inline || moved || another || !object.SealedAlike(up.Seal, src.Seal) {
 		if !src.Inline && op.Written == nil && op.Length > 0 {
 			return refuse(errs.SourceChanged, "the source is sealed otherwise than the upload: its bytes are written anew")

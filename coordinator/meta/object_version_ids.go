@@ -47,13 +47,13 @@ type versionName struct {
 }
 
 // parseVersionName parses a version ID as the client wrote it, which may be empty. A malformed ID
-// is refused with errs.Invalid. That includes a UUID below object.LevelImport, because coordinators
+// is refused with errs.Invalid. That includes a UUID below levelImport, because coordinators
 // of older releases apply the same commands.
 func parseVersionName(c *metapb.ClusterRow, text string) (versionName, error) {
 	if text == "" {
 		return versionName{}, nil
 	}
-	if uuid, ok := object.ParseUUID(text); ok && c.GetLevel() >= object.LevelImport {
+	if uuid, ok := object.ParseUUID(text); ok && acceptsUUIDVersions.at(c.GetLevel()) {
 		return versionName{uuid: uuid}, nil
 	}
 	id, null, err := object.ParseVersion(text)

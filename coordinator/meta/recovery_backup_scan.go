@@ -14,7 +14,7 @@ import (
 type Summary struct {
 	Cluster  *metapb.ClusterRow
 	Stats    *metapb.StatsAnswer
-	Position *metapb.LogPosition // nil below object.LevelTimelines
+	Position *metapb.LogPosition // nil below levelTimelines
 	Outer    Outer
 	Origins  Names // the buckets that have an origin
 	// Pools has the pools that storage rules name.

@@ -7,7 +7,6 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -77,14 +76,11 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 	// Objects that were written, and perhaps locked, after the backup have no rows. Keep protects
 	// their blobs from garbage collection.
 	c.Keep = true
-	if len(lost) > 0 {
-		c.Level = max(c.Level, levelFewerMembers)
-	}
 	// The data of the histories may have been deleted since the backup.
-	if c.Level >= object.LevelSoftDelete && !c.Loaded {
+	if endsHistoryAtRebase.at(c.Level) && !c.Loaded {
 		c.HistoryFloor = &metapb.Moment{Stamp: stamp(epoch<<entriesBits, 0, 0), TimeMs: seconds * msPerSecond}
 	}
-	c.RestoredWithData = c.Loaded && c.Level >= object.LevelStayIsolated
+	c.RestoredWithData = c.Loaded && recordsRestoredData.at(c.Level)
 	c.Isolated, c.Loaded = c.Isolated || c.Loaded, false
 	// A gateway may outlive the restore with cached permissions that are newer than the backup.
 	// Invalidate them, even if the backup has no identities.

@@ -8,10 +8,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-// levelFewerMembers is the first format level at which a shard may have fewer members than the
-// replication factor of its pool.
-const levelFewerMembers = 2
-
 // removeLost marks permanently lost volumes as removed, in a cluster that is being restored from a
 // backup.
 func removeLost(db *kv.DB, b *kv.Batch, lost []uint32) error {

@@ -25,7 +25,6 @@ func TestRestoreWithoutLostVolumes(t *testing.T) {
 	h.index, _, _ = h.db.Applied()
 	l := h.layout()
 	h.epoch = l.Cluster.Epoch
-	require.GreaterOrEqual(t, l.Cluster.Level, uint32(levelFewerMembers))
 	for _, s := range l.Shards {
 		require.Equal(t, []uint32{1}, s.Members)
 		require.False(t, Moving(s))

@@ -6,14 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
 // At every format level, a restore from a backup pauses expiry and garbage collection until
 // commands of level 8 resume them. Those commands do not raise the store's level.
 func TestRestorePausesExpiryAndCollection(t *testing.T) {
-	for _, level := range []uint32{1, object.LevelSealed, object.LevelLimits} {
+	for _, level := range []uint32{1, levelSealed, levelLimits} {
 		h := harnessAt(t, level)
 		horizon := func() uint64 {
 			return h.read(&metapb.Query{Q: &metapb.Query_RunStates{RunStates: &metapb.RunStatesQuery{}}}).GetRunStates().Horizon

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 
 	"minikv/coordinator/kv"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -30,7 +29,7 @@ func (m *Machine) SetRaftTerm(term uint64) { m.raftTerm = term }
 // them at indexes that had commands before the rollback.
 func (m *Machine) extendTimeline(b *kv.Batch, index uint64, e *metapb.Entry) error {
 	now := &m.timeline
-	if m.raftTerm == 0 || len(e.Commands) == 0 || m.cluster.GetLevel() < object.LevelTimelines || now.Index == index {
+	if m.raftTerm == 0 || len(e.Commands) == 0 || !keepsTimelines.at(m.cluster.GetLevel()) || now.Index == index {
 		return nil
 	}
 	if now.RaftTerm != m.raftTerm {

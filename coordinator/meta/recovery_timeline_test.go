@@ -30,9 +30,9 @@ func TestTimelines(t *testing.T) {
 	original, copied := newHarness(t, 1), newHarness(t, 1)
 	var kept []*metapb.LogPosition
 	for _, h := range []*harness{original, copied} {
-		h.do(raiseCommand(object.LevelTimelines - 1))
+		h.do(raiseCommand(levelTimelines - 1))
 		require.Nil(t, h.applyInTerm(1), "an election does not raise the level")
-		h.do(raiseCommand(object.LevelTimelines))
+		h.do(raiseCommand(levelTimelines))
 		first, _ := h.logPosition()
 		require.NotNil(t, first)
 		kept = []*metapb.LogPosition{first, h.applyInTerm(1), h.applyInTerm(2), h.applyInTerm(2)}
@@ -111,9 +111,9 @@ func TestStandbyTakesRequestsOnlyFromCheckedTimelines(t *testing.T) {
 
 func TestNewBucketsGetANonceOnlyFromItsLevel(t *testing.T) {
 	h := newHarness(t, 1)
-	h.do(raiseCommand(object.LevelBucketNonce - 1))
+	h.do(raiseCommand(levelSettings - 1))
 	h.bucket("old")
-	h.do(raiseCommand(object.LevelBucketNonce))
+	h.do(raiseCommand(levelSettings))
 	h.bucket("new")
 	require.Empty(t, h.bucketRow("old").Nonce)
 	require.Len(t, h.bucketRow("new").Nonce, bucketNonceBytes)

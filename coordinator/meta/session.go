@@ -178,7 +178,7 @@ func (t *txn) openSession(op *metapb.OpenSession, res *metapb.Result) error {
 // sessions to a later epoch.
 func (t *txn) endIdleSessions(epoch uint64) error {
 	return scanTable(t.b, []byte{tableSessions}, func(key, value []byte) (bool, error) {
-		if len(t.pending) >= sessionRowsMax && t.enforcesLimits() {
+		if len(t.pending) >= sessionRowsMax && t.follows(enforcesLimits) {
 			return false, nil
 		}
 		id := [idLen]byte(key[1:])

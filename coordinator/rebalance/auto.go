@@ -12,7 +12,6 @@ import (
 	"minikv/coordinator/register"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -42,8 +41,6 @@ const (
 	stepWindows  = 24
 	quietWindows = 7 * 24
 	stepFillMax  = 0.8
-
-	upgradedTimeout = 2 * time.Second
 )
 
 // trigger decides when an automatic rebalancing starts. Only Mover.Step uses it.
@@ -111,14 +108,6 @@ func (m *Mover) startIfUneven(ctx context.Context, f *facts) (note string, err e
 	if left > 0 {
 		return fmt.Sprintf("automatic rebalancing starts in %v, because %s", max(time.Second, left.Round(time.Second)), first.Reason.Detail), nil
 	}
-	// If a coordinator of an older release became the leader, its planner would move the shards back.
-	if l.GetCluster().GetLevel() < object.LevelWorkers && m.cfg.Upgraded != nil {
-		call, cancel := context.WithTimeout(ctx, upgradedTimeout)
-		defer cancel()
-		if err := m.cfg.Upgraded(call); err != nil {
-			return "automatic rebalancing waits until all coordinators are reachable and run this version; minikv rebalance start does not wait", nil
-		}
-	}
 	r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_SetRebalance{SetRebalance: &metapb.SetRebalance{Running: new(true)}}})
 	if err != nil {
 		return "", err
@@ -177,8 +166,6 @@ func (m *Mover) whyShareIsKept(f *facts, row *metapb.VolumeRow) string {
 		return "no other volume can take its shards: add a node"
 	case !m.cfg.Policy.Load:
 		return "with rebalance.load, it would give up shards"
-	case f.layout.GetCluster().GetLevel() < object.LevelWorkers:
-		return "it gives up shards only after minikv format raise"
 	case row.LoadSteps >= meta.LoadStepsMax:
 		return "it has already given up half of its share: check its disk, or drain it"
 	case slices.ContainsFunc(f.layout.Volumes, func(v *metapb.VolumeRow) bool {

@@ -2,7 +2,6 @@ package rebalance
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -137,28 +136,6 @@ func TestMoveToFullDiskIsCanceled(t *testing.T) {
 		require.NoError(t, m.Step(t.Context()))
 		require.Empty(t, w.layout().Shards[0].Joining)
 		require.Contains(t, notesOf(m), "4 shard moves are blocked: they would fill a disk above 90 %")
-	})
-}
-
-// TestWaitsForOlderCoordinators checks that automatic rebalancing waits until all coordinators are
-// upgraded. An older one could become the leader and move the shards back.
-func TestWaitsForOlderCoordinators(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, old := newWorld(t, 16, 3, 4), errors.New("older")
-		m := New(w, w, Config{Up: allUp, Spread: true, Upgraded: func(context.Context) error { return old }})
-		f := m.facts(w.layout())
-		f.layout.Cluster.Level = 10
-		start := func() string {
-			time.Sleep(time.Minute)
-			note, err := m.startIfUneven(t.Context(), f)
-			require.NoError(t, err)
-			return note
-		}
-		require.Equal(t, "automatic rebalancing starts in 30s, because volume 4 on n4 is new", start())
-		require.Contains(t, start(), "waits until all coordinators")
-		old = nil
-		require.Empty(t, start())
-		require.True(t, w.layout().Rebalance.Running)
 	})
 }
 

@@ -50,7 +50,7 @@
 // measured (sizes.go).
 //
 // auto.go starts a rebalancing when the volumes stay uneven, and load.go finds slow and overloaded
-// volumes. Nothing in this package raises the format level.
+// volumes.
 //
 // # Changing the replication factor
 //

@@ -68,9 +68,6 @@ type Config struct {
 	// Probe requests the load statistics of a volume. If it is nil, no volume counts as slow or
 	// overloaded.
 	Probe func(ctx context.Context, volume uint32) (*volumepb.StatsReply, error)
-	// Upgraded returns nil if all coordinators run a release that has this planner. If Upgraded is
-	// nil, they are assumed to.
-	Upgraded func(context.Context) error
 	// Goal, if not nil, returns the goal of a store whose layout has just been read. Raise is then
 	// required, and raises the replication factor.
 	Goal  func(context.Context, *metapb.Layout) (redundancy.Goal, error)
@@ -231,7 +228,7 @@ func (m *Mover) Step(ctx context.Context) error {
 		notes = append(notes, waiting)
 	}
 	m.mu.Lock()
-	m.notes, m.pending = append(notes, delayedReleaseNotes(f)...), waiting != ""
+	m.notes, m.pending = notes, waiting != ""
 	m.mu.Unlock()
 	if err := m.startMoves(ctx, f); err != nil {
 		return errs.Wrap(op, err)

@@ -34,7 +34,7 @@ func (m *Mover) missingCounts(ctx context.Context) (missingByShard, error) {
 
 // release lets the volumes that have left a shard drop its blobs, once the horizon has passed the
 // flip and no member lacks a blob. Removed volumes are released immediately. A volume that is short
-// of space does not wait for the horizon, if the format level allows that.
+// of space does not wait for the horizon.
 func (m *Mover) release(ctx context.Context, f *facts) error {
 	l, missing := f.layout, f.missing
 	removed := map[uint32]bool{}
@@ -58,7 +58,7 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 		early := false
 		if l.GetCluster().GetHorizon() <= row.FlippedEpoch || !whole {
 			short := func(v uint32) bool { return f.volumes[v].disk.Short() }
-			early = whole && l.GetCluster().GetLevel() >= object.LevelWorkers && slices.ContainsFunc(volumes, short)
+			early = whole && slices.ContainsFunc(volumes, short)
 			volumes = slices.DeleteFunc(volumes, func(v uint32) bool { return !removed[v] && !(early && short(v)) })
 		}
 		if len(volumes) == 0 {
@@ -76,22 +76,6 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 	}
 	m.startVerifying(ctx, l, unverified)
 	return g.Wait()
-}
-
-// delayedReleaseNotes returns a note for each almost full volume that cannot be released early
-// because the format level is too low.
-func delayedReleaseNotes(f *facts) (notes []string) {
-	if f.layout.GetCluster().GetLevel() >= object.LevelWorkers {
-		return nil
-	}
-	for _, v := range f.layout.Volumes {
-		keeps := func(row *metapb.ShardRow) bool { return slices.Contains(formerMembers(row), v.Number) }
-		if f.volumes[v.Number].disk.Short() && slices.ContainsFunc(f.layout.Shards, keeps) {
-			notes = append(notes, nameOf(v)+" is almost full and keeps the shards that have left it for epoch.lag epochs; "+
-				"after minikv format raise, it deletes them at once")
-		}
-	}
-	return notes
 }
 
 // notReplica reports whether a volume is neither a member of a shard nor joining it.

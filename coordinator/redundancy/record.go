@@ -42,7 +42,7 @@ type Record struct {
 // Read returns the record of the store with the layout l. It leaves out the decisions that a leader
 // of an older release has overruled, which does not know the document.
 func Read(ctx context.Context, read metaquery.ReadFunc, l *metapb.Layout) (r Record, err error) {
-	if !CanRecord(l) {
+	if len(l.GetPools()) == 0 {
 		return r, nil
 	}
 	var lowered *metapb.Answer
@@ -67,11 +67,6 @@ func Read(ctx context.Context, read metaquery.ReadFunc, l *metapb.Layout) (r Rec
 	}
 	r.reconcile(l, lowered.GetStoreDocument())
 	return r, nil
-}
-
-// CanRecord reports whether the store's format level has documents.
-func CanRecord(l *metapb.Layout) bool {
-	return l.GetCluster().GetLevel() >= object.LevelImport && len(l.GetPools()) > 0
 }
 
 func (r *Record) reconcile(l *metapb.Layout, lowered *metapb.ConfigRow) {

@@ -48,7 +48,8 @@ type Nodes struct {
 	byName map[string]*nodeRecord
 	logged map[string]string // the differing settings, as Changes last returned them
 
-	formerMembers map[string]struct{} // see FormerMembers
+	formerMembers map[string]struct{}  // see FormerMembers
+	tooOld        map[string]time.Time // the last heartbeats that were refused for their format level
 }
 
 type nodeRecord struct {
@@ -224,15 +225,13 @@ func (n *Nodes) Differences(now time.Time) []*coordpb.Difference {
 	return out
 }
 
-// OlderGateway returns the name and address of a live gateway that does not support the given
-// format level, or "" if there is none.
-func (n *Nodes) OlderGateway(level uint32, now time.Time) string {
+// Older names a node that is up and does not support a format level, or returns "".
+func (n *Nodes) Older(level uint32, now time.Time) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(n.byName)) {
-		h := n.byName[name]
-		if h.level < level && now.Sub(h.at) < gatewaySilent && slices.Contains(h.info.GetRoles(), roleGateway) {
-			return fmt.Sprintf("%s, at %s,", name, h.address)
+		if h := n.byName[name]; h.level < level && now.Sub(h.at) < NodeUp {
+			return fmt.Sprintf("the node %s, at %s,", name, h.address)
 		}
 	}
 	return ""
@@ -278,4 +277,22 @@ func DifferencesOf(all []*coordpb.Difference, node string) (own []*coordpb.Diffe
 		}
 	}
 	return own
+}
+
+// RefusedAsOld records that a node's heartbeat was refused, because it lacks the store's level.
+func (n *Nodes) RefusedAsOld(name string, now time.Time) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.tooOld == nil {
+		n.tooOld = map[string]time.Time{}
+	}
+	n.tooOld[name] = now
+}
+
+// TooOld returns the sorted names of the nodes for which RefusedAsOld is still being called.
+func (n *Nodes) TooOld(now time.Time) []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.tooOld, func(_ string, at time.Time) bool { return now.Sub(at) >= NodeUp })
+	return slices.Sorted(maps.Keys(n.tooOld))
 }

@@ -60,15 +60,8 @@ func Tick(ctx context.Context, m Metadata, lag uint64, lasted time.Duration, bel
 		return nil, errs.Wrap(op, err)
 	}
 	tick := &metapb.TickEpoch{From: l.Cluster.Epoch, HorizonLag: lag}
-	switch ms := uint64(lasted.Milliseconds()); {
-	case l.Cluster.Level < object.LevelIdentity:
-	case l.Cluster.SureMs == 0 && !believed: // a doubtful clock must not initialize the trusted time
-	case l.Cluster.Level >= object.LevelLimits:
-		tick.LastedMs, tick.ClockTrusted = ms, believed
-	case believed:
-		tick.LastedMs = ms
-	default:
-		tick.LastedMs = ms / 2 // below object.LevelLimits, Apply always doubles the duration
+	if believed || l.Cluster.SureMs != 0 { // a doubtful clock must not initialize the trusted time
+		tick.LastedMs, tick.ClockTrusted = uint64(lasted.Milliseconds()), believed
 	}
 	r, err := Propose(ctx, m, op, &metapb.Command{Op: &metapb.Command_TickEpoch{TickEpoch: tick}})
 	return r.GetCluster(), err

@@ -5,8 +5,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+
+	"minikv/internal/object"
 
 	"github.com/stretchr/testify/require"
 )
@@ -20,6 +23,30 @@ func TestOnlySupportedPackagesDeprecate(t *testing.T) {
 		isExempt := slices.Contains(supportedPackages, path.Dir(name)) || strings.HasSuffix(name, ".pb.go")
 		if !isExempt && strings.Contains(readSource(t, name), "// Deprecated:") {
 			t.Errorf("%s deprecates a name: delete it instead", name)
+		}
+	}
+}
+
+// levelNumber matches a format level that code names or compares with.
+var levelNumber = regexp.MustCompile(`\b[lL]evel[A-Z]\w* += (\d+)|[lL]evel(?:\(\))? (?:[<>]=?|[=!]=) (\d+)|HasLevel\((\d+)`)
+
+// TestOnlyOldRulesKnowOldLevels names the checks that have no effect, because no store serves below
+// the floor. Level 1 is the lowest that a valid entry has.
+func TestOnlyOldRulesKnowOldLevels(t *testing.T) {
+	exempt := map[string]string{
+		"coordinator/meta/old_rules.go":    "it has the rules for old logs",
+		"gateway/internal/sites/client.go": "the other site of a pair can be 0.6.0 at any level",
+	}
+	for name := range productFiles(t) {
+		if exempt[name] != "" {
+			continue
+		}
+		for _, m := range levelNumber.FindAllStringSubmatch(readSource(t, name), -1) {
+			level, err := strconv.Atoi(m[1] + m[2] + m[3])
+			require.NoError(t, err)
+			if level > 1 && level <= object.LevelFloor && !strings.HasPrefix(m[0], "LevelFloor") {
+				t.Errorf("%s has %q, but every store that serves has that level", name, m[0])
+			}
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestRepositoryOfTheFourthReleaseSuppliesALostRingKey(t *testing.T) {
 	n.SetRelease(false)
 	n.Run()
 	backUp(t, n) // takes the key from the first backup
-	require.Contains(t, run(t, n, 1, "repo", "hold", first).Err, "format raise")
+	run(t, n, 0, "repo", "hold", first)
 	n.Kill()
 	require.Equal(t, want, objectsIn(t, r.serve(r.restore()), "data"))
 }

@@ -53,8 +53,6 @@ func TestUpgradedStoreIsRestoredFromMinIO(t *testing.T) {
 		n.SetEnv(name, value)
 	}
 	n.Run()
-	require.Contains(t, n.CLI(t, "repo", "init").Err, "minikv format raise")
-	run(t, n, 0, "format", "raise")
 	run(t, n, 0, "repo", "init")
 	backUp(t, n)
 	n.Kill()

@@ -75,7 +75,7 @@ func (r *faultRun) raise(args []string) error {
 		})
 	}
 	if hasNewLevel {
-		status(fmt.Sprintf(" of %d: ", meta.Level), true)
+		status(fmt.Sprintf(" to %d, ", meta.Level), true)
 		if res := n.Ask(r.t, "format", "raise"); res.Code != 0 || !strings.Contains(res.Out, "raised") {
 			return fmt.Errorf("format raise: %+v", res)
 		}

@@ -77,6 +77,13 @@ func buildRelease(commit string) (string, error) {
 	return path, nil
 }
 
+// SetReleaseCommit selects the earlier release, as Options.ReleaseCommit does.
+func (n *Node) SetReleaseCommit(commit string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.opts.ReleaseCommit = commit
+}
+
 // SetRelease selects whether the node's next start runs the earlier release or the binary under
 // test.
 func (n *Node) SetRelease(release bool) {

@@ -12,7 +12,6 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/identity"
-	"minikv/internal/object"
 )
 
 // iamActionRow is a request for an IAM action, and the result that each kind of caller should get.
@@ -276,7 +275,5 @@ func (x *iamFixture) createEntities() {
 		x.mustCall("Put"+noun+"Policy", who+"&PolicyName=own&PolicyDocument="+anyPolicy)
 	}
 	x.mustCall("CreateAccessKey", "UserName=u")
-	if x.Gateway == nil || x.Gateway.Identities.HasLevel(object.LevelSignIn) { // one test uses an older store
-		x.mustCall("CreateLoginProfile", "UserName=u&Password=long-password")
-	}
+	x.mustCall("CreateLoginProfile", "UserName=u&Password=long-password")
 }

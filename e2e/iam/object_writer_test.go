@@ -3,7 +3,6 @@
 package iam
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -11,8 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/metadata"
-	"minikv/internal/object"
 )
 
 // publicWritePolicy returns a bucket policy that lets anyone write to bkt. The string more holds
@@ -94,49 +91,6 @@ func TestAnonymousWritesWithACL(t *testing.T) {
 	}
 	x.Expect("200", owner, "PUT", "/bkt?publicAccessBlock", inproc.S3Bodies["PutPublicAccessBlock"])
 	require.Equal(t, inproc.Denied, form("public-read"))
-}
-
-// TestLevel9BucketsKeepAccessAfterUpgrade checks that raising the format level from 9 does not
-// change access to an existing bucket, and that the requests do not raise the level as a side
-// effect.
-func TestLevel9BucketsKeepAccessAfterUpgrade(t *testing.T) {
-	x := &inproc.Sender{Store: inproc.StartAtLevel(t, object.LevelSealed, nil, 0), T: t}
-	owner, writer, anonymous := inproc.Callers[0], inproc.Callers[1], inproc.Callers[2]
-	x.Expect("200", owner, "PUT", "/bkt", "", "x-amz-acl", "public-read-write")
-	x.Expect("200", owner, "PUT", "/ireland", "<CreateBucketConfiguration><LocationConstraint>EU</LocationConstraint></CreateBucketConfiguration>")
-	checkLevel9Behavior := func() {
-		t.Helper()
-		x.Expect(inproc.Denied, writer, "PUT", "/bkt/k", "text", "x-amz-acl", "public-read")
-		x.Expect("200", writer, "PUT", "/bkt/k", "text", "x-amz-meta-city", "Zürich")
-		x.Expect(inproc.Denied, writer, "GET", "/bkt/k", "")
-		a, _ := x.Do(x.URL, owner, "GET", "/bkt/k", "")
-		require.Equal(t, "=?UTF-8?B?WsO8cmljaA==?=", a.Header.Get("x-amz-meta-city"))
-		for _, o := range []string{"ObjectWriter", ""} {
-			x.SetOwnership("/bkt", o)
-			x.Expect(inproc.Denied, anonymous, "PUT", "/bkt/k", "text", "x-amz-acl", "public-read")
-		}
-	}
-	initiator := func() string {
-		id := x.BeginUpload(writer, "/bkt/up")
-		out, err := x.Client(owner.Key, owner.Secret).ListParts(t.Context(), &s3.ListPartsInput{Bucket: aws.String("bkt"), Key: aws.String("up"), UploadId: &id})
-		require.NoError(t, err)
-		return *out.Initiator.ID
-	}
-	emptyOrigin := strings.Replace(inproc.S3Bodies["PutBucketCors"], "*", "", 1)
-	checkLevel9Behavior()
-	require.Equal(t, "other-id", initiator())
-	x.Expect("400 InvalidRequest", owner, "PUT", "/bkt?cors", emptyOrigin)
-	require.NoError(t, x.Meta.RefreshLayout(t.Context()))
-	require.False(t, x.Objects.HasLevel(object.LevelLimits))
-
-	require.NoError(t, metadata.RaiseLevel(t.Context(), x.Meta, object.LevelLimits))
-	require.NoError(t, x.Meta.RefreshLayout(t.Context()))
-	x.Expect("204", owner, "PUT", "/bkt?policy", publicWritePolicy(""))
-	checkLevel9Behavior()
-	require.Equal(t, "third-id", initiator())
-	x.Expect("200", owner, "PUT", "/bkt?cors", emptyOrigin)
-	x.Expect("200", owner, "PUT", "/new", "", "x-amz-acl", "public-read-write")
-	x.Expect("200", writer, "PUT", "/new/k", "text", "x-amz-acl", "public-read")
 }
 
 // TestUploadInitiator checks that ListParts and ListMultipartUploads name the account, user or

@@ -64,7 +64,7 @@ func TestATrustInASharedIssuerNeedsACondition(t *testing.T) {
 }
 
 func TestBelowItsLevelACopiedPartMustRequestEncryption(t *testing.T) {
-	x, root := &inproc.Sender{Store: inproc.StartAtLevel(t, object.LevelCut, nil, 0), T: t}, inproc.Root
+	x, root := &inproc.Sender{Store: inproc.StartAtLevel(t, object.LevelFloor, nil, 0), T: t}, inproc.Root
 	x.Expect("200", root, "PUT", "/bkt", "")
 	x.Expect("200", root, "PUT", "/bkt/secret", "text", "x-amz-server-side-encryption", "AES256")
 	part := "/bkt/copy?partNumber=1&uploadId="

@@ -15,7 +15,6 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/internal/changestream"
-	"minikv/internal/object"
 )
 
 // changesAfter reads the change feed of bkt as who, with query appended to the URL. It returns the
@@ -97,16 +96,6 @@ func TestOnlyOwnerAccountEnablesChangeFeed(t *testing.T) {
 	changes, _ = changesAfter(x, x.Owner, "&after="+start)
 	require.Equal(t, "127.0.0.1", changes[0].AccessKey+changes[0].Address)
 	x.Expect(anonymous, inproc.Denied, "GET /bkt?events=s3:ObjectCreated:*")
-}
-
-func TestOnlyRootRaisesTheLevelByWatching(t *testing.T) {
-	x := &inproc.Sender{Store: inproc.StartAtLevel(t, object.LevelSoftDelete, nil, 0), T: t}
-	owner := inproc.Callers[0]
-	x.Send(x.URL, owner, "PUT", "/bkt", "")
-	resp, body := x.Do(x.URL, owner, "GET", "/bkt?events=s3:ObjectCreated:*", "")
-	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
-	require.Contains(t, string(body), "minikv format raise")
-	require.EqualValues(t, object.LevelSoftDelete, x.Meta.Layout().GetCluster().GetLevel())
 }
 
 // An open watch stream delivers no change that happens after the watcher's rights are revoked.

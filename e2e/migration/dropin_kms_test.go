@@ -76,12 +76,10 @@ func TestKMSVariableProtectsANewStore(t *testing.T) {
 	require.Equal(t, 400, putWithKMSKey(t, ann, bucket, kmsKeyName))
 }
 
-func TestStatusSaysHowToProtectAnExistingStore(t *testing.T) {
+func TestKMSVariableProtectsAnExistingStore(t *testing.T) {
 	t.Parallel()
 	drive := t.TempDir()
 	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive)})
-	n.SetWrap(asMinIO(t, drive, withKMSKey))
-	n.Restart()
 	operator.Run(t, n, 0, "kms", "add", kmsKeyName)
 	bucket := n.Bucket(t)
 	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, kmsKeyName))
@@ -90,23 +88,66 @@ func TestStatusSaysHowToProtectAnExistingStore(t *testing.T) {
 		require.True(t, decryptsWith(t, n, drive, bucket, unusable))
 		awaitNote(t, n, "restart with a valid MINIO_KMS_SECRET_KEY")
 	}
+	older := operator.TakeBackup(t, n)
 	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
-	protectAsAdvised(t, n, drive, bucket)
+	requireEncryptedRingKey(t, n, drive, bucket, older)
 }
 
-func protectAsAdvised(t *testing.T, n *harness.Node, drive, bucket string) {
-	const advice = "move ring.key off every disk"
-	awaitNote(t, n, advice)
+const withOtherKMSKey = "MINIO_KMS_SECRET_KEY=other:b3RoZXIga2V5IG9mIHRoaXJ0eS10d28gYnl0ZXMuLi4="
+
+func awaitKMSKeyUnlocks(t *testing.T, n *harness.Node) {
 	harness.AwaitText(t, func() string {
 		return strings.Join(strings.Fields(n.CLI(t, "keyring", "status", "--json").Out), "")
 	}, `"MINIO_KMS_SECRET_KEY","Opens":1`)
+}
+
+func TestAChangedKMSVariableLosesNoKey(t *testing.T) {
+	t.Parallel()
+	drive, first := t.TempDir(), t.TempDir()+"/key"
+	require.NoError(t, os.WriteFile(first, []byte(foldertest.KMSKey), 0o600))
+	n := harness.Start(t, harness.Options{Wrap: asMinIO(t, drive)})
+	bucket := n.Bucket(t)
+	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, "aws/s3"))
+	older := operator.TakeBackup(t, n)
+
+	// A link stays, so the store has both ring.key and a lock of the first value.
+	kept := t.TempDir() + "/ring.key"
+	require.NoError(t, os.Rename(drive+"/ring.key", kept))
+	require.NoError(t, os.Symlink(kept, drive+"/ring.key"))
+	require.True(t, decryptsWith(t, n, drive, bucket, withOtherKMSKey))
+	awaitKMSKeyUnlocks(t, n)
 	require.NoError(t, n.Stop())
-	require.NoError(t, os.Remove(drive+"/ring.key"))
-	n.Run()
+	require.NoError(t, os.Rename(kept, drive+"/ring.key"))
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	awaitKMSKeyUnlocks(t, n)
+	n.Restart()
+	awaitNote(t, n, "That file stays")
+	require.FileExists(t, drive+"/ring.key")
 	operator.Run(t, n, 0, "keyring", "rotate")
-	require.NotContains(t, operator.Run(t, n, 0, "status"), advice)
+	harness.AwaitLog(t, n, "ring.key is now encrypted")
+
+	require.NoError(t, n.Stop())
+	require.NoError(t, os.RemoveAll(drive+"/coordinator"))
+	operator.MustRun(t, n, "restore", older, "--data", drive)
+	require.False(t, decryptsWith(t, n, drive, bucket, withOtherKMSKey))
+	awaitNote(t, n, "encrypted under a previous")
+	operator.Run(t, n, 0, "keyring", "unlock", first)
+	require.True(t, decryptsWith(t, n, drive, bucket, withOtherKMSKey))
+}
+
+// requireEncryptedRingKey checks that only the variable opens the store, and also a metadata backup
+// from before that variable.
+func requireEncryptedRingKey(t *testing.T, n *harness.Node, drive, bucket, older string) {
+	harness.AwaitLog(t, n, "ring.key is now encrypted")
+	require.NoFileExists(t, drive+"/ring.key")
+	require.NotContains(t, operator.Run(t, n, 0, "status"), "the volume alone")
 	require.False(t, decryptsWith(t, n, drive, bucket))
 	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+
+	operator.RestoreDisks(t, n, older, []string{drive})
+	require.NotContains(t, operator.Run(t, n, 0, "keyring", "status"), "cannot unlock")
+	require.True(t, decryptsWith(t, n, drive, bucket, withKMSKey))
+	require.False(t, decryptsWith(t, n, drive, bucket))
 	require.NoFileExists(t, drive+"/ring.key")
 }
 
@@ -237,9 +278,9 @@ func TestRestoreInPlaceKeepsAnUnprotectedStoreOpening(t *testing.T) {
 	r := harness.Command(t, map[string]string{"MINIO_KMS_SECRET_KEY": foldertest.KMSKey},
 		"restore", "--data", drive, "--from-coordinator", drive, "--yes")
 	require.Zero(t, r.Code, r.Err)
-	n.SetWrap(asMinIO(t, drive, withKMSKey))
-	n.Restart()
-	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, kmsKeyName))
+	require.NoFileExists(t, drive+"/MINIO-KMS")
+	n.Run()
+	require.Zero(t, putWithKMSKey(t, n.AWS(), bucket, "aws/s3"))
 	require.True(t, decryptsWith(t, n, drive, bucket))
 }
 

@@ -10,8 +10,8 @@ import (
 	"minikv/e2e/harness"
 )
 
-// A pair that 0.5.0 has set up gets a complete index once the standby is upgraded and
-// raised, although its primary reports less.
+// A pair that 0.5.0 has set up gets a complete index once the standby is upgraded,
+// although its primary reports less.
 func TestConsistentPromotionOfAnUpgradedStandby(t *testing.T) {
 	t.Parallel()
 	a, b := startDRSite(t, harness.FifthRelease), startDRSite(t, harness.FifthRelease)
@@ -23,8 +23,6 @@ func TestConsistentPromotionOfAnUpgradedStandby(t *testing.T) {
 	require.NoError(t, b.Stop())
 	b.SetRelease(false)
 	b.Run()
-	require.Contains(t, b.replicate(8, "promote photos --consistent --force"), "needs format level 24")
-	require.Zero(t, b.CLI(t, "format", "raise").Code)
 	b.awaitPlan("photos", "photos goes back")
 
 	a.holdBack()

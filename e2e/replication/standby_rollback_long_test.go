@@ -103,25 +103,22 @@ func TestStandbyPairWithAStoreWithoutTimelines(t *testing.T) {
 			require.ElementsMatch(t, acked, sites[1].bodies("photos"))
 		}
 	}
-	older.SetRelease(false)
-	older.Restart()
-	switchTwice("upgraded")
-	for _, s := range []drSite{older, newer} {
-		require.Contains(t, s.replicate(0, "status"), blind)
-	}
+	acked = older.write("old", 3)
+	older.requireEqual(newer)
+	require.Contains(t, newer.replicate(0, "status"), blind)
 
 	putBack := older.archive()
-	require.Zero(t, older.CLI(t, "format", "raise").Code)
-	switchTwice("raised")
+	older.SetRelease(false)
+	older.Restart()
+	switchTwice("migrated")
 	for _, s := range []drSite{older, newer} {
 		require.NotContains(t, s.replicate(0, "status"), blind)
 	}
 
-	// Roll the site back to a copy from before its format level was raised.
+	// Roll the site back to a copy from before its migration.
 	putBack()
 	older.Run()
 	older.awaitStatus("diverged")
-	require.Zero(t, older.CLI(t, "format", "raise").Code)
 	newer.replicate(0, "promote photos --force")
 	older.replicate(0, "rejoin photos")
 	newer.requireEqual(older)
@@ -258,6 +255,39 @@ func TestStandbyOfARolledBackPrimary(t *testing.T) {
 			require.ElementsMatch(t, append(kept, common...), other.bodies("photos"))
 			require.ElementsMatch(t, saved, other.bodies("saved"))
 			primary.replicate(0, "switch photos")
+		})
+	}
+}
+
+func TestSitesOfAnOldPairAreMigratedInEitherOrder(t *testing.T) {
+	t.Parallel()
+	for first, name := range []string{"primary first", "standby first"} {
+		t.Run(name, func(t *testing.T) {
+			a, b := startDRSite(t, harness.ThirdRelease), startDRSite(t, harness.ThirdRelease)
+			a.create("photos")
+			b.replicate(0, "standby photos "+a.S3, drKeys...)
+			a.replicate(0, "primary photos --enable-versioning "+b.S3, drKeys...)
+			a.wait()
+			sites := []drSite{a, b}
+			migrate := func(s drSite) {
+				s.SetRelease(false)
+				s.Restart()
+			}
+			b.Kill()
+			acked := a.write("unsent", 3)
+			b.Run()
+			migrate(sites[first])
+			acked = append(acked, a.write("between", 3)...)
+			a.wait()
+
+			a.Kill()
+			b.replicate(0, "promote photos --force --consistent=false")
+			acked = append(acked, b.write("promoted", 3)...)
+			a.Run()
+			migrate(sites[1-first])
+			a.replicate(0, "rejoin photos")
+			b.requireEqual(a)
+			require.ElementsMatch(t, acked, a.bodies("photos"))
 		})
 	}
 }

@@ -3,7 +3,6 @@
 package s3
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"testing"
@@ -13,7 +12,6 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/identity"
-	"minikv/proto/metapb"
 	"minikv/sigv4"
 )
 
@@ -46,47 +44,4 @@ func TestQuotaIsCheckedBeforeBodyIsRead(t *testing.T) {
 		require.Contains(t, string(text), "<Code>QuotaExceeded</Code>", quota)
 		put(`{"BucketName":"bucket"}`)
 	}
-}
-
-// TestUsageIsMarkedUntilInitialCountEnds uses a bucket at a format level without usage counts. The
-// usage of the bucket and of its account must be marked as Counting until the initial count ends,
-// regardless of which buckets the request selects.
-func TestUsageIsMarkedUntilInitialCountEnds(t *testing.T) {
-	p := inproc.StartAtLevel(t, 1, nil, 0)
-	_, _ = p.Bucket()
-	x := &inproc.Sender{Store: p, T: t}
-	x.ServeREST()
-	root := inproc.Root
-	for _, key := range []string{"a", "b", "c"} {
-		require.Equal(t, "200", x.Send(p.URL, root, "PUT", "/bucket/"+key, "four"))
-	}
-	type usage struct {
-		Buckets []identity.BucketUsage
-		Account identity.Holds
-	}
-	ask := func(prefix string) (u usage) {
-		_, text := x.Do(x.REST, root, "POST", "/admin/v1/usage/ListUsage", `{"Prefix":"`+prefix+`"}`)
-		require.NoError(t, json.Unmarshal(text, &u), "%s", text)
-		return u
-	}
-	require.Equal(t, usage{Buckets: []identity.BucketUsage{}, Account: identity.Holds{Counting: true}}, ask("none"))
-	u := ask("")
-	require.True(t, u.Buckets[0].Counting)
-	require.True(t, u.Account.Counting)
-
-	a, err := p.Meta.Read(t.Context(), &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "bucket"}}})
-	require.NoError(t, err)
-	// Advance the count one key at a time, with the command that the leader proposes in the background
-	// every second.
-	for u.Buckets[0].Counting {
-		_, err := p.Meta.Do(t.Context(), &metapb.Command{Op: &metapb.Command_CountUsage{CountUsage: &metapb.CountUsage{Bucket: "bucket", Id: a.GetBucket().Id, Limit: 1}}})
-		require.NoError(t, err)
-		before := u.Buckets[0].Objects
-		u = ask("")
-		require.Equal(t, u.Buckets[0].Counting, u.Account.Counting)
-		require.GreaterOrEqual(t, u.Buckets[0].Objects, before)
-		require.Equal(t, 4*u.Buckets[0].Objects, u.Buckets[0].Bytes)
-	}
-	require.Equal(t, identity.Holds{Objects: 3, Bytes: 12}, u.Account)
-	require.Equal(t, u.Account, ask("none").Account)
 }

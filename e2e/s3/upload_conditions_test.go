@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/internal/object"
 )
 
 func TestConditionsOfAnUploadHoldAtCompletion(t *testing.T) {
@@ -42,13 +41,6 @@ func TestPartsCanOnlyRepeatTheConditionsOfTheirUpload(t *testing.T) {
 	x.Expect("501 NotImplemented", owner, "PUT", plain+"&partNumber=1", "text", "If-None-Match", "*")
 	x.Expect("501 NotImplemented", owner, "PUT", plain+"&partNumber=1", "", "If-None-Match", "*", "X-Amz-Copy-Source", "bkt/k")
 	x.Expect("501 NotImplemented", owner, "DELETE", plain, "", "If-None-Match", "*")
-}
-
-func TestConditionsOfAnUploadNeedTheirFormatLevel(t *testing.T) {
-	t.Parallel()
-	x := &inproc.Sender{T: t, Store: inproc.StartAtLevel(t, object.LevelUploadConditions-1, nil, 0)}
-	x.Reset()
-	x.Expect("501 NotImplemented", inproc.Callers[0], "POST", "/bkt/new?uploads", "", "If-None-Match", "*")
 }
 
 func TestLockHeadersThatWouldHaveNoEffectAreRefused(t *testing.T) {

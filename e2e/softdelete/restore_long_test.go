@@ -149,29 +149,19 @@ func TestUndoListsPastManyNewKeys(t *testing.T) {
 func TestUndoInAnUpgradedStore(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.SecondRelease})
-	restart := func(flags ...string) {
+	restart := func() {
 		require.NoError(t, n.Stop())
 		n.SetRelease(false)
-		n.Set(flags...)
 		n.Run()
 	}
 	c := n.AWS(harness.Retries)
 	makeBucket(t, c, "photos", map[string]string{"a": "a", "b": string(harness.ForVolumes("b"))})
 	restart()
+	operator.Run(t, n, 0, "format", "raise")
 	require.NotContains(t, n.Log(), "Soft delete")
 	s3test.DeleteAll(t, c, "photos", "a")
-	key, secret := addUser(t, n, "ann", "AdministratorAccess")
-	ann := map[string]string{"MINIKV_ENDPOINT": n.REST, "MINIKV_ACCESS_KEY": key, "MINIKV_SECRET_KEY": secret}
-	require.Equal(t, 6, harness.Command(t, ann, "undo", "set", "photos", "1h").Code)
-	require.Equal(t, 6, harness.Command(t, ann, "snapshot", "add", "photos", "now-ish").Code)
 	require.Contains(t, n.Ask(t, "undelete", "photos", "--yes").Err, "soft delete is off")
 	require.Contains(t, n.Ask(t, "snapshot", "add", "photos", "earlier", "--at", "1s").Err, "soft delete is off")
-	operator.Run(t, n, 0, "undo", "set", "--default", "off", "--yes")
-	operator.Run(t, n, 0, "undo", "purge", "--all", "--yes")
-	st, _ := harness.StatusOf(t, n)
-	require.Less(t, st.Level, uint32(object.LevelSoftDelete))
-	restart("--soft-delete.period=1h")
-	harness.AwaitLog(t, n, "minikv undo set --default 1h")
 
 	operator.Run(t, n, 0, "undo", "set", "--default", "1h")
 	s3test.DeleteAll(t, c, "photos", "b")

@@ -34,17 +34,11 @@ func TestUndoOfTheConfigurationInAnUpgradedStore(t *testing.T) {
 	n.SetRelease(false)
 	n.Run()
 
-	require.Contains(t, n.Ask(t, "undo", "purge", "photos/a", "--yes").Err, "format raise")
 	operator.Run(t, n, 0, "undo", "restore", "plain", "--to", then, "--key", key, "--yes")
 	require.Empty(t, configOf(t, c, object.Alias("plain", then)))
-	// The second round runs after the format level is raised, but still restores to a moment before
-	// that.
-	for range 2 {
-		require.Contains(t, operator.Run(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "not reverted: the setting configuration")
-		_, err := c.GetBucketLifecycleConfiguration(t.Context(), &s3.GetBucketLifecycleConfigurationInput{Bucket: new(object.Alias("photos", then))})
-		harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
-		operator.Run(t, n, 0, "format", "raise")
-	}
+	require.Contains(t, operator.Run(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "not reverted: the setting configuration")
+	_, err := c.GetBucketLifecycleConfiguration(t.Context(), &s3.GetBucketLifecycleConfigurationInput{Bucket: new(object.Alias("photos", then))})
+	harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
 	then = nextSecond(t)
 	putExpiry(t, leaked, "photos", 2)
 	operator.Run(t, n, 0, "undo", "restore", "photos", "--to", then, "--key", key, "--yes")

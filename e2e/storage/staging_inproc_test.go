@@ -33,7 +33,7 @@ import (
 // test calls move, which runs the mover until all are on volumes.
 func stagingStore(t *testing.T) (p *inproc.Store, move func()) {
 	p = inproc.Start(t, func(o *gateway.Options) {
-		o.Staging, o.CustomerKeysPlain = objects.Staging{NewStores: true, Max: object.InlineMax}, true
+		o.Staging, o.CustomerKeysPlain = objects.Staging{On: true, Max: object.InlineMax}, true
 	})
 	return p, func() {
 		mover := p.OpenGateway(func(o *gateway.Options) { o.Node, o.WorkerInterval = "mover", time.Millisecond })
@@ -145,7 +145,7 @@ func TestBatchOfGetsIsARead(t *testing.T) {
 		accounts := gateway.NewAccounts(inproc.Users, nil)
 		n.Adjust = func(o *node.Options) {
 			o.AdjustGateway = func(o *gateway.Options) {
-				o.Accounts, o.Staging = accounts, objects.Staging{NewStores: true, Max: object.InlineMax}
+				o.Accounts, o.Staging = accounts, objects.Staging{On: true, Max: object.InlineMax}
 				o.Node = "" // no mover runs
 			}
 		}
@@ -197,7 +197,7 @@ func TestStagingStopsWhileVolumesAreFull(t *testing.T) {
 	v := new(fullVolume)
 	v.full.Store(true)
 	p := inproc.StartWithVolume(t, v, func(o *gateway.Options) {
-		o.Staging = objects.Staging{NewStores: true, Max: object.InlineMax, InlineMax: 10}
+		o.Staging = objects.Staging{On: true, Max: object.InlineMax, InlineMax: 10}
 		o.Node, o.WorkerInterval = "g", time.Millisecond
 	})
 	v.Volume = p.Blobs

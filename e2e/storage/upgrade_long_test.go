@@ -4,7 +4,6 @@ package storage
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,33 +14,13 @@ import (
 	"minikv/internal/ops"
 )
 
-// TestStagingInAnUpgradedStore checks that an upgraded store stages objects only after the operator
-// has both raised the format level and set staging.mode to on.
 func TestStagingInAnUpgradedStore(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.SecondRelease})
 	s := newSmallObjects(t, n)
-	restart := func(mode string) {
-		n.SetRelease(false)
-		n.Set("--staging.mode", mode)
-		n.Restart()
-	}
-	nothingInline := func() ops.StatusAnswer {
-		s.mustPut(n, 100, 1000)
-		st, _ := harness.StatusOf(t, n)
-		require.False(t, st.Staging)
-		require.Zero(t, st.Counts.InlineObjects)
-		return st
-	}
-	restart("on")
-	require.Contains(t, strings.Join(nothingInline().Notes, "\n"), "staging.mode on has no effect")
-
-	restart("auto")
-	operator.MustRun(t, n, "format", "raise")
+	s.mustPut(n, 100, 1000)
+	n.SetRelease(false)
 	n.Restart()
-	nothingInline()
-
-	restart("on")
 	staged := newSmallObjects(t, n)
 	staged.mustPut(n, 100, 1000)
 	require.EqualValues(t, 1, awaitMoved(t, n).InlineObjects)

@@ -130,14 +130,6 @@ func appendList(dst []byte, name string, values []string) []byte {
 	return dst
 }
 
-// HasEmptyValue reports whether a rule has an empty origin or header name. These match nothing;
-// Terraform sends them for a list such as [""].
-func (c CORS) HasEmptyValue() bool {
-	return slices.ContainsFunc(c, func(r CORSRule) bool {
-		return slices.Contains(r.Origins, "") || slices.Contains(r.Headers, "") || slices.Contains(r.Expose, "")
-	})
-}
-
 // appendNonEmpty appends an XML element for each value that is not empty.
 func appendNonEmpty(dst []byte, name string, values ...string) []byte {
 	for _, v := range values {

@@ -2,8 +2,6 @@ package documents
 
 import (
 	"errors"
-	"slices"
-	"strings"
 
 	"minikv/gateway/iam/policy"
 	"minikv/gateway/s3"
@@ -42,11 +40,6 @@ func (p *Policy) Suits(bucket string) error {
 		return badPolicy(err)
 	}
 	return nil
-}
-
-// LooksAtTags reports whether the policy uses the condition key s3:ExistingObjectTag.
-func (p *Policy) LooksAtTags() bool {
-	return slices.ContainsFunc(p.Keys(), func(key string) bool { return strings.HasPrefix(key, "s3:existingobjecttag/") })
 }
 
 func badPolicy(err error) error {

@@ -227,10 +227,7 @@ type Draft struct {
 	hasRead       bool                // whether a read has set change.Any, the account's revision
 	index         uint64              // Raft index of the last read
 	change        metapb.ChangeIdentity
-	// membersIndexed is true if the coordinators maintain the member lists of groups and policies; see
-	// readMembers.
-	membersIndexed bool
-	runAgain       bool // set by an action whose work does not fit into one commit
+	runAgain      bool // set by an action whose work does not fit into one commit
 	// singleSignOn marks the sessions that the action creates as single sign-on sessions of the web
 	// console.
 	singleSignOn bool
@@ -308,7 +305,6 @@ func (d *Draft) query(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer, erro
 	}
 	d.hasRead = true
 	d.change.Any = r.GetAny()
-	d.membersIndexed = r.GetMembersIndexed()
 	return r, nil
 }
 
@@ -386,12 +382,6 @@ func (d *Draft) commit() error {
 	if err := d.mayChangeIdentities(); err != nil {
 		return err
 	}
-	if err := d.checkSignInLevel(); err != nil {
-		return err
-	}
-	if err := metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelIdentity); err != nil {
-		return errs.Wrap("identity", err)
-	}
 	_, err := d.dir.meta.Do(d.ctx, &metapb.Command{Caller: d.rules.Ref(), Op: &metapb.Command_ChangeIdentity{ChangeIdentity: &d.change}})
 	return errs.Wrap("identity", err)
 }
@@ -407,19 +397,6 @@ func (d *Draft) mayChangeIdentities() error {
 		return nil
 	}
 	return d.refuseTemporary()
-}
-
-// checkSignInLevel refuses to store a password or an LDAP entry if that would raise the format
-// level, and so prevent a downgrade.
-func (d *Draft) checkSignInLevel() error {
-	needed := slices.ContainsFunc(d.change.Put, func(row *metapb.IdentityRow) bool { return row.Login != nil || row.Ldap != nil })
-	if !needed || d.dir.HasLevel(object.LevelSignIn) {
-		return nil
-	}
-	if err := d.dir.meta.RefreshLayout(d.ctx); err != nil || d.dir.HasLevel(object.LevelSignIn) {
-		return err
-	}
-	return fail(InvalidInput, "Passwords and LDAP need format level %d: run minikv format raise.", object.LevelSignIn)
 }
 
 // changes reports whether the Draft has anything to commit.

@@ -99,7 +99,7 @@ func (d *Draft) attach(k kind, who, p *metapb.IdentityRow, id string) error {
 		return fail(InvalidInput, "The text of the policy %s was refused. Create it again, or remove it to use the built-in policy.", p.Name)
 	}
 	who.Attached = append(who.Attached, id)
-	d.addMember(p, who)
+	d.Put(who)
 	return nil
 }
 
@@ -119,7 +119,7 @@ func (d *Draft) detach(who, p *metapb.IdentityRow, id string) error {
 		return err
 	}
 	who.Attached = without(who.Attached, id)
-	d.removeMember(p, who)
+	d.Put(who)
 	return nil
 }
 

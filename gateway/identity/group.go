@@ -9,12 +9,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// groupsMax is the maximum number of groups that a user can belong to. groupMembersMax is the
-// maximum number of users in a group below format level 10, where the group's row lists them all.
-const (
-	groupsMax       = 100
-	groupMembersMax = 10000
-)
+// groupsMax is the maximum number of groups that a user can belong to.
+const groupsMax = 100
 
 // Group describes a group in API responses.
 type Group struct {
@@ -124,17 +120,15 @@ func (d *Draft) addToGroup(group, user *metapb.IdentityRow) error {
 		return checkLocalGroup(group)
 	case len(user.Groups) >= groupsMax:
 		return fail(LimitExceeded, "A user can be in at most %d groups.", groupsMax)
-	case !d.membersIndexed && len(group.Members) >= groupMembersMax:
-		return fail(LimitExceeded, "A group has at most %d users until `minikv format raise` has been run.", groupMembersMax)
 	}
 	user.Groups = append(user.Groups, group.Id)
-	d.addMember(group, user)
+	d.Put(user)
 	return nil
 }
 
 func (d *Draft) removeFromGroup(group, user *metapb.IdentityRow) {
 	user.Groups = without(user.Groups, group.Id)
-	d.removeMember(group, user)
+	d.Put(user)
 }
 
 // findGroupAndUser finds a group and a user by name. The action is authorized on the group only.

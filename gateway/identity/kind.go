@@ -215,9 +215,6 @@ func (d *Draft) remove(row *metapb.IdentityRow, force bool) error {
 		d.DeleteKey(key)
 	}
 	named := row.Members
-	if !d.membersIndexed { // below format level 10, its groups and policies also list the identity
-		named = slices.Concat(row.Groups, row.Members, attachedOwnPolicies(row))
-	}
 	d.runAgain = len(named) > removeBatchMax
 	named = slices.Clone(named[:min(len(named), removeBatchMax)])
 	others, err := d.ByID(named...)

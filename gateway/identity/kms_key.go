@@ -2,8 +2,6 @@ package identity
 
 import (
 	"minikv/gateway/kms"
-	"minikv/gateway/metadata"
-	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -67,9 +65,6 @@ func setMasterDisabled(disabled bool) func(*Draft, *masterRequest) (any, error) 
 }
 
 func (d *Draft) putMaster(row *metapb.IdentityRow) error {
-	if err := metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelSealed); err != nil {
-		return errs.Wrap("identity", err)
-	}
 	d.Put(row)
 	return nil
 }

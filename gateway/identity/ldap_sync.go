@@ -15,7 +15,6 @@ import (
 	"minikv/gateway/internal/worker"
 	"minikv/internal/errs"
 	"minikv/internal/ldap"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -86,8 +85,6 @@ func (x *Directory) syncLDAP(ctx context.Context, t *worker.Turn, failedRounds m
 		return nil
 	case !x.HasLDAP():
 		return errs.E(op, errs.InvalidRequest, "ldap.address is not set, but %d directory users keep their access: set it, or remove those users", active)
-	case !x.HasLevel(object.LevelSignIn):
-		return errs.E(op, errs.InvalidRequest, "LDAP needs format level %d: run minikv format raise", object.LevelSignIn)
 	}
 	// Users who have failed come last, so that many of them do not look like an outage.
 	slices.SortStableFunc(known, func(a, b *metapb.IdentityRow) int { return failedRounds[a.Id] - failedRounds[b.Id] })

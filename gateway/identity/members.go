@@ -9,9 +9,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// From format level 10 on, the coordinators derive the members of groups and policies from the
-// members' rows, and a Draft reads group and policy rows without their Members. Below that level,
-// the row of the group or policy holds the whole list, and the Draft updates both sides.
+// The coordinators derive the members of groups and policies from the members' rows, and a Draft
+// reads group and policy rows without their Members.
 
 // allMembers is the limit that readMembers takes for a complete list.
 const allMembers = math.MaxUint32
@@ -19,7 +18,7 @@ const allMembers = math.MaxUint32
 // readMembers fills in the Members of the given group and policy rows. A list that is longer than
 // limit may be cut off at limit.
 func (d *Draft) readMembers(limit uint32, rows ...*metapb.IdentityRow) error {
-	if !d.membersIndexed || len(rows) == 0 {
+	if len(rows) == 0 {
 		return nil
 	}
 	ids := each(rows, (*metapb.IdentityRow).GetId)
@@ -47,23 +46,4 @@ func (d *Draft) membersOf(row *metapb.IdentityRow) (all []*metapb.IdentityRow, e
 		all = append(all, rows...)
 	}
 	return all, nil
-}
-
-// addMember stores a member that has joined the group, or gained the policy, of. Below format level
-// 10 it also updates of, which is nil for a built-in policy.
-func (d *Draft) addMember(of, member *metapb.IdentityRow) {
-	d.Put(member)
-	if of != nil && !d.membersIndexed {
-		of.Members = append(of.Members, member.Id)
-		d.Put(of)
-	}
-}
-
-// removeMember is the reverse of addMember.
-func (d *Draft) removeMember(of, member *metapb.IdentityRow) {
-	d.Put(member)
-	if of != nil && !d.membersIndexed {
-		of.Members = without(of.Members, member.Id)
-		d.Put(of)
-	}
 }

@@ -11,7 +11,6 @@ import (
 	"minikv/gateway/minioadmin"
 	"minikv/internal/ldap"
 	"minikv/internal/miniofolder/takeover"
-	"minikv/internal/object"
 )
 
 // Taken is the result of importing one policy, group, user or access key from a MinIO server. If
@@ -76,22 +75,13 @@ type SyncOptions struct {
 	DryRun bool   // change nothing, and report each difference in Taken.Why
 }
 
-// HasLevel reports whether the store has reached a format level.
-func (x *Directory) HasLevel(level uint32) bool {
-	return x.meta.Layout().GetCluster().GetLevel() >= level
-}
-
 // SyncMinIO is like ImportMinIO, but also updates and removes the identities that earlier calls
-// created from the same source. Below format level object.LevelLimits, such differences are only
-// reported.
+// created from the same source.
 func (x *Directory) SyncMinIO(ctx context.Context, ask Ask, all *minioadmin.Identities, o SyncOptions) ([]Taken, error) {
 	ask.Decode = func(any) error { return nil }
 	i := &importer{
-		dir: x, ctx: ctx, ask: ask, all: all, root: o.Root, dryRun: o.DryRun, results: []Taken{},
+		dir: x, ctx: ctx, ask: ask, all: all, root: o.Root, source: o.Source, dryRun: o.DryRun, results: []Taken{},
 		failures: map[string]string{}, policies: map[string]string{}, atSource: map[string]bool{}, created: map[string]bool{},
-	}
-	if x.HasLevel(object.LevelLimits) {
-		i.source = o.Source
 	}
 	if _, err := i.runAction(func(d *Draft) (Taken, error) {
 		d.auditAccount(d.change.Account)

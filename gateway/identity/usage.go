@@ -3,7 +3,6 @@ package identity
 import (
 	"slices"
 
-	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/metaquery"
 	"minikv/internal/object"
@@ -55,13 +54,6 @@ var usageActions = []Verb{
 		}
 		if err := d.May("*"); err != nil {
 			return nil, err
-		}
-		for _, b := range a.GetUsage().GetBuckets() {
-			// The coordinators start counting once the format level allows it, so try to raise the level.
-			if b.Usage == nil {
-				_ = metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelIdentity)
-				break
-			}
 		}
 		answer := struct {
 			Buckets []*BucketUsage
@@ -165,11 +157,8 @@ func (d *Draft) setBucketQuota(name string, cmd *metapb.SetQuota) error {
 }
 
 func (d *Draft) setQuota(cmd *metapb.SetQuota) error {
-	if err := metadata.RaiseLevel(d.ctx, d.dir.meta, object.LevelIdentity); err != nil {
-		return errs.Wrap("identity", err)
-	}
 	_, err := d.dir.meta.Do(d.ctx, &metapb.Command{
-		Caller: d.rules.Ref(), By: metadata.SettingActor(d.ctx, d.dir.meta), Op: &metapb.Command_SetQuota{SetQuota: cmd},
+		Caller: d.rules.Ref(), By: object.ActorOf(d.ctx), Op: &metapb.Command_SetQuota{SetQuota: cmd},
 	})
 	return errs.Wrap("identity", err)
 }

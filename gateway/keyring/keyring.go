@@ -264,6 +264,9 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 		lockedWith += " or " + MinIOKeyName
 		remedy += ". If the store had " + MinIOKeyName + ", start minio server with it again instead"
 	}
+	if needsSecret && hasSecret && r.nameOf(kindSecret) != MinIOKeyName {
+		remedy += ", or the " + MinIOKeyName + " of the single server that became this cluster"
+	}
 	// A gateway has no slot in, for example, a cluster that grew from a single process and has a short
 	// cluster secret.
 	if len(r.slots) == 0 {
@@ -294,9 +297,6 @@ func (r *Ring) add(ctx context.Context, number uint32) error {
 	if len(r.slots) == 0 {
 		return errs.E("", errs.InvalidRequest, "cannot store secrets: %s", noSlotRemedy)
 	}
-	if err := metadata.RaiseLevel(ctx, r.meta, object.LevelIdentity); err != nil {
-		return err
-	}
 	plain := make([]byte, keyLen)
 	rand.Read(plain) // never fails
 	row := &metapb.RingRow{Number: number}
@@ -325,7 +325,7 @@ func (r *Ring) appendSlots(row *metapb.RingRow, plain, salt []byte, slots []Slot
 // slots deletes the key.
 func (r *Ring) store(ctx context.Context, row *metapb.RingRow) error {
 	cmd := &metapb.SetRing{Number: row.Number, Revision: row.Revision, Slots: row.Slots}
-	cmd.KnowsRemotes = len(row.Slots) == 0 && r.meta.Layout().GetCluster().GetLevel() >= object.LevelChanges
+	cmd.KnowsRemotes = len(row.Slots) == 0
 	_, err := r.meta.Do(object.WithCaller(ctx, nil), &metapb.Command{Op: &metapb.Command_SetRing{SetRing: cmd}})
 	return err
 }

@@ -37,7 +37,7 @@ type fakeStore struct {
 }
 
 func (m *fakeStore) Layout() *metapb.Layout {
-	return &metapb.Layout{Cluster: &metapb.ClusterRow{Id: []byte(m.cluster), Level: object.LevelSoftDelete}}
+	return &metapb.Layout{Cluster: &metapb.ClusterRow{Id: []byte(m.cluster), Level: object.LevelFloor}}
 }
 
 func (m *fakeStore) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {

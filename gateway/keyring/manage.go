@@ -89,6 +89,11 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 		st.Slots = append(st.Slots, slot)
 	}
 	for _, row := range rows {
+		if !opens[row.Number] { // An encrypted ring.key is no present slot.
+			r.unlockMu.Lock()
+			opens[row.Number] = unwrapAny(row, r.slots) != nil
+			r.unlockMu.Unlock()
+		}
 		k := KeyStatus{
 			Number: row.Number, CreatedMs: row.CreatedMs, Opens: opens[row.Number],
 			Secrets: sealed[row.Number], DataKeys: data[row.Number],
@@ -144,17 +149,17 @@ func (r *Ring) Rotate(ctx context.Context, lost bool) error {
 }
 
 // Unlock unlocks the ring with a previous secret, and wraps its keys for this gateway's current
-// slots. by is a cluster secret or the content of a ring.key file. Unlock returns the number of
-// keys that it unlocked.
+// slots. by is a cluster secret or the content of a ring.key file, which may be encrypted. Unlock
+// returns the number of keys that it unlocked.
 func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 	const op = "keyring.Unlock"
 	if len(r.slots) == 0 {
 		return 0, errs.E(op, errs.InvalidRequest, "cannot re-encrypt the key ring: %s", noSlotRemedy)
 	}
 	by = strings.TrimSpace(by)
-	former := []Slot{MinIOKey(by), Secret(by)}
+	former := append(r.encryptedFileSlots(by), MinIOKey(by), Secret(by))
 	if key, err := hex.DecodeString(by); err == nil && len(key) == keyLen {
-		former = append(former, File{Read: func() ([]byte, error) { return key, nil }})
+		former = append(former, FileSlots(key)...)
 	}
 	rows, err := r.rows(ctx)
 	if err != nil {

@@ -45,6 +45,10 @@ type File struct {
 	// Optional makes the file a slot only while it exists. It is created only with the ring's first
 	// key, so its removal is final.
 	Optional bool
+	// Encrypted, if not nil, returns the earlier files that MinIOKey.EncryptFile has encrypted. Those
+	// under EncryptedBy unlock, but no key is wrapped for them.
+	Encrypted   func() string
+	EncryptedBy MinIOKey
 }
 
 // presentSlots returns the slots without an optional file that is absent or damaged.
@@ -131,6 +135,9 @@ func unwrapBy(s Slot, row *metapb.RingRow) []byte {
 		if plain, ok := unwrap(s, row.Number, w); ok {
 			return plain
 		}
+	}
+	if f, isFile := s.(File); isFile && f.Encrypted != nil {
+		return unwrapAny(row, FileSlots(f.EncryptedBy.DecryptFiles(f.Encrypted())...))
 	}
 	return nil
 }

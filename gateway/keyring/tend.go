@@ -250,9 +250,6 @@ func (r *Ring) retireOldKeys(ctx context.Context, rows []*metapb.RingRow, locked
 // be encrypted with a key that is older than successor. The documents of a deleted bucket cannot be
 // changed, so that key must stay until the bucket is restored or permanently deleted.
 func (r *Ring) deletedBucketsNeed(ctx context.Context, successor *metapb.RingRow) (bool, error) {
-	if r.meta.Layout().GetCluster().GetLevel() < object.LevelSoftDelete {
-		return false, nil
-	}
 	q := &metapb.HistoryQuery{KeptOnly: true, NowMs: time.Now().UnixMilli()}
 	for h, err := range metaquery.Histories(object.WithCaller(ctx, nil), r.meta.Read, q) {
 		if err != nil {
@@ -282,6 +279,9 @@ func (r *Ring) addSlots(ctx context.Context, row *metapb.RingRow) error {
 		if by != nil {
 			plain = by
 		}
+	}
+	if plain == nil { // An encrypted ring.key is no present slot.
+		plain = unwrapAny(row, r.slots)
 	}
 	r.unlockMu.Unlock()
 	if len(missing) > 0 && plain != nil {
@@ -392,9 +392,6 @@ func (r *Ring) resealDataKeys(ctx context.Context, newest uint32, left map[uint3
 
 // scanDataKeys calls f with each page of the data keys that encrypt objects.
 func (r *Ring) scanDataKeys(ctx context.Context, f func([]*metapb.DataKeyRow) error) error {
-	if r.meta.Layout().GetCluster().GetLevel() < object.LevelSealed {
-		return nil // there are no data keys, and older coordinators do not know the query
-	}
 	q := &metapb.DataKeysQuery{Limit: pageMax}
 	for {
 		a, err := r.meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_DataKeys{DataKeys: q}})

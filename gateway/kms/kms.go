@@ -199,9 +199,6 @@ func (k *Keys) create(ctx context.Context, master string, inVault bool, previous
 	if err != nil {
 		return key, err
 	}
-	if err := metadata.RaiseLevel(ctx, k.meta, object.LevelSealed); err != nil {
-		return key, err
-	}
 	first := false
 	if len(previousID) == 0 {
 		all, err := k.read(ctx, &metapb.DataKeysQuery{Limit: 1})

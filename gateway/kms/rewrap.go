@@ -22,9 +22,6 @@ const rewrapPage = 100
 // Vault permissions beyond those for objects. A failure with one Vault key does not stop the
 // others; the error names the keys that failed.
 func (k *Keys) Rewrap(ctx context.Context) error {
-	if k.meta.Layout().GetCluster().GetLevel() < object.LevelSealed {
-		return nil // there are no data keys, and older coordinators do not know the query
-	}
 	failed := map[string]error{}
 	if err := k.rewrapAll(ctx, failed); err != nil {
 		return fmt.Errorf("the data keys of the Vault were not re-encrypted: %s", errs.Plain(err))

@@ -28,7 +28,7 @@ type fakeStore struct {
 }
 
 func (m *fakeStore) Layout() *metapb.Layout {
-	return &metapb.Layout{Cluster: &metapb.ClusterRow{Level: object.LevelSealed}}
+	return &metapb.Layout{Cluster: &metapb.ClusterRow{Level: object.LevelFloor}}
 }
 
 func (m *fakeStore) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {

@@ -30,11 +30,7 @@ func TranslateBucketPolicy(text []byte) []byte {
 		statements := statementsOf(p)
 		denies := slices.ContainsFunc(statements, func(s object) bool { return s["Effect"] == "Deny" })
 		for _, s := range statements {
-			for _, element := range widenedElements {
-				if withholds(s, element) {
-					currentTranslation.widen(s, element)
-				}
-			}
+			currentTranslation.widenWithheld(s)
 			if denies || !isSameForEveryone(s) {
 				limitToAnonymous(s)
 			}
@@ -47,12 +43,37 @@ func TranslateBucketPolicy(text []byte) []byte {
 func WidenRestrictions(text []byte) []byte {
 	return rewrite(text, func(p object) {
 		for _, s := range statementsOf(p) {
-			for _, element := range widenedElements {
-				if withholds(s, element) {
-					restrictionTranslation.widen(s, element)
-				}
-			}
+			restrictionTranslation.widenWithheld(s)
 		}
+	})
+}
+
+func (t translation) widenWithheld(statement object) {
+	for _, element := range widenedElements {
+		if withholds(statement, element) {
+			t.widen(statement, element)
+		}
+	}
+}
+
+// WithholdAsMinIO is the step of TranslateBucketPolicy that takeovers by 0.5.0 and earlier lacked.
+// It returns text itself if that withholds as much already.
+func WithholdAsMinIO(text []byte) []byte {
+	return rewrite(text, func(p object) {
+		for _, s := range statementsOf(p) {
+			currentTranslation.widenWithheld(s)
+		}
+	})
+}
+
+// HasNarrowedDeny reports whether a policy has a statement that is limited to anonymous requests,
+// as by a takeover, and withholds less than the same words do on MinIO.
+func HasNarrowedDeny(text []byte) bool {
+	return slices.ContainsFunc(statementsOf(decodePolicy(text)), func(s object) bool {
+		before := canonicalJSON(s)
+		currentTranslation.widenWithheld(s)
+		isForVisitors := slices.ContainsFunc(conditionsOf(s), func(keys object) bool { return keys[principalType] == "Anonymous" })
+		return isForVisitors && canonicalJSON(s) != before
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -45,15 +44,6 @@ func (p *Permit) ACL() *iam.ACL {
 		return nil
 	}
 	return p.bucket.rules.Counting(p.bucket.rules.ACL)
-}
-
-// raiseLevelForACL raises the format level to object.LevelACL if the write will store an ACL with
-// its object. It returns errs.Outdated if a node must be upgraded first.
-func (o *Objects) raiseLevelForACL(ctx context.Context, p *Permit, a *iam.ACL) error {
-	if _, a = p.ask.ownerAndACL(p.bucket, a); a == nil {
-		return nil
-	}
-	return o.raiseLevel(ctx, object.LevelACL)
 }
 
 // PutACL replaces an object's ACL with the one that choose returns for the object. A nil ACL makes
@@ -102,11 +92,6 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 		if err != nil {
 			return nil, err
 		}
-		if to != nil {
-			if err := o.raiseLevel(ctx, object.LevelACL); err != nil {
-				return nil, err
-			}
-		}
 		if to == nil && obj.Row.GetAcl() == nil {
 			// The object is already private.
 			return &metapb.PutResult{
@@ -114,7 +99,7 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 			}, nil
 		}
 		res, _, err := o.propose(ctx, op, func() *metapb.Command {
-			cmd.Bucket, cmd.Seen = p.ref(), p.objectDigest(ctx, o)
+			cmd.Bucket, cmd.Seen = p.ref(), p.objectDigest()
 			return &metapb.Command{Op: &metapb.Command_PutAcl{PutAcl: cmd}}
 		}, &p)
 		if !errs.Is(err, errs.SourceChanged) || try == openTriesMax {

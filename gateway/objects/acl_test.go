@@ -1,39 +1,16 @@
 package objects
 
 import (
-	"errors"
 	"testing"
-	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
 var public = &iam.ACL{Grants: []iam.Grant{{Group: iam.AllUsers, Permission: iam.Read | iam.WriteACP}}}
-
-// If an old coordinator prevents raising the format level, a write with an ACL is refused before
-// its body is read.
-func TestObjectACLsRequireFormatLevel(t *testing.T) {
-	w := newFixture(t, 1000, Options{})
-	w.mustPut(t, "k", pattern(10, 1))
-	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
-		require.EqualValues(t, object.LevelACL, cmd.GetRaiseLevel().GetLevel())
-		return nil, errs.E("fake", errs.NotProposed, "c1 is old")
-	}
-	write := ownerPermit(iam.PutObject, "k")
-	_, put := w.Put(t.Context(), PutRequest{Permit: write, ACL: public, Body: Body{Reader: iotest.ErrReader(errors.New("read")), Size: 10}})
-	_, created := w.CreateUpload(t.Context(), CreateUploadRequest{Permit: write, ACL: public})
-	_, copied := w.Copy(t.Context(), CopyRequest{Permit: write, Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}, ACL: public})
-	_, changed := w.PutACL(t.Context(), ownerAsk(iam.PutObjectACL, "k"), func(*Object) (*iam.ACL, error) { return public, nil })
-	for _, err := range []error{put, created, copied, changed} {
-		require.Equal(t, errs.Outdated, errs.KindOf(err))
-		require.Equal(t, "c1 is old", errs.Message(err))
-	}
-}
 
 // An operation that only the object's ACL allows is denied if that ACL is gone before the command
 // is applied.

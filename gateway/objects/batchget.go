@@ -10,7 +10,7 @@ import (
 
 // batchOfGets serves a batch that has only gets with one linearizable read, which includes the
 // inline data. It returns nil and no error if the batch must be proposed instead: if it has other
-// operations, if the leader runs an older release, or if objects may have to be fetched from the
+// operations or if objects may have to be fetched from the
 // bucket's origin.
 func (o *Objects) batchOfGets(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResult, error) {
 	if slices.ContainsFunc(ops, func(op BatchOp) bool { return !op.Get }) {
@@ -26,7 +26,7 @@ func (o *Objects) batchOfGets(ctx context.Context, ask Ask, ops []BatchOp) (*Bat
 	answer, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetObjects{GetObjects: q}})
 	a := answer.GetGetObjects()
 	switch {
-	case errs.Is(err, errs.Unsupported), a.GetBucket().GetOrigin() != 0:
+	case a.GetBucket().GetOrigin() != 0:
 		return nil, nil
 	case err != nil:
 		return nil, errs.Wrap("objects.Batch", err)

@@ -51,9 +51,7 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 	}
 }
 
-// admitBucket authorizes a new bucket, and raises the format level as far as its object lock and
-// ownership need. It removes from with a waived ACL, and an ownership that an outdated cluster
-// would ignore.
+// admitBucket authorizes a new bucket. It removes a waived ACL from with.
 func (o *Objects) admitBucket(ctx context.Context, ask Ask, objectLock bool, with documents.Set) error {
 	if err := o.dropWaivedACL(ctx, ask, with); err != nil {
 		return err
@@ -67,20 +65,8 @@ func (o *Objects) admitBucket(ctx context.Context, ask Ask, objectLock bool, wit
 				return err
 			}
 		}
-		if err := o.raiseLevel(ctx, object.LevelIdentity); err != nil {
-			return err
-		}
 	}
-	owns := documents.OwnershipOf(with)
-	if !owns.Writers() {
-		return nil
-	}
-	err := o.raiseLevel(ctx, object.LevelOwner)
-	if owns == documents.ObjectWriter && errs.Is(err, errs.Outdated) && o.meta.Layout().GetCluster().GetLevel() < object.LevelDocuments {
-		delete(with, documents.OwnershipName) // release 1df4e69 accepts ObjectWriter without storing it
-		return nil
-	}
-	return err
+	return nil
 }
 
 // mayCreate authorizes the creation of a bucket and of each of its initial documents.

@@ -72,9 +72,6 @@ func (o *Objects) countUnreadable(ctx context.Context, run *metapb.Run, walk *me
 // successorIn returns the function for payload.Options.Successor.
 func successorIn(meta Metadata) func(context.Context, object.RunBase) *metapb.Run {
 	return func(ctx context.Context, base object.RunBase) *metapb.Run {
-		if meta.Layout().GetCluster().GetLevel() < object.LevelConvert {
-			return nil
-		}
 		q := &metapb.SuccessorQuery{Base: base[:]}
 		// After an error, the read fails for its own reason.
 		a, _ := meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_Successor{Successor: q}})

@@ -56,9 +56,6 @@ func (o *Objects) Copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 	if err := o.authorizeCopy(ctx, &req); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	if err := o.raiseLevelForACL(ctx, &req.Permit, req.ACL); err != nil {
-		return nil, errs.Wrap(op, err)
-	}
 	for try := 1; ; try++ {
 		res, err := o.copy(ctx, req)
 		if err == nil {
@@ -150,7 +147,7 @@ func (o *Objects) copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 			made.Written = written[0]
 		}
 		made.Owner, made.Acl = req.ownerAndACL(req.ACL)
-		made.Source, made.Bucket = req.Source.row(expect, req.Source.objectDigest(ctx, o)), req.ref()
+		made.Source, made.Bucket = req.Source.row(expect, req.Source.objectDigest()), req.ref()
 		return &metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: made}}
 	}, &req.Source.Permit, &req.Permit)
 	if errors.Is(err, errDefaultEncryptionChanged) {

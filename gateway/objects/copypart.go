@@ -128,7 +128,7 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest) (*PartResu
 		if len(written) > 0 {
 			bytes = written[0]
 		}
-		source := req.Source.row(src.Row.Version, req.Source.objectDigest(ctx, o))
+		source := req.Source.row(src.Row.Version, req.Source.objectDigest())
 		return &metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: &metapb.CopyPart{
 			Upload: req.upload(), Number: req.Number, Source: source, Offset: off, Length: n,
 			Etag: made.ETag[:], Checksums: made.Checksums, Written: bytes, EncryptsUpload: req.encryptsUpload,
@@ -223,9 +223,6 @@ func (obj *Object) computeDigests(ctx context.Context, off, n uint64, own digest
 	if n > object.PartBytesMax {
 		return digest.Sums{}, errs.E("objects.sums", errs.InvalidRequest,
 			"The specified copy source is larger than the maximum allowable size for a copy source: %d", uint64(object.PartBytesMax))
-	}
-	if err := obj.objects.raiseLevelForChecksums(ctx, digest.SetOf(own)); err != nil {
-		return digest.Sums{}, err
 	}
 	r, err := obj.openRange(ctx, off, n)
 	if err != nil {

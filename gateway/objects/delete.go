@@ -112,7 +112,7 @@ func (o *Objects) PutTags(ctx context.Context, p Permit, version string, tags []
 	for try := 1; ; try++ {
 		res, _, err = o.propose(ctx, op, func() *metapb.Command {
 			return &metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{
-				Bucket: p.ref(), Key: string(p.Key()), Version: version, Tags: tags, Seen: p.objectDigest(ctx, o),
+				Bucket: p.ref(), Key: string(p.Key()), Version: version, Tags: tags, Seen: p.objectDigest(),
 			}}}
 		}, &p)
 		if !errs.Is(err, errs.SourceChanged) || try == openTriesMax {

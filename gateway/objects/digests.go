@@ -1,11 +1,7 @@
 package objects
 
 import (
-	"context"
-
-	"minikv/gateway/metadata"
 	"minikv/internal/digest"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -75,17 +71,4 @@ func recordedChecksums(sums *digest.Sums, own digest.Algorithm, want []uint32) [
 		}
 	}
 	return out
-}
-
-// raiseLevelForChecksums raises the format level if the set has an algorithm that older releases do
-// not know. It returns errs.Outdated if a node must be upgraded first.
-func (o *Objects) raiseLevelForChecksums(ctx context.Context, set digest.Set) error {
-	if !set.Above(digest.SHA256) {
-		return nil
-	}
-	return o.raiseLevel(ctx, object.LevelChecksums)
-}
-
-func (o *Objects) raiseLevel(ctx context.Context, to uint32) error {
-	return metadata.RaiseLevel(ctx, o.meta, to)
 }

@@ -101,14 +101,9 @@ func (o *Objects) ReplaceDocument(ctx context.Context, p Permit, t *documents.Ty
 	if err != nil {
 		return err
 	}
-	if err := o.requireDocumentLevel(ctx, op, d); err != nil {
-		return err
-	}
 	var workers *metapb.WorkerSet
 	if t.Name == documents.NotificationName {
-		if workers, err = o.notificationWorkers(ctx, p.bucket.BucketRow, d); err != nil {
-			return err
-		}
+		workers = notificationWorkers(d)
 	}
 	asked := time.Now()
 	res, _, err := o.propose(ctx, op, func() *metapb.Command {
@@ -143,42 +138,14 @@ func (o *Objects) requireDigest(ctx context.Context, row *metapb.BucketRow, t *d
 	return nil
 }
 
-// requireDocumentLevel raises the format level to the one that d needs, or refuses d.
-func (o *Objects) requireDocumentLevel(ctx context.Context, op string, d documents.Document) error {
-	switch d := d.(type) {
-	case *documents.Policy:
-		if d.LooksAtTags() { // writes must be able to carry a digest of the tags that allowed them
-			return o.raiseLevel(ctx, object.LevelIdentity)
-		}
-	case documents.CORS:
-		if d.HasEmptyValue() && !o.HasLevel(object.LevelLimits) {
-			// Older gateways could not parse the stored rules, and would refuse every request to the bucket.
-			return errs.E(op, errs.InvalidRequest, "A CORS rule with an empty AllowedOrigin, AllowedHeader or ExposeHeader needs format level %d. "+
-				"Remove the empty value, or run `minikv format raise`.", object.LevelLimits)
-		}
-	case documents.Ownership:
-		if d.Writers() {
-			return o.raiseLevel(ctx, object.LevelOwner)
-		}
-	case documents.Lifecycle:
-		if d.HasTransitions() { // older gateways cannot read the document
-			return o.raiseLevel(ctx, object.LevelLimits)
-		}
-	}
-	return nil
-}
-
 // notificationWorkers returns the workers that a notification configuration needs. A nil d removes
-// the configuration, and does not raise the format level, because no bucket has workers below
-// object.LevelChanges.
-func (o *Objects) notificationWorkers(ctx context.Context, bucket *metapb.BucketRow, d documents.Document) (*metapb.WorkerSet, error) {
+// the configuration.
+func notificationWorkers(d documents.Document) *metapb.WorkerSet {
+	workers := &metapb.WorkerSet{Kind: documents.NotificationWorkers}
 	if n, ok := d.(*documents.Notification); ok {
-		return &metapb.WorkerSet{Kind: documents.NotificationWorkers, Names: n.Targets}, o.raiseLevel(ctx, object.LevelChanges)
+		workers.Names = n.Targets
 	}
-	if bucket.Feed || o.HasLevel(object.LevelChanges) {
-		return &metapb.WorkerSet{Kind: documents.NotificationWorkers}, nil
-	}
-	return nil, nil
+	return workers
 }
 
 // parsedBytes estimates an upper bound of the memory that a document takes once it is parsed. Each

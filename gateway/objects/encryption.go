@@ -122,9 +122,6 @@ func (o *Objects) newCipher(ctx context.Context, ask *Ask, owner string, want En
 	if want.Kind == 0 {
 		return nil, nil
 	}
-	if err := o.raiseLevel(ctx, object.LevelSealed); err != nil {
-		return nil, err
-	}
 	s := &writeCipher{seal: &metapb.Seal{Kind: want.Kind, Context: want.Context, BucketKey: want.BucketKey}}
 	if want.Kind == object.SealedByCustomer {
 		s.seal.Customer, s.key = seal.Mark(want.Customer), seal.Key{Secret: want.Customer}

@@ -19,9 +19,6 @@ func (o *Objects) encryptCopy(ctx context.Context, req *CopyRequest, expect *[]b
 	if want.Kind == 0 {
 		want = o.defaultEncryption(req.bucket)
 	}
-	if want.Kind == 0 && len(req.Source.Customer) == 0 && o.meta.Layout().GetCluster().GetLevel() < object.LevelSealed {
-		return nil, nil // below this format level, no source can be encrypted
-	}
 	leave := o.readers.enter().leave
 	defer leave()
 	src, err := o.sourceOf(ctx, &req.Source, GetRequest{WantBody: true})

@@ -100,6 +100,8 @@ func (m *fakeMeta) Do(_ context.Context, cmd *metapb.Command) (*metapb.Result, e
 			out.Results = append(out.Results, r)
 		}
 		res.Value = &metapb.Result_Batch{Batch: out}
+	case *metapb.Command_PackedBatch:
+		res.Value = &metapb.Result_Put{Put: &metapb.PutResult{Version: make([]byte, object.VersionLen)}}
 	case *metapb.Command_PutPart:
 		p := op.PutPart
 		row := &metapb.PartRow{Number: p.Number, Size: p.Size, Etag: p.Etag, Checksums: p.Checksums}
@@ -115,9 +117,6 @@ func (m *fakeMeta) Do(_ context.Context, cmd *metapb.Command) (*metapb.Result, e
 		res.Value = &metapb.Result_Put{Put: &metapb.PutResult{EtagParts: uint32(len(m.parts[id]))}}
 	case *metapb.Command_CopyPart:
 		res.Value = &metapb.Result_Put{Put: &metapb.PutResult{ModifiedMs: 6}}
-	case *metapb.Command_RaiseLevel:
-		m.layout = proto.CloneOf(m.layout)
-		m.layout.Cluster.Level = op.RaiseLevel.Level
 	case *metapb.Command_CopyObject:
 		res.Value = &metapb.Result_Put{Put: &metapb.PutResult{Checksum: op.CopyObject.Checksum}}
 	}
@@ -169,12 +168,14 @@ func (m *fakeMeta) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, err
 	case *metapb.Query_GetUpload:
 		a := &metapb.GetUploadAnswer{Bucket: m.bucket, Upload: m.uploads[string(q.GetUpload.UploadId)]}
 		return &metapb.Answer{A: &metapb.Answer_GetUpload{GetUpload: a}}, nil
-	case *metapb.Query_Inline:
-		row := m.inline[string(q.Inline.Version)]
-		if row == nil {
-			row = new(metapb.InlineRow)
+	case *metapb.Query_Usage: // there are no quotas
+		return new(metapb.Answer), nil
+	case *metapb.Query_Inlines:
+		a := new(metapb.InlinesAnswer)
+		for _, version := range q.Inlines.Versions {
+			a.Found = append(a.Found, &metapb.InlineBytes{Row: m.inline[string(version)]})
 		}
-		return &metapb.Answer{A: &metapb.Answer_Inline{Inline: row}}, nil
+		return &metapb.Answer{A: &metapb.Answer_Inlines{Inlines: a}}, nil
 	case *metapb.Query_ListObjects:
 		a := &metapb.ListObjectsAnswer{Bucket: theBucket}
 		for key, row := range m.rows {

@@ -325,7 +325,7 @@ func TestCopy(t *testing.T) {
 	w.meta.queries = nil
 	_, err := w.Copy(context.Background(), CopyRequest{Permit: ownerPermit(iam.PutObject, "new"), Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}})
 	require.NoError(t, err)
-	require.Len(t, w.meta.queries, 1, "its row says the storage class, which is not copied")
+	require.Len(t, w.meta.queries, 2, "for the storage class, which is not copied, and for the encryption")
 	last := func() *metapb.CopyObject { return w.meta.commands[len(w.meta.commands)-1].GetCopyObject() }
 	require.False(t, last().ReplaceAttributes)
 	require.Empty(t, last().Source.Expect)

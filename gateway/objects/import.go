@@ -55,9 +55,6 @@ func (o *Objects) ImportKey(ctx context.Context, req ImportRequest) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	if err := o.raiseLevel(ctx, object.LevelImport); err != nil {
-		return errs.Wrap(op, err)
-	}
 	k := &keyImport{ImportRequest: req, o: o, list: list}
 	if k.permit, err = o.allowImport(ctx, iam.PutObject, req.Bucket, req.Key); err != nil {
 		return errs.Wrap(op, err)
@@ -180,9 +177,6 @@ func conflictIfAborted(err error) error {
 
 func (o *Objects) imports(ctx context.Context, bucket, key string) (*metapb.ImportsAnswer, error) {
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Imports{Imports: &metapb.ImportsQuery{Bucket: bucket, Key: key}}})
-	if errs.Is(err, errs.Unsupported) { // a leader of an older release has no imports
-		return nil, nil
-	}
 	return a.GetImports(), err
 }
 

@@ -17,7 +17,6 @@ func importOf(versions ...object.ImportedVersion) ImportRequest {
 func TestImportOfOneSmallVersionIsOneProposal(t *testing.T) {
 	w := newFixture(t, 1<<20, Options{})
 	m := w.Objects.meta.(*fakeMeta)
-	m.layout.Cluster.Level = object.LevelImport
 	require.NoError(t, w.ImportKey(t.Context(), importOf(importtest.Object(1, "one"))))
 	require.Len(t, m.commands, 1)
 	require.Len(t, m.queries, 1)

@@ -2,9 +2,6 @@ package objects
 
 import (
 	"context"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,36 +17,7 @@ const (
 	// inlineOverheadMax limits the rest of a command that has inline data. Coordinators accept
 	// commands of up to 2 MiB.
 	inlineOverheadMax = 1 << 20
-	raiseInterval     = 10 * time.Second // between attempts to raise the format level for inline data
-	raiseTimeout      = 5 * time.Second
 )
-
-// inlinePolicy decides which bodies are stored inline, and raises the format level that this
-// requires.
-type inlinePolicy struct {
-	max       int
-	onRefused func(error) // may be nil
-	begun     time.Time
-	// nextRaise is the earliest time of the next attempt to raise the level, in nanoseconds after
-	// begun. It uses the monotonic clock, so setting the wall clock back does not delay it.
-	nextRaise   atomic.Int64
-	raising     sync.WaitGroup
-	lastRefusal atomic.Pointer[string] // the message of the latest failure to raise the level
-}
-
-// currentMax returns the size of the largest body that may be stored inline. It returns 0 while the
-// format level is below object.LevelInline, and then tries to raise the level in the background, at
-// most once in each raiseInterval.
-func (i *inlinePolicy) currentMax(m Metadata) int {
-	if i.max == 0 || m.Layout().GetCluster().GetLevel() >= object.LevelInline {
-		return i.max
-	}
-	now, next := time.Since(i.begun), i.nextRaise.Load()
-	if int64(now) >= next && i.nextRaise.CompareAndSwap(next, int64(now+raiseInterval)) {
-		i.raising.Go(func() { i.raiseLevel(m) })
-	}
-	return 0
-}
 
 // inlineShare returns the size up to which each body of a batch may be inline in its command. It
 // returns 0 if the rest of the command needs the space, so that inline data never makes a valid
@@ -81,23 +49,6 @@ const (
 	tagOverhead = 8
 )
 
-// raiseLevel tries to raise the format level to object.LevelInline. That fails while a coordinator
-// runs an older release or does not respond. A failure is passed to onRefused unless it repeats the
-// previous one.
-func (i *inlinePolicy) raiseLevel(m Metadata) {
-	ctx, cancel := context.WithTimeout(context.Background(), raiseTimeout)
-	defer cancel()
-	_, err := m.Do(ctx, &metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelInline}}})
-	if err == nil {
-		_ = m.RefreshLayout(ctx) // on failure, a later background refresh gets the new level
-		return
-	}
-	why := err.Error()
-	if last := i.lastRefusal.Swap(&why); i.onRefused != nil && (last == nil || *last != why) {
-		i.onRefused(err)
-	}
-}
-
 // inlineRange implements openRange for an inline object, and queries the data unless it was read
 // with the row. If the mover has since moved a staged object, inlineRange reads it from the
 // volumes.
@@ -126,16 +77,10 @@ func inlineVersion(row *metapb.ObjectRow) []byte {
 	return row.Version
 }
 
-// readInline reads the inline data for a prefix of versions: as many as fit into one response, or
-// only the first if the leader runs an older release.
+// readInline reads the inline data for a prefix of versions: as many as fit into one response.
 func (o *Objects) readInline(ctx context.Context, versions [][]byte) ([]*metapb.InlineBytes, error) {
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Inlines{Inlines: &metapb.InlinesQuery{Versions: versions}}})
-	failed := err != nil && !errs.Is(err, errs.Unsupported)
-	if found := a.GetInlines().GetFound(); len(found) > 0 || failed {
-		return found, err
-	}
-	a, err = o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Inline{Inline: &metapb.InlineQuery{Version: versions[0]}}})
-	return []*metapb.InlineBytes{{Row: a.GetInline()}}, err
+	return a.GetInlines().GetFound(), err
 }
 
 // fetchInline loads the missing inline data of entries with one query, and reports whether another

@@ -2,13 +2,10 @@ package objects
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -17,15 +14,11 @@ import (
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/proto/metapb"
 )
 
-// newInlineFixture returns a fixture at the format level for inline objects, which stores up to max
-// bytes inline.
+// newInlineFixture returns a fixture that stores up to max bytes inline.
 func newInlineFixture(t *testing.T, max uint32) *fixture {
-	w := newFixture(t, max*10, Options{InlineMax: int(max)})
-	w.meta.layout.Cluster.Level = object.LevelInline
-	return w
+	return newFixture(t, max*10, Options{InlineMax: int(max)})
 }
 
 // Bodies up to InlineMax are stored inline and larger ones on volumes, and both kinds read back
@@ -125,7 +118,7 @@ func TestInlineBatchIsBounded(t *testing.T) {
 	put(1000, 4<<10)
 	require.NotZero(t, len(w.vol.blobs))
 	for _, c := range w.meta.commands {
-		total := 0
+		total := len(c.GetPackedBatch().GetData())
 		for _, op := range c.GetBatch().GetOps() {
 			total += len(op.GetPut().GetWritten().GetInline().GetData())
 		}
@@ -169,76 +162,4 @@ func TestCopyPartOfInlineSourceWritesRun(t *testing.T) {
 	require.Equal(t, w.meta.rows["src"].Version, cmd.Source.Expect)
 	w.finish()
 	require.Len(t, w.vol.committed, 1)
-}
-
-// While a coordinator is too old for inline data, small bodies are written to volumes, and no write
-// waits or fails.
-func TestInlineRequiresFormatLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var told []error
-		w := newFixture(t, 1000, Options{InlineMax: 100, OnInlineRefused: func(err error) { told = append(told, err) }})
-		old := true
-		w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
-			if cmd.GetRaiseLevel() != nil && old {
-				return nil, errs.E("fake", errs.Unsupported, "update it first")
-			}
-			return nil, nil
-		}
-		asked := func() (n int) {
-			w.meta.mu.Lock()
-			defer w.meta.mu.Unlock()
-			for _, c := range w.meta.commands {
-				if c.GetRaiseLevel() != nil {
-					n++
-				}
-			}
-			return n
-		}
-		for range 3 {
-			w.mustPut(t, "k", pattern(10, 1))
-			synctest.Wait()
-		}
-		require.False(t, w.meta.rows["k"].Inline)
-		require.Equal(t, 1, asked())
-		time.Sleep(raiseInterval)
-		w.mustPut(t, "k", pattern(10, 2))
-		synctest.Wait()
-		require.Equal(t, 2, asked())
-		require.Len(t, told, 1) // a repeated reason is reported only once
-		require.ErrorContains(t, told[0], "update it first")
-		time.Sleep(raiseInterval)
-		old = false
-		w.mustPut(t, "k", pattern(10, 2))
-		synctest.Wait()
-		require.Equal(t, 3, asked())
-		w.mustPut(t, "k", pattern(10, 3))
-		require.True(t, w.meta.rows["k"].Inline)
-		got, err := w.read("k", 0, 10)
-		require.NoError(t, err)
-		require.Equal(t, pattern(10, 3), got)
-		time.Sleep(raiseInterval)
-		w.mustPut(t, "k", pattern(10, 4))
-		synctest.Wait()
-		require.Equal(t, 3, asked())
-		require.Len(t, told, 1)
-		w.finish()
-	})
-}
-
-// Close waits for the background attempt to raise the format level.
-func TestCloseWaitsForInlineLevelRaise(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newFixture(t, 1000, Options{InlineMax: 100})
-		ended := false
-		w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
-			if cmd.GetRaiseLevel() != nil {
-				time.Sleep(time.Second)
-				ended = true
-			}
-			return nil, nil
-		}
-		_, _ = w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
-		w.finish()
-		require.True(t, ended)
-	})
 }

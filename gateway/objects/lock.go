@@ -11,14 +11,11 @@ import (
 
 // SetBucketLock permanently enables object lock on the permit's bucket, and sets the default
 // retention of new objects; a nil d means no default. It returns errs.InvalidBucketState if
-// versioning is not enabled, and errs.Outdated if a node must be upgraded first.
+// versioning is not enabled.
 func (o *Objects) SetBucketLock(ctx context.Context, p Permit, d *metapb.LockDefault) error {
 	const op = "objects.SetBucketLock"
 	if err := p.requireAction(iam.PutBucketObjectLock); err != nil {
 		return errs.Wrap(op, err)
-	}
-	if err := o.raiseLevel(ctx, object.LevelIdentity); err != nil {
-		return err
 	}
 	_, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_SetBucketLock{SetBucketLock: &metapb.SetBucketLock{Bucket: p.ref(), Default: d}}}

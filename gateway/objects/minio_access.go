@@ -22,7 +22,7 @@ import (
 
 // StoreSettings reads the settings of the whole store.
 func (o *Objects) StoreSettings(ctx context.Context) (storesettings.Settings, error) {
-	s, err := storesettings.Read(ctx, o.meta.Read, o.meta.Layout().GetCluster())
+	s, err := storesettings.Read(ctx, o.meta.Read)
 	return s.OrZero(), err
 }
 

@@ -50,22 +50,12 @@ func (o *Objects) CreateUpload(ctx context.Context, req CreateUploadRequest) (*m
 	if err := req.requireAction(iam.PutObject); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	if req.Conditions != nil && !o.HasLevel(object.LevelUploadConditions) {
-		return nil, errs.E(op, errs.Unsupported, "If-Match and If-None-Match on CreateMultipartUpload need format level %d. "+
-			"Raise the level, or send them with CompleteMultipartUpload.", object.LevelUploadConditions)
-	}
 	var err error
 	if req.ACL, err = o.admittedACL(ctx, &req.Permit, req.ACL); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
 	extras := append(extraActions(req.Conditions, req.Tags), lockActions(req.Lock)...)
 	if err := o.authorizeExtras(ctx, &req.Permit, req.ACL, extras...); err != nil {
-		return nil, errs.Wrap(op, err)
-	}
-	if err := o.raiseLevelForChecksums(ctx, digest.SetOf(req.Checksum)); err != nil {
-		return nil, errs.Wrap(op, err)
-	}
-	if err := o.raiseLevelForACL(ctx, &req.Permit, req.ACL); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
 	s, err := o.cipherForWrite(ctx, &req.Permit, req.Encryption)
@@ -77,7 +67,7 @@ func (o *Objects) CreateUpload(ctx context.Context, req CreateUploadRequest) (*m
 		return &metapb.Command{Op: &metapb.Command_CreateUpload{CreateUpload: &metapb.CreateUpload{
 			Bucket: req.ref(), Key: string(req.Key()), Owner: owner, Initiator: req.initiator(owner), Attributes: req.Attributes, Tags: req.Tags,
 			ChecksumAlgorithm: uint32(req.Checksum), ChecksumType: uint32(req.ChecksumType),
-			Acl: acl, Lock: req.Lock, Seal: s.row(), StartedBy: o.startedBy(req.ask.Who, owner), Conditions: req.Conditions,
+			Acl: acl, Lock: req.Lock, Seal: s.row(), StartedBy: startedBy(req.ask.Who, owner), Conditions: req.Conditions,
 		}}}
 	}, &req.Permit)
 	if errors.Is(err, errDefaultEncryptionChanged) {

@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"context"
 	"strings"
 
 	"minikv/gateway/iam"
@@ -144,9 +143,9 @@ func (p *Permit) dependsOnObject() bool {
 
 // objectDigest returns the object.Seen digest of the object that the permit depends on, so that the
 // coordinator refuses the write if that object has changed. It returns nil if the permit does not
-// depend on the object, or if the format level cannot be raised to support the check.
-func (p *Permit) objectDigest(ctx context.Context, o *Objects) []byte {
-	if l := p.ask.object; p.dependsOnObject() && l != nil && l.read && o.raiseLevel(ctx, object.LevelIdentity) == nil {
+// depend on the object.
+func (p *Permit) objectDigest() []byte {
+	if l := p.ask.object; p.dependsOnObject() && l != nil && l.read {
 		return object.Seen(l.row)
 	}
 	return nil

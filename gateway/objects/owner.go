@@ -9,7 +9,6 @@ import (
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -120,11 +119,10 @@ func (o *Objects) HasLevel(level uint32) bool {
 }
 
 // startedBy returns the initiator that listings show for an upload whose object owner will own. It
-// returns nil if the caller is owner itself, or if the store's format level cannot record an
-// initiator.
-func (o *Objects) startedBy(who *iam.Account, owner string) *metapb.Principal {
+// returns nil if the caller is owner itself.
+func startedBy(who *iam.Account, owner string) *metapb.Principal {
 	switch rights := who.Rights(); {
-	case !o.HasLevel(object.LevelLimits) || who.CanonicalID == "":
+	case who.CanonicalID == "":
 		return nil
 	case rights != nil && rights.Role != "":
 		_, roleAndSession, _ := strings.Cut(rights.ARN, "/")

@@ -8,7 +8,6 @@ import (
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -64,28 +63,6 @@ func TestCopyIsDeniedWhenSourceChangesOwner(t *testing.T) {
 	_, err = w.Copy(t.Context(), CopyRequest{Permit: to, Source: CopySource{Permit: from}, ReplaceAttributes: true, ReplaceTags: true})
 	require.Equal(t, errs.AccessDenied, errs.KindOf(err))
 	require.NotEmpty(t, sent.GetCopyObject().Source.Seen)
-}
-
-// An ownership setting that lets writers own objects takes effect only at a format level that every
-// node supports.
-func TestWriterOwnershipRequiresFormatLevel(t *testing.T) {
-	w := newFixture(t, 1000, Options{})
-	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
-		if cmd.GetRaiseLevel() == nil {
-			return nil, nil
-		}
-		require.EqualValues(t, object.LevelOwner, cmd.GetRaiseLevel().Level)
-		return nil, errs.E("fake", errs.Outdated, "c1 is old")
-	}
-	set := w.SetDocument(t.Context(), ownerPermit(iam.PutBucketOwnershipControls, ""), documents.TypeOf(documents.OwnershipName), documents.ObjectWriter)
-	create := func(o documents.Ownership) error {
-		_, err := w.CreateBucket(t.Context(), ownerAsk(iam.CreateBucket, ""), &metapb.CreateBucket{Owner: "o"}, documents.Set{documents.OwnershipName: o})
-		return err
-	}
-	require.Equal(t, errs.Outdated, errs.KindOf(set))
-	require.Equal(t, errs.Outdated, errs.KindOf(create(documents.BucketOwnerPreferred)))
-	require.NoError(t, create(documents.ObjectWriter), "the first release takes it")
-	require.Empty(t, w.meta.commands[len(w.meta.commands)-1].GetCreateBucket().Documents)
 }
 
 // Objects that are written by anonymous callers or services, such as access logs, belong to the

@@ -21,9 +21,6 @@ const staleShardTriesMax = 3
 // inlineMax bytes stays in memory instead. The data is encrypted if key is not nil. On an error,
 // write aborts any blobs that it has prepared.
 func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
-	if err := o.raiseLevelForChecksums(ctx, set); err != nil {
-		return nil, err // fail before the client sends the body
-	}
 	r := body.Reader
 	if r == nil {
 		r = bytes.NewReader(nil)

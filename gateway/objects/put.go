@@ -83,8 +83,7 @@ func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, e
 	}
 }
 
-// admitPut checks the permissions, format level, conditions and quota of a PUT before its body is
-// read.
+// admitPut checks the permissions, conditions and quota of a PUT before its body is read.
 func (o *Objects) admitPut(ctx context.Context, req *PutRequest) (err error) {
 	if err := req.requireAction(iam.PutObject); err != nil {
 		return err
@@ -94,9 +93,6 @@ func (o *Objects) admitPut(ctx context.Context, req *PutRequest) (err error) {
 	}
 	extras := append(extraActions(req.Conditions, req.Tags), lockActions(req.Lock)...)
 	if err := o.authorizeExtras(ctx, &req.Permit, req.ACL, extras...); err != nil {
-		return err
-	}
-	if err := o.raiseLevelForACL(ctx, &req.Permit, req.ACL); err != nil {
 		return err
 	}
 	if err := o.checkConditionsEarly(ctx, req); err != nil {

@@ -82,7 +82,7 @@ func TestBodyThatFailsStoresNothing(t *testing.T) {
 	w.finish()
 	require.Len(t, w.vol.aborted, len(w.vol.blobs))
 	_, err = w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: Body{Reader: bytes.NewReader(nil), Size: object.PartBytesMax + 1}})
-	require.Equal(t, errs.EntityTooLarge, errs.KindOf(err))
+	require.Equal(t, errs.EntityTooLarge, errs.KindOf(err), err)
 }
 
 func TestRecordedChecksum(t *testing.T) {
@@ -295,20 +295,4 @@ func TestList(t *testing.T) {
 	got, err := io.ReadAll(r)
 	require.NoError(t, err)
 	require.Equal(t, pattern(10, 1)[2:5], got)
-}
-
-// If an old coordinator does not support a checksum algorithm, the write is refused before its body
-// is read.
-func TestNewChecksumsRequireFormatLevel(t *testing.T) {
-	w := newFixture(t, 1000, Options{})
-	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
-		require.EqualValues(t, object.LevelChecksums, cmd.GetRaiseLevel().GetLevel())
-		return nil, errs.E("fake", errs.NotProposed, "c1 is old") // the first release reports an outdated node as NotProposed
-	}
-	_, err := w.Put(t.Context(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Checksum: digest.XXHASH3,
-		Body: Body{Reader: iotest.ErrReader(errors.New("read")), Size: 10}})
-	require.Equal(t, errs.Outdated, errs.KindOf(err))
-	require.Equal(t, "c1 is old", errs.Message(err))
-	_, err = w.CreateUpload(t.Context(), CreateUploadRequest{Permit: ownerPermit(iam.PutObject, "k"), Checksum: digest.XXHASH3})
-	require.Equal(t, errs.Outdated, errs.KindOf(err), "the last release must not open a store that has one")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -15,7 +14,7 @@ const quotaCheckBytes = 8 << 20
 // is read. It ignores the current usage, because the object may replace another one. The
 // coordinator enforces the exact quota when it applies the write.
 func (o *Objects) checkQuota(ctx context.Context, p *Permit, size int64) error {
-	if size < quotaCheckBytes || o.meta.Layout().GetCluster().GetLevel() < object.LevelIdentity {
+	if size < quotaCheckBytes {
 		return nil
 	}
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{

@@ -45,7 +45,7 @@ func (o *Objects) Rename(ctx context.Context, req RenameRequest) error {
 		_, _, err = o.propose(ctx, op, func() *metapb.Command {
 			return &metapb.Command{Op: &metapb.Command_RenameObject{RenameObject: &metapb.RenameObject{
 				Bucket: req.ref(), Key: string(req.Key()), Conditions: req.Conditions,
-				Move:  &metapb.Move{Source: string(req.Source), Conditions: req.SourceConditions, Seen: o.sourceDigest(read, req.Source)},
+				Move:  &metapb.Move{Source: string(req.Source), Conditions: req.SourceConditions, Seen: read.digest(req.Source)},
 				Token: req.Token, Request: req.Request,
 			}}}
 		}, &req.Permit)
@@ -77,11 +77,10 @@ func (s sourceRows) attach(b bucketAccess) bucketAccess {
 	return b
 }
 
-// sourceDigest returns the digest with which the coordinator refuses a move whose source has
-// changed since it was authorized. It returns nil if the authorization did not read the source, or
-// if the format level has no such check.
-func (o *Objects) sourceDigest(read sourceRows, key object.Key) []byte {
-	if row, ok := read[key]; ok && o.HasLevel(object.LevelLimits) {
+// digest returns the digest with which the coordinator refuses a move whose source has
+// changed since it was authorized. It returns nil if the authorization did not read the source.
+func (s sourceRows) digest(key object.Key) []byte {
+	if row, ok := s[key]; ok {
 		return object.Seen(row)
 	}
 	return nil

@@ -31,9 +31,6 @@ type Options struct {
 	// InlineMax is the size of the largest object that is stored in the metadata instead of on
 	// volumes. It is capped at object.InlineMax. Zero disables inline storage.
 	InlineMax int
-	// OnInlineRefused, if not nil, is called with the reason why the format level cannot be raised for
-	// inline storage, so that it can be logged.
-	OnInlineRefused func(error)
 	// Staging selects the objects that are first stored in the metadata and later moved to volumes.
 	Staging Staging
 	// WriteLimit is the timeout of one put, part or batch. Writes must end before their blobs fall
@@ -84,7 +81,7 @@ type Objects struct {
 	day        lifecycle.Day
 	space      atomic.Pointer[Space] // see UseSpace
 	readers    readers
-	inline     inlinePolicy
+	inlineMax  int
 	staging    staging
 	keys       Keys // nil if the gateway has no encryption keys
 	encrypt    Encryption
@@ -111,7 +108,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 		compression: opt.Compression,
 		meta:        meta,
 		writeLimit:  opt.WriteLimit,
-		inline:      inlinePolicy{max: min(opt.InlineMax, object.InlineMax), onRefused: opt.OnInlineRefused, begun: time.Now()},
+		inlineMax:   min(opt.InlineMax, object.InlineMax),
 		staging:     staging{Staging: opt.Staging},
 		store: payload.NewStore(placement{meta, volumes}, payload.Options{
 			BudgetBytes:   opt.BudgetBytes,
@@ -137,7 +134,6 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 // Close sends the pending commit and abort hints, and stops the background goroutines. All calls
 // must have returned, all Readers must be closed, and the volumes must still be open.
 func (o *Objects) Close() {
-	o.inline.raising.Wait()
 	o.buckets.refreshing.Wait()
 	o.store.Close()
 }
@@ -194,7 +190,7 @@ func (o *Objects) propose(ctx context.Context, op string, build func() *metapb.C
 		if cmd == nil {
 			return nil, true, nil
 		}
-		if (len(permits) > 0 || cmd.GetSetStorage() != nil) && o.HasLevel(object.LevelSoftDelete) {
+		if len(permits) > 0 || cmd.GetSetStorage() != nil {
 			cmd.By = object.ActorOf(ctx)
 		}
 		if len(permits) > 0 {

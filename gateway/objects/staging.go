@@ -9,12 +9,9 @@ import (
 )
 
 // Staging selects the small objects that are acknowledged from the Raft log and moved to volumes
-// later. It has no effect below the format level object.LevelWorkers. The zero value stages
-// nothing.
+// later. The zero value stages nothing.
 type Staging struct {
-	// NewStores turns staging on in stores that were created at object.LevelWorkers or later.
-	// AllStores turns it on in every store that has reached that level.
-	NewStores, AllStores bool
+	On bool
 	// Max is the size of the largest staged object, at most object.InlineMax.
 	Max int
 	// InlineMax replaces Options.InlineMax while staging is on, if it is larger. Objects up to this
@@ -23,13 +20,6 @@ type Staging struct {
 	// BacklogBytes limits the staged data that waits to be moved. Above the limit, objects are written
 	// directly to volumes. Zero means no limit.
 	BacklogBytes uint64
-}
-
-// On reports whether objects are staged in a store.
-func (s Staging) On(c *metapb.ClusterRow) bool {
-	supported := c.GetLevel() >= object.LevelWorkers
-	isNew := c.GetCreatedLevel() >= object.LevelWorkers
-	return (s.AllStores && supported) || (s.NewStores && isNew)
 }
 
 // staging holds the state that decides whether small objects are staged or written directly to
@@ -50,8 +40,8 @@ type staging struct {
 // larger one of up to most bytes is staged.
 func (o *Objects) inlineLimits() (keep, most int) {
 	s := &o.staging
-	keep = o.inline.currentMax(o.meta)
-	if !s.On(o.meta.Layout().GetCluster()) || s.volumesFull.Load() {
+	keep = o.inlineMax
+	if !s.On || s.volumesFull.Load() {
 		return keep, keep
 	}
 	keep = max(keep, min(s.InlineMax, object.InlineMax))

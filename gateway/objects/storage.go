@@ -20,10 +20,7 @@ type destination struct {
 // bucket. With a nil bucket, it returns the store's setting.
 func (o *Objects) StorageOf(bucket *metapb.BucketRow, class string) object.Storage {
 	l := o.meta.Layout()
-	fallback := object.Storage{Code: object.Code(l.GetCluster().GetDefaultPool()), Compression: object.CompressOff}
-	if l.GetCluster().GetLevel() >= object.LevelPools {
-		fallback.Compression = max(o.compression, object.CompressOff)
-	}
+	fallback := object.Storage{Code: object.Code(l.GetCluster().GetDefaultPool()), Compression: max(o.compression, object.CompressOff)}
 	return object.StorageOf(l, bucket.GetStorage(), class, fallback)
 }
 
@@ -33,8 +30,7 @@ func (o *Objects) storage(to destination, encrypted bool) (code object.Code, com
 	wanted := s.Compression == object.CompressEncrypted || (s.Compression == object.CompressOn && !encrypted)
 	encoding := to.attributes.GetContentEncoding()
 	unencoded := encoding == "" || strings.EqualFold(encoding, "identity")
-	// The format level is checked because the bucket's row may be newer than the layout.
-	return s.Code, wanted && unencoded && o.HasLevel(object.LevelPools)
+	return s.Code, wanted && unencoded
 }
 
 // SetStorage changes a storage rule. The rule applies to this gateway's next write, and within

@@ -11,15 +11,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// SetVersioning enables or suspends versioning in the permit's bucket. It returns errs.Outdated if
-// a node must be upgraded first.
+// SetVersioning enables or suspends versioning in the permit's bucket.
 func (o *Objects) SetVersioning(ctx context.Context, p Permit, to metapb.Versioning) error {
 	const op = "objects.SetVersioning"
 	if err := p.requireAction(iam.PutBucketVersioning); err != nil {
 		return errs.Wrap(op, err)
-	}
-	if err := o.raiseLevel(ctx, object.LevelIdentity); err != nil {
-		return err
 	}
 	_, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_SetVersioning{SetVersioning: &metapb.SetVersioning{Bucket: p.ref(), To: to}}}

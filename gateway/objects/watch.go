@@ -83,14 +83,6 @@ func (o *Objects) OpenFeed(ctx context.Context, ask Ask) (*metapb.BucketRow, err
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	if !o.HasLevel(object.LevelChanges) && !ask.Who.Operator() {
-		// Raising the level prevents a downgrade to an older release, so only root may cause it.
-		err := errs.E(op, errs.InvalidRequest, "watching needs format level %d: ask root to run minikv format raise", object.LevelChanges)
-		return nil, errs.Wrap(op, err)
-	}
-	if err := o.raiseLevel(ctx, object.LevelChanges); err != nil {
-		return nil, errs.Wrap(op, err)
-	}
 	res, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_OpenFeed{OpenFeed: &metapb.OpenFeed{Bucket: p.ref()}}}
 	}, &p)

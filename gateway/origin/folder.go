@@ -8,10 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
-	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
 	"minikv/proto/metapb"
@@ -95,9 +93,6 @@ func (f *folder) close() {
 func (s *Store) SetFolder(ctx context.Context, bucket string) error {
 	from, err := s.folder.deployment()
 	if err != nil {
-		return err
-	}
-	if err := metadata.RaiseLevel(ctx, s.Metadata, object.LevelImport); err != nil {
 		return err
 	}
 	d := &document{Origin: Origin{Bucket: bucket, Deployment: from.ID(), SinceMs: time.Now().UnixMilli()}}

@@ -19,8 +19,8 @@ var ErrFolderChanged = errs.E("origin", errs.Conflict, "MinIO has run on its fol
 	"new users and buckets, and changes of what is already copied, do not show until you run minikv origin update "+
 	"(see \"Go back to MinIO\" in docs/guides/migrate-from-minio.md)")
 
-// lastWrite returns the time of MinIO's last write, and from object.LevelInventory on also that of
-// its last write or delete. It returns "" if the folder is gone.
+// lastWrite returns the time of MinIO's last write, and that of its last write or delete. It
+// returns "" if the folder is gone.
 func (s *Store) lastWrite() string {
 	d, err := s.folder.deployment()
 	if err != nil {
@@ -29,9 +29,6 @@ func (s *Store) lastWrite() string {
 	last, known := d.LastWrite()
 	if !known {
 		return ""
-	}
-	if !s.hasInventory() {
-		return last.Format(time.RFC3339Nano)
 	}
 	return last.Format(time.RFC3339Nano) + " " + d.LastActivity().Format(time.RFC3339Nano)
 }

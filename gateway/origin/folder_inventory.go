@@ -2,7 +2,7 @@ package origin
 
 // The inventory records which keys MinIO's folder had, and in what state. It tells a key whose
 // files have disappeared from one that never existed, and MinIO's later changes from those of
-// minikv's clients. A store below object.LevelInventory has none.
+// minikv's clients.
 //
 //	BUCKET/     the bucket's ID and its stage; written after all its keys
 //	BUCKET/KEY  a baseline
@@ -64,18 +64,13 @@ func decodeBaseline(value []byte) baseline {
 	return baseline{value[:object.FingerprintLen], value[object.FingerprintLen:]}
 }
 
-func (s *Store) hasInventory() bool { return s.objects.HasLevel(object.LevelInventory) }
-
 func (s *Store) readInventory(ctx context.Context, q *metapb.InventoryQuery) ([]*metapb.InventoryEntry, error) {
-	if !s.hasInventory() {
-		return nil, nil
-	}
 	a, err := s.Metadata.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_Inventory{Inventory: q}})
 	return a.GetInventory().GetEntries(), err
 }
 
 func (s *Store) writeInventory(ctx context.Context, entries ...*metapb.InventoryEntry) error {
-	if len(entries) == 0 || !s.hasInventory() {
+	if len(entries) == 0 {
 		return nil
 	}
 	op := &metapb.Command_SetInventory{SetInventory: &metapb.SetInventory{Entries: entries}}

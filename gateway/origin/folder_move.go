@@ -20,7 +20,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/metadata"
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
@@ -295,9 +294,6 @@ func (s *Store) sweep(ctx context.Context) error {
 		return err
 	}
 	if err := s.checkMayRemove(ctx, from); err != nil {
-		return err
-	}
-	if err := metadata.RaiseLevel(ctx, s.Metadata, object.LevelInventory); err != nil {
 		return err
 	}
 	buckets, err := from.Buckets()

@@ -65,7 +65,7 @@ func (p *pass) survey(ctx context.Context) (all size, err error) {
 	}
 	properties := map[string]bool{}
 	var inFolder int64
-	complete := p.s.hasInventory()
+	complete := true
 	err = p.eachPage(ctx, func(page []folderKey) error {
 		for _, k := range page {
 			inFolder += k.DiskBytes()

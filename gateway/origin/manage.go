@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"minikv/gateway/keyring"
-	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/metaquery"
 	"minikv/internal/object"
@@ -163,9 +162,6 @@ func (s *Store) Set(ctx context.Context, bucket string, o Origin, secret string)
 		}
 		return errs.WrapKind(op, errs.InvalidRequest, err)
 	}
-	if err := metadata.RaiseLevel(ctx, s.Metadata, object.LevelOrigin); err != nil {
-		return err
-	}
 	d.SinceMs = time.Now().UnixMilli()
 	return retryIfStale(func() error {
 		old, row, err := s.document(ctx, bucket)
@@ -285,9 +281,6 @@ type Named struct {
 // Buckets lists the buckets that have an origin.
 func (s *Store) Buckets(ctx context.Context) ([]Named, error) {
 	all := []Named{}
-	if s.Layout().GetCluster().GetLevel() < object.LevelOrigin { // below this format level, no bucket can have an origin
-		return all, nil
-	}
 	err := s.eachBucket(ctx, func(b *metapb.BucketRow) error {
 		if b.Origin == 0 {
 			return nil

@@ -3,19 +3,18 @@ package origin
 import (
 	"context"
 
-	"minikv/gateway/metadata"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
 // SetLeadingSlashes sets whether a bucket drops the leading slashes of keys, or with an empty name
 // whether new buckets do. It returns errs.InvalidBucketState if the bucket has such a name. The
-// coordinator checks all names but those at an origin. The store must have the format level
-// object.LevelLeadingSlashes.
+// coordinator checks all names but those at an origin.
 func (s *Store) SetLeadingSlashes(ctx context.Context, bucket string, drop bool) error {
 	propose := func(ref *metapb.BucketRef) error {
 		op := &metapb.SetLeadingSlashes{Bucket: ref, Drop: drop}
-		_, err := s.Do(ctx, &metapb.Command{By: metadata.SettingActor(ctx, s), Op: &metapb.Command_SetLeadingSlashes{SetLeadingSlashes: op}})
+		_, err := s.Do(ctx, &metapb.Command{By: object.ActorOf(ctx), Op: &metapb.Command_SetLeadingSlashes{SetLeadingSlashes: op}})
 		return err
 	}
 	if bucket == "" {

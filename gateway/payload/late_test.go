@@ -10,16 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
-
-// newestCluster returns a cluster of three replicas whose format level has late replicas.
-func newestCluster() *cluster {
-	c := newCluster(3, 3, 4, 1<<20)
-	c.Layout().Cluster.Level = object.LevelLateReplicas
-	return c
-}
 
 func (v *fakeVolume) blobCount() int {
 	v.mu.Lock()
@@ -32,7 +24,7 @@ func (v *fakeVolume) blobCount() int {
 func TestFarReplicaFinishesInTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const far = 150 * time.Millisecond
-		c := newestCluster()
+		c := newCluster(3, 3, 4, 1<<20)
 		c.moveAway(3, far)
 		s := zoneStore(t, c, Options{})
 		for range latenessUsual {
@@ -66,7 +58,7 @@ func TestFarReplicaFinishesInTheBackground(t *testing.T) {
 
 func TestOnePauseOfAReplicaIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newestCluster()
+		c := newCluster(3, 3, 4, 1<<20)
 		s := zoneStore(t, c, Options{})
 		for i := range 20 {
 			c.moveAway(3, time.Duration(i%2)*100*time.Millisecond)
@@ -74,18 +66,6 @@ func TestOnePauseOfAReplicaIsAwaited(t *testing.T) {
 			require.Len(t, written.Shards[0].Confirmations[0].Volumes, 3)
 			time.Sleep(latenessSampleEvery)
 		}
-	})
-}
-
-func TestLateReplicasAreNamedOnlyAtTheirFormatLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newestCluster()
-		c.Layout().Cluster.Level--
-		c.moveAway(3, time.Second)
-		_, written := mustWrite(t, zoneStore(t, c, Options{}), body(100))
-		require.Empty(t, written.Shards[0].Confirmations[0].Late)
-		time.Sleep(time.Second)
-		require.Equal(t, 1, c.fakes[3].blobCount())
 	})
 }
 
@@ -110,7 +90,7 @@ func TestHangingReplicaLosesItsLateCallsFirst(t *testing.T) {
 func TestCloseLetsLateCallsFinishBriefly(t *testing.T) {
 	for transfer, want := range map[time.Duration]int{lateCloseWait: 1, time.Minute: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newestCluster()
+			c := newCluster(3, 3, 4, 1<<20)
 			c.moveAway(3, transfer)
 			s := NewStore(c, Options{})
 			mustWrite(t, s, body(100))
@@ -125,7 +105,7 @@ func TestCloseLetsLateCallsFinishBriefly(t *testing.T) {
 
 func TestBatchReachesAFarReplicaInTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newestCluster()
+		c := newCluster(3, 3, 4, 1<<20)
 		c.moveAway(3, time.Second)
 		s := zoneStore(t, c, Options{})
 		w, err := s.Small(body(100), WriteOptions{})

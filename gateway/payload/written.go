@@ -90,7 +90,7 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 			}
 			out.Shards = append(out.Shards, s)
 		}
-		c := confirmationOf(s, a.confirmedMembers(row), a.lateMembers(t))
+		c := confirmationOf(s, a.confirmedMembers(row), a.lateMembers())
 		c.Counters = append(c.Counters, a.id.Counter())
 	}
 	return out, moved
@@ -138,8 +138,8 @@ func (a *attempt) confirmedMembers(row *metapb.ShardRow) []uint32 {
 
 // lateMembers returns the volumes that the decision may record as still receiving the blob. The
 // caller must hold w.mu.
-func (a *attempt) lateMembers(t table) []uint32 {
-	if len(a.pending) == 0 || t.l.GetCluster().GetLevel() < object.LevelLateReplicas {
+func (a *attempt) lateMembers() []uint32 {
+	if len(a.pending) == 0 {
 		return nil
 	}
 	return a.lateVolumes()

@@ -161,6 +161,7 @@ type Config struct {
 	StagingBacklog  int64
 	SoftDelete      time.Duration // soft delete period of a new store; 0 means off
 	SoftDeleteLimit int64         // 0 means a tenth of what the volumes can hold
+	FormatRaise     time.Duration // 0 leaves the raise of the format level to the operator
 	ChangesKeep     time.Duration
 	ChangesUnsent   time.Duration
 	ChangesLimit    int64 // 0 means a tenth of the coordinator's disk

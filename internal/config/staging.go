@@ -18,9 +18,9 @@ func setInlineMax(c *Config, s string) (err error) {
 	return err
 }
 
-// StagesNewStores reports whether staging is on in stores that were created with support for it. An
-// explicit inline.max of 0 keeps all object data out of the metadata.
-func (c *Config) StagesNewStores() bool {
+// Stages reports whether staging is on. An explicit inline.max of 0 keeps all object data out of
+// the metadata.
+func (c *Config) Stages() bool {
 	if c.StagingMode == "auto" {
 		return c.InlineAuto || c.InlineMax > 0
 	}

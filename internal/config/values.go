@@ -198,3 +198,11 @@ func valueText(v any) (string, bool) {
 	}
 	return "", false
 }
+
+// parseFormatRaise returns 0 for manual.
+func parseFormatRaise(text string) (time.Duration, error) {
+	if strings.EqualFold(text, "manual") {
+		return 0, nil
+	}
+	return durationIn(time.Second, 365*24*time.Hour)(text)
+}

@@ -14,8 +14,6 @@ const (
 	SHA1      Algorithm = 4
 	SHA256    Algorithm = 5
 
-	// The algorithms numbered above SHA256 require object.LevelChecksums, because the first release
-	// does not know them.
 	MD5       Algorithm = 6
 	SHA512    Algorithm = 7
 	XXHASH64  Algorithm = 8

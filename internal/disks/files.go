@@ -39,6 +39,17 @@ func (s *Set) WriteFile(name string, content []byte) error {
 	return s.writeToAll(name, content)
 }
 
+// ForgetFile calls remove, which deletes one of Options.Files from the disks, and keeps the Set
+// from copying it to them again.
+func (s *Set) ForgetFile(name string, remove func() error) error {
+	s.joining.Lock()
+	defer s.joining.Unlock()
+	s.mu.Lock()
+	delete(s.files, name)
+	s.mu.Unlock()
+	return remove()
+}
+
 // protectFiles calls Options.ProtectFiles for disks. It ignores a disk that fails meanwhile, which
 // is taken out of use.
 func (s *Set) protectFiles(disks ...*Disk) error {

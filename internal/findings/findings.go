@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -67,10 +65,6 @@ func (f Set) Record(ctx context.Context, s Store, passed func(name string) bool)
 	// The findings of an interrupted verification are recorded too, so cancellation is ignored.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	layout, err := metaquery.Layout(ctx, s.Read)
-	if err != nil || layout.GetCluster().GetLevel() < object.LevelWorkers {
-		return err
-	}
 	a, err := s.Read(ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
 	if err != nil {
 		return err

@@ -35,11 +35,6 @@ type Age struct {
 	Newer      int // number of noncurrent versions that are newer
 }
 
-// HasTransitions reports whether any rule, enabled or not, has a transition.
-func (r *Rules) HasTransitions() bool {
-	return slices.ContainsFunc(r.Rules, func(rule Rule) bool { return rule.HasTransitions() })
-}
-
 // HasTransitions reports whether the rule has a transition of either kind.
 func (r *Rule) HasTransitions() bool { return len(r.Transitions)+len(r.NoncurrentTransitions) > 0 }
 

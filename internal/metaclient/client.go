@@ -221,8 +221,7 @@ func (c *Client) RefreshLayout(ctx context.Context) error {
 }
 
 // asker is sent with each query, and states the format level that this gateway supports.
-// Coordinators use it to keep older gateways from reading buckets whose configuration they would
-// ignore.
+// Coordinators refuse the queries of a gateway below the store's level.
 var asker = &metapb.Asker{Level: object.LevelEncryptedLater}
 
 // Read runs the query q linearizably, and retries while there is no leader. It sets q.Asker.

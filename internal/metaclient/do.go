@@ -21,7 +21,7 @@ import (
 // Do has reloaded them by then, and the request must be authorized again.
 func (c *Client) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	caller := object.CallerOf(ctx)
-	if caller == nil || cmd.GetRaiseLevel() != nil {
+	if caller == nil {
 		return c.do(ctx, cmd)
 	}
 	rules := caller.Rules()
@@ -42,14 +42,6 @@ func (c *Client) do(ctx context.Context, cmd *metapb.Command) (_ *metapb.Result,
 	ctx, span := tracing.Start(ctx, "metadata.write")
 	defer func() { span.Oneof("minikv.command", cmd.GetOp()).End(err) }()
 	deadline := time.Now().Add(c.cfg.RetryFor)
-	if cmd.GetRaiseLevel() != nil {
-		return c.raiseLevel(ctx, cmd)
-	}
-	// The level lets an older coordinator detect an unknown value, such as a checksum algorithm, in a
-	// field that it knows.
-	if level := metapb.SurveyOf(cmd).Level; level >= object.LevelChecksums {
-		cmd.Level = level
-	}
 	for range sessionAttemptsMax {
 		if c.ctx.Err() != nil {
 			return nil, errs.E(op, errs.NotProposed, "closed")
@@ -71,19 +63,6 @@ func (c *Client) do(ctx context.Context, cmd *metapb.Command) (_ *metapb.Result,
 		return r, errs.Wrap(op, resultError(op, r))
 	}
 	return nil, errs.E(op, errs.NotProposed, "the session keeps expiring")
-}
-
-// raiseLevel proposes a RaiseLevel command once, without a session. The command is idempotent, and
-// it blocks while any coordinator is not responding, so an outstanding sequence number would stall
-// all other commands (S4). It bypasses the outage detection, because its failure does not show
-// whether there is a leader.
-func (c *Client) raiseLevel(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
-	const op = "metaclient.Do"
-	r, err := c.coord.Propose(ctx, cmd)
-	if err != nil {
-		return nil, errs.Wrap(op, err)
-	}
-	return r, errs.Wrap(op, resultError(op, r))
 }
 
 // attempt holds the state of a command's retries under one session and sequence number.

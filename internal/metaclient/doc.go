@@ -7,8 +7,7 @@
 // Invariants:
 //
 //	S1  A command keeps its sequence number through all its attempts, so that it takes effect at
-//	    most once. The number counts as outstanding while the caller waits. RaiseLevel has no
-//	    sequence number, and may take effect more than once.
+//	    most once. The number counts as outstanding while the caller waits.
 //	S2  A command is proposed again in another session only if none of its attempts can have
 //	    entered a log.
 //	S3  errs.NotProposed is returned only if no attempt can have entered a log. Every other command

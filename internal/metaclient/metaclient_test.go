@@ -291,44 +291,6 @@ func TestOutstandingCommandsAreBounded(t *testing.T) {
 	})
 }
 
-// RaiseLevel fails while a coordinator is down or runs an older release. While it is pending, more
-// than outstandingMax other commands must be able to complete.
-func TestRaiseLevelDoesNotBlockOtherCommands(t *testing.T) {
-	for name, no := range map[string]func() error{"older": notProposed, "away": indeterminate} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f := newFake()
-				c := connect(t, f, Config{})
-				defer c.Close()
-				f.before = func(cmd *metapb.Command) error {
-					if cmd.GetRaiseLevel() != nil {
-						time.Sleep(time.Second)
-						return no()
-					}
-					return nil
-				}
-				raise := make(chan error, 1)
-				go func() {
-					_, err := c.Do(t.Context(), &metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: 3}}})
-					raise <- err
-				}()
-				synctest.Wait()
-				began := time.Now()
-				for i := range outstandingMax + 1 {
-					_, err := c.Do(t.Context(), tags(fmt.Sprint(i)))
-					must(t, err)
-				}
-				if took := time.Since(began); took > 0 {
-					t.Errorf("the commands took %v", took)
-				}
-				if err := <-raise; err == nil {
-					t.Error("the level was raised")
-				}
-			})
-		})
-	}
-}
-
 // The client renews its session and refreshes the layout at the configured intervals, and replaces
 // a session that has ended.
 func TestSessionAndLayoutAreRenewed(t *testing.T) {

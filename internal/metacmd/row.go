@@ -50,14 +50,6 @@ type Row struct {
 
 	// Load says when the command disturbs the load of a backup, and is therefore refused during one.
 	Load Disturbance
-
-	// NeedsCheck marks a command that can exceed a limit that Apply enforces only from
-	// object.LevelLimits on. Below that level, the leader tries the command before it proposes it.
-	NeedsCheck bool
-	// RetentionBucket is the bucket whose default retention the command may start, or nil. The leader
-	// checks its clock for such a command only below object.LevelLimits, so a command that needs a
-	// higher level leaves it unset.
-	RetentionBucket *metapb.BucketRef
 }
 
 // Admission is the treatment of a command while the coordinator's disk is full (I11).

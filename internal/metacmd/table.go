@@ -6,9 +6,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-// uncheckedBatchOpsMax is the number of operations up to which a batch cannot exceed a limit.
-const uncheckedBatchOpsMax = 100
-
 // Of returns the row of a command. Some columns depend on the command's fields. Of does not
 // allocate, because it runs several times for each write.
 func Of(c *metapb.Command) Row {
@@ -16,20 +13,18 @@ func Of(c *metapb.Command) Row {
 	// Objects
 	case *metapb.Command_PutObject:
 		return Row{
-			FullDisk:        Refused,
-			Weight:          1,
-			Bucket:          op.PutObject.GetBucket(),
-			FromPrimary:     true,
-			keys:            writes(op.PutObject.GetKey()),
-			RetentionBucket: op.PutObject.GetBucket(),
+			FullDisk:    Refused,
+			Weight:      1,
+			Bucket:      op.PutObject.GetBucket(),
+			FromPrimary: true,
+			keys:        writes(op.PutObject.GetKey()),
 		}
 	case *metapb.Command_CopyObject:
 		return Row{
-			FullDisk:        Refused,
-			Weight:          1,
-			Bucket:          op.CopyObject.GetBucket(),
-			keys:            copiesTo(op.CopyObject.GetKey()),
-			RetentionBucket: op.CopyObject.GetBucket(),
+			FullDisk: Refused,
+			Weight:   1,
+			Bucket:   op.CopyObject.GetBucket(),
+			keys:     copiesTo(op.CopyObject.GetKey()),
 		}
 	case *metapb.Command_RenameObject:
 		return Row{
@@ -100,21 +95,18 @@ func Of(c *metapb.Command) Row {
 		}
 	case *metapb.Command_CopyPart:
 		return Row{
-			FullDisk:   Refused,
-			Weight:     16,
-			Bucket:     op.CopyPart.GetUpload().GetBucket(),
-			keys:       copiesTo(op.CopyPart.GetUpload().GetKey()),
-			NeedsCheck: true,
+			FullDisk: Refused,
+			Weight:   16,
+			Bucket:   op.CopyPart.GetUpload().GetBucket(),
+			keys:     copiesTo(op.CopyPart.GetUpload().GetKey()),
 		}
 	case *metapb.Command_CompleteUpload:
 		return Row{
-			FullDisk:        Refused,
-			Weight:          128,
-			Bucket:          op.CompleteUpload.GetUpload().GetBucket(),
-			FromPrimary:     true,
-			keys:            writes(op.CompleteUpload.GetUpload().GetKey()),
-			NeedsCheck:      true,
-			RetentionBucket: op.CompleteUpload.GetUpload().GetBucket(),
+			FullDisk:    Refused,
+			Weight:      128,
+			Bucket:      op.CompleteUpload.GetUpload().GetBucket(),
+			FromPrimary: true,
+			keys:        writes(op.CompleteUpload.GetUpload().GetKey()),
 		}
 	case *metapb.Command_AbortUpload:
 		return Row{FullDisk: Admitted, Weight: 1, FromPrimary: true}
@@ -270,12 +262,10 @@ func Of(c *metapb.Command) Row {
 func batchRow(batch *metapb.Batch) Row {
 	ops := batch.GetOps()
 	row := Row{
-		FullDisk:        admittedIf(!slices.ContainsFunc(ops, storesData)),
-		Weight:          len(ops),
-		ClientDelete:    true,
-		keys:            keys{batch: ops},
-		NeedsCheck:      len(ops) > uncheckedBatchOpsMax,
-		RetentionBucket: batch.GetBucket(),
+		FullDisk:     admittedIf(!slices.ContainsFunc(ops, storesData)),
+		Weight:       len(ops),
+		ClientDelete: true,
+		keys:         keys{batch: ops},
 	}
 	if slices.ContainsFunc(ops, isWrite) { // a standby answers a batch of gets
 		row.Bucket = batch.GetBucket()

@@ -161,8 +161,6 @@ func describe(name string, command *metapb.Command) string {
 	addIf(row.CopyTargets() != nil, "copies-to="+strings.Join(row.CopyTargets(), ","))
 	addIf(!SubjectToQuota(command), "quota-exempt")
 	addIf(row.Load != DisturbsInSession, "disturbs-load="+disturbanceNames[row.Load])
-	addIf(row.NeedsCheck, "needs-check")
-	addIf(row.RetentionBucket != nil, "retention="+row.RetentionBucket.GetName())
 	line := fmt.Sprintf(lineFormat, name, admissionNames[row.FullDisk], row.Weight, strings.Join(columns, " "))
 	return strings.TrimSpace(line) + "\n"
 }

@@ -345,7 +345,7 @@ func (b *backend) heartbeatInfo() *coordpb.NodeInfo {
 	if b.cfg.IsSet("replication") {
 		i.Replication = uint32(b.cfg.Replication)
 	}
-	i.WasMember = b.wasMember.Load()
+	i.WasMember, i.RaiseAfterMs = b.wasMember.Load(), b.cfg.FormatRaise.Milliseconds()
 	i.Idle = b.info.monitor.Requests.Idle()
 	i.Unresolved, i.Unread = uint64(b.unresolved()), b.hints.unread(b.cfg.Has(config.RoleGateway))
 	i.Reads = b.hints.openReads()

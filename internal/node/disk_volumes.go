@@ -226,14 +226,11 @@ func (b *backend) addReplica(l *metapb.Layout) error {
 	return b.Refresh(b.ctx)
 }
 
-// replicationLevel is the format level that is needed to change the replication factor.
-const replicationLevel = 2
-
 // replicasAfterRestore handles a single process that was just restored from a backup. If disks were
 // added after the backup was taken, it returns the higher replication factor that addReplica had
 // set for them. It returns 0 if the backup's factor still applies.
 func replicasAfterRestore(stored *metapb.Layout, own []*localVolume, configured int) uint32 {
-	if !stored.GetCluster().GetKeep() || stored.Cluster.Level < replicationLevel {
+	if !stored.GetCluster().GetKeep() {
 		return 0
 	}
 	known := 0

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"net"
 	"path/filepath"
 	"time"
@@ -41,6 +40,7 @@ func (n *Node) ringSlots() []keyring.Slot {
 
 func (n *Node) ringSlotsAlone(file keyring.File) []keyring.Slot {
 	key := n.opt.MinIOKey
+	file.Encrypted, file.EncryptedBy = n.encryptedRingKeys, keyring.MinIOKey(key.Value)
 	if key.Value == "" {
 		file.Make = n.makeRingKeyUnlessProtected
 		return []keyring.Slot{file}
@@ -72,7 +72,7 @@ func isEmptyOrLocked(ctx context.Context, ring *keyring.Ring) bool {
 	return err == nil && (since.IsZero() || ring.Check(ctx) != nil)
 }
 
-// noteRingKey gives the steps that protect a store which has both MinIO's KMS key and ring.key.
+// noteRingKey says how MinIO's KMS key protects the store, unless that is complete.
 func (b *backend) noteRingKey(ctx context.Context, st *ops.StatusAnswer) {
 	ring := b.info.ring.Load()
 	switch {
@@ -83,10 +83,14 @@ func (b *backend) noteRingKey(ctx context.Context, st *ops.StatusAnswer) {
 	case b.cfg.Clustered():
 		st.Notes = append(st.Notes, keyring.MinIOKeyName+" does not lock the key ring of a cluster: see minikv keyring status")
 	case ring.HasKeyFile(ctx):
-		st.Notes = append(st.Notes, fmt.Sprintf("the volume alone decrypts the store, because it has %s. To protect it: "+
-			"check that minikv keyring status shows that %s unlocks all keys; stop the server; "+
-			"move ring.key off every disk, and keep it for older backups; start the server, and run minikv keyring rotate",
-			b.dir.RingKeyPath(), keyring.MinIOKeyName))
+		_, hasOther, _ := ring.CanRelyOn(ctx, keyring.MinIOKey(b.opt.MinIOKey.Value)) // The status names a failed read.
+		st.Notes = append(st.Notes, plainRingKeyNote(b.dir.RingKeyPath(), st.Level, hasOther))
+	default:
+		text, _ := b.dir.EncryptedRingKeys() // The status names a failed disk.
+		if text != "" && keyring.MinIOKey(b.opt.MinIOKey.Value).DecryptFiles(text) == nil {
+			st.Notes = append(st.Notes, datadir.EncryptedRingKeyName+" is damaged, or is encrypted under a previous "+keyring.MinIOKeyName+
+				". Metadata backups from before that file need it, and that value")
+		}
 	}
 }
 

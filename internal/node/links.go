@@ -6,7 +6,6 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/config"
-	"minikv/internal/errs"
 	"minikv/internal/leadership"
 	"minikv/internal/links"
 	"minikv/internal/node/admin"
@@ -40,9 +39,6 @@ func (b *backend) volumeNodes() map[string]string {
 
 func (b *backend) ping(ctx context.Context, address, node string) error {
 	_, err := b.pool.AskNode(ctx, address, &coordpb.NodeCall{Node: node, Name: pingCall})
-	if errs.Is(err, errs.Unsupported) { // an older release has responded
-		return nil
-	}
 	return err
 }
 

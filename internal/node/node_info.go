@@ -89,10 +89,10 @@ func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret,
 	add("lifecycle.day", cfg.LifecycleDay.String())
 	add("epoch.lag", fmt.Sprint(cfg.HorizonLag))
 	add("queue.delay", cfg.QueueDelay.String())
-	if cfg.SoftDeleteLimit > 0 { // older releases do not have this setting
+	if cfg.SoftDeleteLimit > 0 {
 		add("soft-delete.limit", fmt.Sprint(cfg.SoftDeleteLimit))
 	}
-	if b := &cfg.Backup; b.On() { // likewise
+	if b := &cfg.Backup; b.On() {
 		add("backup.to", b.To.String())
 		add("backup.every", b.Every.String())
 		add("backup.keep", fmt.Sprint(b.Keep))
@@ -100,7 +100,7 @@ func (a *nodeInfo) settingFingerprints(cfg *config.Config, secret secure.Secret,
 	}
 	add("down-after", cfg.DownAfter.String())
 	add("out-after", cfg.OutAfter.String())
-	add("repair.rate", fmt.Sprint(max(cmp.Or(cfg.RepairRate, repair.RateDefault), 0))) // as older releases report it
+	add("repair.rate", fmt.Sprint(max(cmp.Or(cfg.RepairRate, repair.RateDefault), 0)))
 	add("compare.interval", cfg.CompareInterval.String())
 	if _, founds := cfg.Founding(); founds && !founded {
 		add("replication", fmt.Sprint(cfg.Replication))

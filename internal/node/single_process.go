@@ -61,6 +61,9 @@ func (b *backend) openAlone(ctx context.Context) (err error) {
 		return err
 	}
 	cc.Unread, cc.OpenReads = b.hints.unreadAt, b.hints.openReadsAt
+	cc.OwnInfo = func() *coordpb.NodeInfo {
+		return &coordpb.NodeInfo{UptimeMs: time.Since(b.info.started).Milliseconds(), RaiseAfterMs: b.cfg.FormatRaise.Milliseconds()}
+	}
 	if err = b.openOwnCoordinator(ctx, cc); err != nil {
 		return err
 	}

@@ -98,7 +98,7 @@ func (b *backend) full(volume uint32) bool {
 }
 
 // allowsHoles reports whether the store's format level is known to allow holes in segments.
-func (b *backend) allowsHoles() bool { return b.Known().GetCluster().GetLevel() >= object.LevelHoles }
+func (b *backend) allowsHoles() bool { return b.Known().GetCluster().GetLevel() >= object.LevelFloor }
 
 // roomOf returns a volume's room for the leader.
 func roomOf(st store.Stats) *coordpb.VolumeRoom {

@@ -52,6 +52,7 @@ func (n *Node) start(ctx context.Context) error {
 	if n.opt.AsMinIO && n.backend.RingTrouble(ctx) != "" {
 		n.log.Error("the key ring is locked: if the store was first started with " + keyring.MinIOKeyName + ", set it to the same value again")
 	}
+	n.protectRingKey(ctx, n.gateway)
 	if b := n.backend.backups; b != nil {
 		n.background("the backups", b.Run)
 	}
@@ -79,7 +80,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 		BodyBudgetBytes: c.BodyBudget, BodySpoolBytes: c.BodySpool,
 		InlineMax: c.InlineMax, WriteLimit: n.writeLimit(), LifecycleDay: c.LifecycleDay,
 		Staging: objects.Staging{
-			NewStores: c.StagesNewStores(), AllStores: c.StagingMode == "on",
+			On:  c.Stages(),
 			Max: c.StagingMax, InlineMax: c.InlineMaxWhileStaging(), BacklogBytes: uint64(c.StagingBacklog),
 		},
 		Compression: compression, CodedBytesMin: int(c.Disks.CodeMinSize),

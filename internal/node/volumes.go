@@ -304,9 +304,9 @@ func (v memberVolume) Told() *coordpb.NodeVolume {
 
 // TakePart makes the volume serve under the number that the cluster has assigned to it, and starts
 // its garbage collector. It is called repeatedly, and also raises the volume's format once the
-// cluster's format level allows erasure coding.
+// store has been migrated.
 func (v memberVolume) TakePart(number uint32) {
-	if v.Known().GetCluster().GetLevel() >= object.LevelPools {
+	if v.Known().GetCluster().GetLevel() >= object.LevelFloor {
 		if err := v.part.RaiseFormat(); err != nil {
 			v.log.Debug("the volume cannot accept erasure-coded pieces yet", zap.Error(err))
 		}

@@ -15,6 +15,3 @@ const (
 	SettingSoftDelete = "soft-delete"
 	SettingSlashes    = "leading-slashes"
 )
-
-// LevelDocuments is the format level that bucket configuration documents require.
-const LevelDocuments = 4

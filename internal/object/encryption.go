@@ -2,9 +2,6 @@ package object
 
 import "minikv/proto/metapb"
 
-// LevelSealed is the format level that encrypted objects require.
-const LevelSealed = 9
-
 // Kinds of server-side encryption (metapb.Seal). The numbers are those of proto/meta_common.proto.
 const (
 	SealedByStore    = 1 // SSE-S3

@@ -7,9 +7,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-// LevelIdentity is the format level that accounts, users and stored access keys require.
-const LevelIdentity = 8
-
 // Kinds of identities. The numbers are those of proto/meta_identity.proto.
 const (
 	KindAccount  = 1
@@ -18,7 +15,7 @@ const (
 	KindRole     = 4
 	KindPolicy   = 5
 	KindProvider = 6 // an OpenID Connect provider
-	KindMaster   = 7 // a KMS key; requires LevelSealed
+	KindMaster   = 7 // a KMS key
 )
 
 // Caller is the identity that makes a request, if its permissions are stored in the metadata. Every

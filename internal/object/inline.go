@@ -4,8 +4,5 @@ package object
 // volumes.
 const InlineMax = 16 << 10
 
-// LevelInline is the format level that inline objects require.
-const LevelInline = 3
-
 // Mover is the name of the worker that moves staged objects from the metadata to volumes.
 const Mover = "mover"

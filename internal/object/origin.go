@@ -7,9 +7,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-// LevelOrigin is the format level that bucket origins (read-through migration) require.
-const LevelOrigin = 9
-
 // OriginDocument is the name of the bucket document that configures the bucket's origin.
 const OriginDocument = "origin"
 

@@ -140,6 +140,8 @@ var (
 		"[Put it back](../guides/encryption.md#if-ringkey-is-lost-while-the-server-runs) before you restart the gateway.")
 	ProblemGatewaySilent = newProblem("gateway-silent", Degraded,
 		"A gateway has stopped sending heartbeats.", "Start its node, or remove it with `minikv node remove`.")
+	ProblemNodeTooOld = newProblem("node-too-old", Degraded,
+		"The leader refuses a running node, because its version lacks the store's format level.", "Upgrade the node.")
 	ProblemSettingsDiffer = newProblem("settings-differ", Degraded,
 		"Nodes have different values of a setting that must be the same.", "Correct the setting, and restart those nodes.")
 	ProblemDataDirectoryCopied = newProblem("data-directory-copied", Degraded,

@@ -12,10 +12,6 @@ func IsNoSuchVolume(message string) bool {
 	return strings.HasPrefix(message, "no volume is on a node ") || strings.HasPrefix(message, "there is no volume ")
 }
 
-// IsNoQuorum reports whether a message is that with which a leader of an older release refuses to
-// remove a volume that shards still need.
-func IsNoQuorum(message string) bool { return strings.Contains(message, "no quorum of replicas") }
-
 // IsOriginLoss reports whether a message is that with which OriginEnd refuses to lose properties.
 func IsOriginLoss(message string) bool { return strings.Contains(message, OriginLacks) }
 

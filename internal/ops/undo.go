@@ -282,7 +282,7 @@ func (q *RestoreRequest) Check() error {
 	return q.checkNarrowed()
 }
 
-// Narrowed reports whether the request has a field that needs object.LevelRestoreFilters.
+// Narrowed reports whether the request selects only some keys or changes.
 func (q *RestoreRequest) Narrowed() bool {
 	return q.Group != "" || q.namesKeys() || q.Own || q.KeepNew
 }

@@ -38,10 +38,10 @@ const (
 )
 
 // shareableCommand returns a sharedProposal for cmd, or nil if cmd needs a call of its own. That is
-// the case for a large command; for a command without a session and sequence number, which cannot
-// be retried safely; and for RaiseLevel, which blocks while any coordinator is not responding.
+// the case for a large command, and for a command without a session and sequence number, which
+// cannot be retried safely.
 func shareableCommand(cmd *metapb.Command) *sharedProposal {
-	if len(cmd.GetSession()) == 0 || cmd.GetSequence() == 0 || cmd.GetRaiseLevel() != nil {
+	if len(cmd.GetSession()) == 0 || cmd.GetSequence() == 0 {
 		return nil
 	}
 	if n := proto.Size(cmd); n <= proposalBytesMax {

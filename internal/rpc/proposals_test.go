@@ -247,34 +247,3 @@ func TestBrokenProposalIsIndeterminateDespiteAuthError(t *testing.T) {
 	wg.Wait()
 	require.Equal(t, errs.IndeterminateResult, errs.KindOf(err), "%v", err)
 }
-
-// RaiseLevel waits for all coordinators, one of which may not respond. It must not hold up other
-// proposals.
-func TestRaiseLevelDoesNotBlockOtherProposals(t *testing.T) {
-	p := newProposalRig(t)
-	decide := p.m.propose
-	p.m.propose = func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
-		if c.GetRaiseLevel() != nil {
-			return decide(ctx, c)
-		}
-		return &metapb.Result{Index: c.Sequence}, nil
-	}
-	var wg sync.WaitGroup
-	for i := range uint64(share.Max) {
-		wg.Go(func() {
-			_, err := p.c.Propose(context.Background(), &metapb.Command{
-				Session: []byte("s"), Sequence: i + 1, Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: 3}},
-			})
-			if err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	require.Eventually(t, func() bool { return p.m.proposed.Load() == share.Max }, time.Minute, time.Millisecond)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	_, err := p.c.Propose(ctx, &metapb.Command{Session: []byte("s"), Sequence: share.Max + 1})
-	close(p.gate)
-	wg.Wait()
-	require.NoError(t, err)
-}

@@ -12,7 +12,6 @@ import (
 	"minikv/internal/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/units"
-	"minikv/proto/metapb"
 )
 
 // Document is the name of the store document that holds the settings as JSON.
@@ -45,11 +44,8 @@ func ParseUploadExpiry(text string) (time.Duration, error) {
 }
 
 // Read returns the settings of a store, or nil if it has never had any.
-func Read(ctx context.Context, read metaquery.ReadFunc, cluster *metapb.ClusterRow) (*Settings, error) {
+func Read(ctx context.Context, read metaquery.ReadFunc) (*Settings, error) {
 	const op = "storesettings.Read"
-	if cluster.GetLevel() < object.LevelImport { // The leader may not know the query.
-		return nil, nil
-	}
 	text, err := metaquery.StoreDocument(object.WithCaller(ctx, nil), read, Document)
 	if err != nil || len(text) == 0 {
 		return nil, errs.Wrap(op, err)

@@ -2139,7 +2139,9 @@ type NodeInfo struct {
 	Replication uint32 `protobuf:"varint,410,opt,name=replication,proto3" json:"replication,omitempty"` // the node's setting replication, or 0 if it is not set
 	// The node has been a member of a cluster, so no new one may be founded. Older releases never set
 	// it.
-	WasMember     bool `protobuf:"varint,420,opt,name=was_member,json=wasMember,proto3" json:"was_member,omitempty"`
+	WasMember bool `protobuf:"varint,420,opt,name=was_member,json=wasMember,proto3" json:"was_member,omitempty"`
+	// The uptime after which the node wants the newest format level. It is 0 if it never does.
+	RaiseAfterMs  int64 `protobuf:"varint,430,opt,name=raise_after_ms,json=raiseAfterMs,proto3" json:"raise_after_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2340,6 +2342,13 @@ func (x *NodeInfo) GetWasMember() bool {
 		return x.WasMember
 	}
 	return false
+}
+
+func (x *NodeInfo) GetRaiseAfterMs() int64 {
+	if x != nil {
+		return x.RaiseAfterMs
+	}
+	return 0
 }
 
 // NodeDisk is a data directory of a node.
@@ -2725,6 +2734,7 @@ type NodesReply struct {
 	Nodes         []*KnownNode           `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"` // sorted by name
 	Differences   []*Difference          `protobuf:"bytes,2,rep,name=differences,proto3" json:"differences,omitempty"`
 	Copies        []*Copies              `protobuf:"bytes,70,rep,name=copies,proto3" json:"copies,omitempty"`
+	TooOld        []string               `protobuf:"bytes,71,rep,name=too_old,json=tooOld,proto3" json:"too_old,omitempty"` // the running nodes that lack the store's format level
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2776,6 +2786,13 @@ func (x *NodesReply) GetDifferences() []*Difference {
 func (x *NodesReply) GetCopies() []*Copies {
 	if x != nil {
 		return x.Copies
+	}
+	return nil
+}
+
+func (x *NodesReply) GetTooOld() []string {
+	if x != nil {
+		return x.TooOld
 	}
 	return nil
 }
@@ -3859,7 +3876,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\avolumes\x18\a \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12\x14\n" +
 	"\x05fsync\x18\b \x01(\tR\x05fsync\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x123\n" +
-	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xba\x06\n" +
+	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xe1\x06\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x18\n" +
@@ -3889,7 +3906,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x04idle\x18\x90\x02 \x01(\bR\x04idle\x12!\n" +
 	"\vreplication\x18\x9a\x03 \x01(\rR\vreplication\x12\x1e\n" +
 	"\n" +
-	"was_member\x18\xa4\x03 \x01(\bR\twasMember\"\xa2\x02\n" +
+	"was_member\x18\xa4\x03 \x01(\bR\twasMember\x12%\n" +
+	"\x0eraise_after_ms\x18\xae\x03 \x01(\x03R\fraiseAfterMs\"\xa2\x02\n" +
 	"\bNodeDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -3915,12 +3933,13 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06groups\x18\x02 \x03(\v2 .minikv.coordinator.v1.NodeGroupR\x06groups\"!\n" +
 	"\tNodeGroup\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"\x0e\n" +
-	"\fNodesRequest\"\xc0\x01\n" +
+	"\fNodesRequest\"\xd9\x01\n" +
 	"\n" +
 	"NodesReply\x126\n" +
 	"\x05nodes\x18\x01 \x03(\v2 .minikv.coordinator.v1.KnownNodeR\x05nodes\x12C\n" +
 	"\vdifferences\x18\x02 \x03(\v2!.minikv.coordinator.v1.DifferenceR\vdifferences\x125\n" +
-	"\x06copies\x18F \x03(\v2\x1d.minikv.coordinator.v1.CopiesR\x06copies\"\x8d\x02\n" +
+	"\x06copies\x18F \x03(\v2\x1d.minikv.coordinator.v1.CopiesR\x06copies\x12\x17\n" +
+	"\atoo_old\x18G \x03(\tR\x06tooOld\"\x8d\x02\n" +
 	"\tKnownNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +

@@ -20,7 +20,7 @@ const withHelp = "value of a condition key, as KEY=VALUE; may be repeated"
 // newCheck builds a permission check for an action on a resource. with holds the KEY=VALUE
 // condition keys from the --with flags.
 func newCheck(action, resource string, with []string) (identity.Check, error) {
-	resource, _ = object.CutScheme(resource) // servers of earlier releases do not read S3 URIs
+	resource, _ = object.CutScheme(resource)
 	c := identity.Check{Action: action, Resource: resource, Context: map[string][]string{}}
 	for _, w := range with {
 		name, value, ok := strings.Cut(w, "=")

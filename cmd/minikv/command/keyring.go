@@ -37,7 +37,7 @@ func newKeyring(e *env) *cobra.Command {
 	unlock := &cobra.Command{Use: "unlock FILE", Short: "Unlock the key ring with a previous secret", Args: oneArg("file"),
 		Example: "  minikv keyring unlock /backup/ring.key\n  pass show old-cluster-secret | minikv keyring unlock -",
 		Long: "Unlock the key ring with the secret that protected it earlier, for example after a restore " +
-			"on another machine. FILE is a previous ring.key or contains a previous cluster-secret or MINIO_KMS_SECRET_KEY. Use " +
+			"on another machine. FILE is a previous ring.key or ring.key.encrypted, or contains a previous cluster-secret or MINIO_KMS_SECRET_KEY. Use " +
 			"- for standard input.\n\n" +
 			"Afterwards the current secrets unlock the key ring, too. A single server creates a ring.key " +
 			"if it has none, unless MINIO_KMS_SECRET_KEY has protected the store."}

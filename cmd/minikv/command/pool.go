@@ -84,7 +84,7 @@ func newPoolAdd(e *env) *cobra.Command {
 			"least 2, M is 1 to 4 and at most K, and K+M is at most 16. Without a code, the command " +
 			"chooses one that suits the disks, nodes and zones.\n\n" +
 			"New objects use the pool with --default, or after minikv storage set. Existing objects stay " +
-			"as they are until you run minikv convert. The command raises the store's format level, so older versions can no longer open it.",
+			"as they are until you run minikv convert.",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return usagef("%s takes at most one code, such as 4+2; see %[1]s --help", cmd.CommandPath())

@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -174,10 +173,6 @@ func recordLosses(ctx context.Context, cl *client.Client, bucket string, all []t
 		return nil
 	}
 	_, err := ops.Call(ctx, cl, ops.OriginRecord, &q, nil)
-	if refusal := (*client.Error)(nil); errors.As(err, &refusal) && refusal.Code == "NoSuchOperation" {
-		// A gateway of an older release cannot record losses. The command's report still names them.
-		return nil
-	}
 	return err
 }
 

@@ -52,8 +52,7 @@ func newReplicateAdd(e *env) *cobra.Command {
 		Use: "add BUCKET[/PREFIX] URL|REMOTE", Short: "Replicate a bucket to another S3 server", Args: argsOf(2, 2),
 		Long: "Replicate the existing and all new objects of a bucket, with their deletions, to a URL or to a remote " +
 			"that the bucket has. A missing bucket at the URL is created. Objects that are already there and differ " +
-			"are left alone, and reported. Repeating the command replaces its rule. In an upgraded store, it raises " +
-			"the format level.\n\n" + remoteHelp,
+			"are left alone, and reported. Repeating the command replaces its rule.\n\n" + remoteHelp,
 		Example: "  minikv replicate add photos https://s3.example.com/photos-copy\n  minikv replicate add logs/2026/ offsite --no-deletes",
 	}
 	flags.add(c, true)

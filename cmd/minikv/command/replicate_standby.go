@@ -127,7 +127,7 @@ func newReplicatePrimary(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "primary BUCKET URL", Short: "Send a bucket to its new standby",
 		Long: "Make a bucket the primary of the standby at URL, which minikv replicate standby has prepared. All " +
-			"existing and new versions are sent there. In an upgraded store, it raises the format level.\n\n" + setupNotesHelp + "\n\n" + remoteHelp,
+			"existing and new versions are sent there.\n\n" + setupNotesHelp + "\n\n" + remoteHelp,
 		Example: "  minikv replicate primary photos https://site-b.example.com:9000\n  minikv replicate primary --all https://site-b.example.com:9000",
 	}
 	other.addConnection(c, true)

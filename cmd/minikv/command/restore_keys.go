@@ -73,7 +73,7 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 	var lacks []string
 	var slots []keyring.Slot
 	if key, err := datadir.ReadRingKey(e.files(), o.data); key != nil && err == nil {
-		slots = append(slots, keyring.File{Read: func() ([]byte, error) { return key, nil }})
+		slots = keyring.FileSlots(key)
 	}
 	for _, s := range []string{cfg.ClusterSecret, cfg.ClusterSecretOld} {
 		if s != "" {
@@ -81,12 +81,15 @@ func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Lin
 		}
 	}
 	if o.kmsKey != "" {
-		slots = append(slots, keyring.MinIOKey(o.kmsKey))
+		encrypted, _ := datadir.ReadEncryptedRingKeys(e.files(), o.data) // Without them, the warning follows.
+		key := keyring.MinIOKey(o.kmsKey)
+		slots = append(append(slots, key), keyring.FileSlots(key.DecryptFiles(encrypted)...)...)
 	}
 	if by := keyring.Lacking(ring, slots...); by != "" {
-		lacks = append(lacks, fmt.Sprintf("stored access keys and encrypted objects cannot be decrypted here yet: they were locked with %s. Copy the previous ring.key to %s, "+
+		lacks = append(lacks, fmt.Sprintf("stored access keys and encrypted objects cannot be decrypted here yet: they were locked with %s. "+
+			"Copy the previous ring.key or ring.key.encrypted to %s, "+
 			"start the server with the previous cluster-secret or MINIO_KMS_SECRET_KEY, or pass one of them to minikv keyring unlock",
-			by, filepath.Join(o.data, "ring.key")))
+			by, o.data))
 	}
 	ctx, cancel := context.WithTimeout(ctx, vaultTimeout)
 	defer cancel()
@@ -144,8 +147,8 @@ func (o *keyCheck) protect(dir *datadir.Dir) error {
 func kmsKeyNotice(fs vfs.FS, dirs []string) string {
 	for _, dir := range dirs {
 		if hasFile(fs, dir, "ring.key") {
-			return fmt.Sprintf("MINIO_KMS_SECRET_KEY does not protect the store, because %s has a ring.key: "+
-				"start minio server with the same value, and follow minikv status.", dir)
+			return fmt.Sprintf("MINIO_KMS_SECRET_KEY does not protect the store yet, because %s has a ring.key: "+
+				"start minio server with the same value, which encrypts that file.", dir)
 		}
 	}
 	return "MINIO_KMS_SECRET_KEY takes the place of ring.key: start minio server with the same value."

@@ -29,7 +29,6 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
-	"minikv/internal/ops"
 	"minikv/internal/pace"
 	"minikv/internal/s3client"
 	"minikv/internal/vfs"
@@ -292,8 +291,6 @@ func hint(err error) string {
 		return load.hint()
 	case errors.As(err, &answer) && answer.Message == client.NeedsTLS:
 		return "the server requires TLS: set --endpoint (MINIKV_ENDPOINT) to https://HOST:PORT"
-	case errors.As(err, &answer) && ops.IsNoQuorum(answer.Message):
-		return "start the other volumes of those shards; if they are permanently lost, run minikv restore --lost-volumes"
 	case errors.As(err, &unknown):
 		return "pass the server's certificate, or the CA that signed it, with --ca-cert FILE (MINIKV_CA_CERT)"
 	case errors.As(err, &named):

@@ -15,11 +15,6 @@ import (
 	"minikv/internal/ops"
 )
 
-func TestHintForLostVolumes(t *testing.T) {
-	err := &client.Error{Status: 409, Message: "without volume 3, 256 shards would have no quorum of replicas"}
-	require.Contains(t, hint(err), "restore --lost-volumes")
-}
-
 // When root-user is set, the server ignores the credentials.json that its first start created, but
 // the CLI still finds that file. The hint must explain this.
 func TestHintForStaleStoredCredentials(t *testing.T) {

@@ -21,10 +21,10 @@ const widensIfEmpty emptyflags.Set = `
 	access-logs.interval acme.address acme.directory acme.domain audit.bucket audit.file backup.every backup.keep backup.limit
 	backup.lock backup.to ballast.size blob.size body.budget body.spool changes.keep changes.limit changes.unsent cluster-volumes
 	code-min-size collect.interval compare.interval compression config connections.per-address console.oidc.label console.oidc.roles
-	console.session-duration disks.timeout down-after election-timeout epoch.interval epoch.lag fsync fsync-interval idle-timeout
-	inline.max ldap.group-base ldap.group-filter ldap.sync-interval ldap.tls ldap.user-filter lifecycle.day log-format log-level
-	memory.limit out-after queue.delay rates rebalance.delay rebalance.load-window rebalance.slow-window repair.rate replication rest
-	rest-bucket roles s3 scrub.interval shards shutdown-delay shutdown-timeout soft-delete.limit soft-delete.period staging.backlog
+	console.session-duration disks.timeout down-after election-timeout epoch.interval epoch.lag format.raise fsync fsync-interval
+	idle-timeout inline.max ldap.group-base ldap.group-filter ldap.sync-interval ldap.tls ldap.user-filter lifecycle.day log-format
+	log-level memory.limit out-after queue.delay rates rebalance.delay rebalance.load-window rebalance.slow-window repair.rate replication
+	rest rest-bucket roles s3 scrub.interval shards shutdown-delay shutdown-timeout soft-delete.limit soft-delete.period staging.backlog
 	staging.max staging.mode takeover.move tls-cert tls-key vault.address vault.mount volume-weight volume.reserve`
 
 func TestEveryFlagIsClassifiedForAnEmptyValue(t *testing.T) {

@@ -23,8 +23,7 @@ func newSnapshot(e *env) *cobra.Command {
 	var at string
 	add := &cobra.Command{
 		Use: "add BUCKET NAME", Aliases: []string{"create"}, Short: "Create a snapshot", Args: argsOf(2, 2),
-		Long: "Create a snapshot of a bucket as it is now, or as it was at a moment that is still kept. In an " +
-			"upgraded store, the first snapshot raises the format level.\n\n" + momentHelp,
+		Long: "Create a snapshot of a bucket as it is now, or as it was at a moment that is still kept.\n\n" + momentHelp,
 	}
 	add.Flags().StringVar(&at, "at", "", "the `moment` of the snapshot, instead of now")
 	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (*ops.Snapshot, error) {

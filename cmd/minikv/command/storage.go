@@ -41,9 +41,7 @@ func newStorageSet(e *env) *cobra.Command {
 			"storage class goes before the rule for all classes, and a bucket's rules go before the store's. " +
 			"The value default removes a rule.\n\n" +
 			"With --compress on, encrypted objects are not compressed, because their stored size would " +
-			"reveal something about their content. --compress encrypted compresses them too.\n\n" +
-			"In an upgraded store, the first rule raises the format level, so older versions of minikv can " +
-			"no longer open it.",
+			"reveal something about their content. --compress encrypted compresses them too.",
 		Example: "  minikv storage set logs --compress on\n  minikv storage set --class STANDARD_IA --code 4+2\n" +
 			"  minikv storage set logs --code replicas --compress default",
 	}

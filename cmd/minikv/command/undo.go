@@ -145,8 +145,7 @@ func newUndoSet(e *env) *cobra.Command {
 		Long: "Set the soft delete period of a bucket, or with --default the store's default. PERIOD is a duration from 1s " +
 			"to 365d, off, or default for a bucket that follows the default again.\n\n" +
 			"A shorter period erases the older objects within seconds, and off erases all. If there are any, the command " +
-			"asks first, or needs --yes. Turning soft delete on in an upgraded store raises its format level, so older versions of minikv can no " +
-			"longer open it.",
+			"asks first, or needs --yes.",
 		Example: "  minikv undo set --default 24h\n  minikv undo set photos 7d\n  minikv undo set scratch off",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if byDefault {

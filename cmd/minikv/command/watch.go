@@ -28,8 +28,7 @@ func newWatch(e *env) *cobra.Command {
 			"a bucket, watch that of the REST API. Requires s3:ListBucket for the prefix.\n\n" +
 			"After a lost connection, the command continues where it was, without a gap or a repetition. It " +
 			"prints its position on standard error when it begins and when it ends; --after continues from " +
-			"there, or from any change. The command fails if the changes after that id are no longer kept.\n\n" +
-			"In an upgraded store, the first watch raises the format level.",
+			"there, or from any change. The command fails if the changes after that id are no longer kept.",
 		Example: "  minikv watch photos/2026/\n  minikv watch photos --after ID --no-follow --json",
 	}
 	w := watcher{e: e}

@@ -43,7 +43,7 @@ func (p *plan) translateAudit() {
 
 // auditTargets returns the enabled targets.
 func (p *plan) auditTargets() (all []auditTarget) {
-	names := slices.Collect(maps.Keys(p.setup.MinIOVars))
+	names := slices.Collect(maps.Keys(p.setup.Vars))
 	if p.takeover != nil {
 		for key := range p.takeover.config {
 			names = append(names, "MINIO_"+strings.ToUpper(key))
@@ -58,7 +58,7 @@ func (p *plan) auditTargets() (all []auditTarget) {
 		t := auditTarget{m[1], m[2]}
 		enable, _ := p.minioSetting(t.variable("ENABLE"))
 		// In the configuration and in the oldest variable, a destination is enough.
-		isOnByDefault := p.setup.MinIOVars[name] == "" || t.kind == "AUDIT_LOGGER_HTTP"
+		isOnByDefault := p.setup.Vars[name] == "" || t.kind == "AUDIT_LOGGER_HTTP"
 		if units.Choice(enable) == "on" || (enable == "" && isOnByDefault) {
 			all = append(all, t)
 		}

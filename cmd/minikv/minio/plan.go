@@ -32,7 +32,6 @@ type plan struct {
 	// environment, so that SIGHUP can reload them.
 	fromFile    map[string]bool
 	notes       []string  // warnings to log at startup
-	ignored     []string  // what MinIO would use, but a store with the legacy rules does not
 	unenforced  []string  // see gateway.Options.IgnoredRestrictions
 	localSecret string    // see gateway.Options
 	takeover    *takeover // nil unless the directories are, or were, MinIO's drives
@@ -168,7 +167,7 @@ func (p *plan) readSources(l env.Launch) (err error) {
 	if p.setup, err = p.vars.Resolve(l); err != nil {
 		return err
 	}
-	p.vars, p.ignored = p.setup.Vars, p.setup.Ignored
+	p.vars = p.setup.Vars
 	if len(l.Paths) > 0 && !slices.Equal(l.Paths, p.setup.Drives) {
 		p.note("as in MinIO, the drives %v of the variables or of --config override %v on the command line", p.setup.Drives, l.Paths)
 	}

@@ -34,7 +34,7 @@ const (
 // minioSetting returns the value that MinIO would use for a variable, which overrides the
 // configuration on the drives. source describes it for messages.
 func (p *plan) minioSetting(name string) (value, source string) {
-	if value := p.setup.MinIOVars[name]; value != "" || p.takeover == nil {
+	if value := p.setup.Vars[name]; value != "" || p.takeover == nil {
 		return value, name
 	}
 	key := strings.ToLower(strings.TrimPrefix(name, "MINIO_"))
@@ -59,46 +59,28 @@ func (p *plan) checkRestrictions(boundToInterface bool) error {
 			found = append(found, fmt.Sprintf("%s (%s; to do without it, set %s=off)", source, r.reason, r.name))
 		}
 	}
-	if boundToInterface || p.setup.MinIOVars["MINIO_INTERFACE"] != "" {
+	if boundToInterface || p.setup.Vars["MINIO_INTERFACE"] != "" {
 		found = append(found, "--interface or MINIO_INTERFACE (remove it, and listen on the interface's address)")
 	}
 	hasTLS := p.certs != "" || p.vars["MINIKV_TLS_CERT"] != "" || p.file["MINIKV_TLS_CERT"] != "" || p.acmeDomain() != ""
 	if strings.EqualFold(p.vars["MINIO_SCHEME"], "https") && !hasTLS {
 		found = append(found, "MINIO_SCHEME=https (there is no certificate; put public.crt and private.key into /certs)")
 	}
-	if found != nil && p.setup.LegacyStore == "" {
+	if found != nil {
 		return usagef("cannot enforce a setting that restricts access: %s", strings.Join(found, "; "))
 	}
-	p.ignored = append(p.ignored, found...)
 	return nil
 }
 
 // noteUnreadableConfig reports that the restrictions on MinIO's drives are unknown. Damage to
 // MinIO's files must not stop a store that exists.
 func (p *plan) noteUnreadableConfig(cause error) {
-	what := fmt.Sprintf("any restrictions in the configuration on MinIO's drives, which cannot be read (%v)", cause)
-	if p.setup.LegacyStore == "" {
-		p.note("ignoring %s", what)
-		return
-	}
-	p.ignored = append(p.ignored, what)
-}
-
-// statusNotes describes the settings that an existing store ignores.
-func (p *plan) statusNotes() (notes []string) {
-	for _, what := range p.ignored {
-		notes = append(notes, fmt.Sprintf("unlike MinIO, the store in %s ignores %s; see docs/reference/mc.md#stores-of-earlier-releases",
-			p.setup.LegacyStore, what))
-	}
-	return append(notes, p.kms.notes...)
+	p.note("ignoring any restrictions in the configuration on MinIO's drives, which cannot be read (%v)", cause)
 }
 
 // recordRules marks the open store as one that follows MinIO's rules. It runs before a new store
 // gets its metadata.
 func (p *plan) recordRules() error {
-	if p.setup.LegacyStore != "" {
-		return nil
-	}
 	if p.storeSettings.IsNew {
 		if err := p.markStore(newStoreFile); err != nil {
 			return err

@@ -44,37 +44,35 @@ func mustPlan(t *testing.T, args, environ string) *plan {
 	return p
 }
 
-func statusOf(p *plan) string { return strings.Join(p.statusNotes(), "\n") }
-
-func TestRestrictionsAreRefusedOrNamed(t *testing.T) {
+func TestRestrictionsAreRefused(t *testing.T) {
 	const rootOff = `{"api":{"_":[{"key":"root_access","value":"off"}]}}`
-	for _, c := range []struct{ flags, env, stored, named, lift, legacyRoot string }{
+	for _, c := range []struct{ flags, env, stored, named, lift string }{
 		{env: "MINIO_API_ROOT_ACCESS=off", named: rootAccess},
 		{env: "MINIO_API_ROOT_ACCESS=true MINIO_ROOT_USER=minioadmin MINIO_ROOT_PASSWORD=minioadmin", named: rootAccess},
-		{env: annIsRoot + "MINIO_API_ROOT_ACCESS=off", named: rootAccess, legacyRoot: "ann"},
-		{env: "MINIO_POLICY_PLUGIN_URL=http://127.0.0.1:9", named: "MINIO_POLICY_PLUGIN_URL", legacyRoot: "minioadmin"},
-		{env: "MINIO_POLICY_OPA_URL=http://127.0.0.1:9", named: "MINIO_POLICY_OPA_URL", legacyRoot: "minioadmin"},
-		{env: "MINIO_IAM_OPA_URL=http://127.0.0.1:9", named: "MINIO_IAM_OPA_URL", legacyRoot: "minioadmin"},
-		{env: "MINIO_STS_DURATION=15m", named: "MINIO_STS_DURATION", lift: "MINIO_STS_DURATION=off", legacyRoot: "minioadmin"},
-		{env: "MINIO_IDENTITY_LDAP_STS_EXPIRY=15m", named: "MINIO_IDENTITY_LDAP_STS_EXPIRY", legacyRoot: "minioadmin"},
-		{env: "MINIO_ROOT_USER=ann MINIO_ACCESS_KEY=bob MINIO_SECRET_KEY=long-secret", named: "MINIO_ROOT_PASSWORD", legacyRoot: "ann"},
-		{env: "MINIO_ROOT_PASSWORD=long-secret MINIO_ACCESS_KEY=bob", named: "MINIO_ROOT_USER", legacyRoot: "bob"},
-		{env: "MINIO_WORM=on", named: "MINIO_WORM", lift: "MINIO_WORM=off", legacyRoot: "minioadmin"},
-		{env: "MINIO_SCHEME=https", named: "MINIO_SCHEME", legacyRoot: "minioadmin"},
-		{flags: "--interface lo", named: "--interface", legacyRoot: "minioadmin"},
-		{flags: "--config absent", env: annIsRoot, named: "absent", legacyRoot: "ann"},
+		{env: annIsRoot + "MINIO_API_ROOT_ACCESS=off", named: rootAccess},
+		{env: "MINIO_POLICY_PLUGIN_URL=http://127.0.0.1:9", named: "MINIO_POLICY_PLUGIN_URL"},
+		{env: "MINIO_POLICY_OPA_URL=http://127.0.0.1:9", named: "MINIO_POLICY_OPA_URL"},
+		{env: "MINIO_IAM_OPA_URL=http://127.0.0.1:9", named: "MINIO_IAM_OPA_URL"},
+		{env: "MINIO_STS_DURATION=15m", named: "MINIO_STS_DURATION", lift: "MINIO_STS_DURATION=off"},
+		{env: "MINIO_IDENTITY_LDAP_STS_EXPIRY=15m", named: "MINIO_IDENTITY_LDAP_STS_EXPIRY"},
+		{env: "MINIO_ROOT_USER=ann MINIO_ACCESS_KEY=bob MINIO_SECRET_KEY=long-secret", named: "MINIO_ROOT_PASSWORD"},
+		{env: "MINIO_ROOT_PASSWORD=long-secret MINIO_ACCESS_KEY=bob", named: "MINIO_ROOT_USER"},
+		{env: "MINIO_WORM=on", named: "MINIO_WORM", lift: "MINIO_WORM=off"},
+		{env: "MINIO_SCHEME=https", named: "MINIO_SCHEME"},
+		{flags: "--interface lo", named: "--interface"},
+		{flags: "--config absent", env: annIsRoot, named: "absent"},
 		{stored: rootOff, named: "api_root_access", lift: "MINIO_API_ROOT_ACCESS=on"},
 		{
 			stored: `{"policy_plugin":{"_":[{"key":"url","value":"http://127.0.0.1:9"}]}}`,
-			named:  "policy_plugin_url", lift: "MINIO_POLICY_PLUGIN_URL=off", legacyRoot: "minioadmin",
+			named:  "policy_plugin_url", lift: "MINIO_POLICY_PLUGIN_URL=off",
 		},
 		{
 			stored: `{"version":"33","policy":{"opa":{"url":"http://127.0.0.1:9"}}}`,
-			named:  "policy_opa_url", lift: "MINIO_POLICY_OPA_URL=off", legacyRoot: "minioadmin",
+			named:  "policy_opa_url", lift: "MINIO_POLICY_OPA_URL=off",
 		},
 		{
 			stored: `{"identity_ldap":{"_":[{"key":"sts_expiry","value":"15m"}]}}`,
-			named:  "identity_ldap_sts_expiry", lift: "MINIO_IDENTITY_LDAP_STS_EXPIRY=off", legacyRoot: "minioadmin",
+			named:  "identity_ldap_sts_expiry", lift: "MINIO_IDENTITY_LDAP_STS_EXPIRY=off",
 		},
 		{stored: `{"version":"33","credential":{"secretKey":"long-secret"}}`, named: "root's credentials", lift: annIsRoot},
 		{stored: `{"credentials":{"_":[{"key":"secret_key","value":"long-secret"}]}}`, named: "root's credentials", lift: annIsRoot},
@@ -89,38 +87,36 @@ func TestRestrictionsAreRefusedOrNamed(t *testing.T) {
 			require.NoError(t, err)
 
 			writeLegacyStore(t, "disk1/.minikv")
-			p, err := newPlan(args, strings.Fields(c.env))
-			require.NoError(t, err)
-			require.Contains(t, statusOf(p), c.named)
-			require.Equal(t, c.legacyRoot, p.settings[rootUser])
-
-			writeFile(t, "disk1/.minikv/"+env.RulesFile, "")
 			_, err = newPlan(args, strings.Fields(c.env))
 			require.ErrorContains(t, err, c.named)
 		})
 	}
 }
 
-func TestLegacyStoreKeepsItsDirectoryAndCredentials(t *testing.T) {
+func TestAnOldStoreKeepsItsDirectoryAndRootOrIsRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeLegacyStore(t, "old")
 	writeFile(t, "password", "from-a-file")
 	writeFile(t, "c/config.json", `{"credential":{"accessKey":"bob","secretKey":"from-json"}}`)
 	for _, c := range []struct{ flags, env, password, named string }{
 		{password: "minioadmin"},
-		{env: annIsRoot + "MINIO_ARGS=new", password: "long-secret", named: "MINIO_ARGS"},
-		{env: annIsRoot + "MINIO_VOLUMES=new", password: "long-secret", named: "MINIO_VOLUMES"},
-		{env: annIsRoot + "MINIO_ROOT_PASSWORD_FILE=password", password: "long-secret", named: "MINIO_ROOT_PASSWORD_FILE"},
+		{env: annIsRoot + "MINIO_ARGS=new", named: "MINIO_ARGS"},
+		{env: annIsRoot + "MINIO_VOLUMES=new", named: "MINIO_VOLUMES"},
+		{env: annIsRoot + "MINIO_ROOT_PASSWORD_FILE=password", named: "MINIO_ROOT_PASSWORD_FILE"},
 		{env: "MINIO_ROOT_USER=minioadmin MINIO_ROOT_PASSWORD=minioadmin MINIO_ROOT_PASSWORD_FILE=password", password: "from-a-file"},
-		{env: annIsRoot + "MINIO_ROOT_USER_FILE=password", password: "long-secret", named: "MINIO_ROOT_USER_FILE"},
+		{env: annIsRoot + "MINIO_ROOT_USER_FILE=password", named: "MINIO_ROOT_USER_FILE"},
+		{env: annIsRoot + "MINIO_VOLUMES=./old/", password: "long-secret"},
 		{flags: "-C c", password: "from-json"},
 	} {
 		p, err := newPlan(strings.Fields("server old "+c.flags), strings.Fields(c.env))
+		if c.named != "" {
+			require.ErrorContains(t, err, c.named)
+			require.ErrorContains(t, err, "old/"+env.RulesFile)
+			continue
+		}
 		require.NoError(t, err, c)
-		require.Equal(t, "old", p.data, c)
+		require.Equal(t, "old", filepath.Clean(p.data), c)
 		require.Equal(t, c.password, p.settings[rootPassword], c)
-		require.Equal(t, c.named == "", p.statusNotes() == nil, c)
-		require.Contains(t, statusOf(p), c.named, c)
 	}
 }
 
@@ -149,26 +145,6 @@ func TestBrokenFilesNeverGiveTheDefaultCredentials(t *testing.T) {
 	}
 }
 
-// A downgrade to e603bd8 leaves a second store, in the directory on the command line.
-func TestLegacyStoreNamesTheStoreThatItHides(t *testing.T) {
-	t.Chdir(t.TempDir())
-	writeLegacyStore(t, "old")
-	writeFile(t, "yaml", "pools: [[pool]]")
-	for environ, store := range map[string]string{
-		"MINIO_VOLUMES=new":      "new",
-		"MINIO_ARGS=disk{1...4}": "disk2/.minikv",
-		"MINIO_CONFIG=yaml":      "pool",
-	} {
-		require.NotContains(t, statusOf(mustPlan(t, "server old", environ)), "another minikv store")
-		writeLegacyStore(t, store)
-		writeFile(t, store+"/"+env.RulesFile, "")
-		p := mustPlan(t, "server old", environ)
-		require.Equal(t, "old", p.data)
-		require.Contains(t, statusOf(p), "another minikv store in "+store)
-	}
-	require.NotContains(t, statusOf(mustPlan(t, "server old", "MINIO_VOLUMES=./old/")), "another minikv store")
-}
-
 func TestAddressesAndCertificatesOfTheConfigFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeFile(t, "tls/"+env.CertFile, "")
@@ -180,13 +156,11 @@ func TestAddressesAndCertificatesOfTheConfigFile(t *testing.T) {
 	})
 
 	writeLegacyStore(t, "d")
-	p := mustPlan(t, args, "")
-	require.Equal(t, ":3", p.settings["MINIKV_S3"])
-	require.NotContains(t, p.settings, "MINIKV_TLS_CERT")
-	require.Contains(t, statusOf(p), "the addresses and certs-dir in yaml")
+	_, err := newPlan(strings.Fields(args), nil)
+	require.ErrorContains(t, err, "the addresses and certs-dir in yaml")
 }
 
-func TestStoredCORSAppliesOrIsNamed(t *testing.T) {
+func TestStoredCORSApplies(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeDrives(t, `{"api":{"_":[{"key":"cors_allow_origin","value":"https://a.example"}]}}`)
 	const args = "server disk{1...4}"
@@ -194,9 +168,7 @@ func TestStoredCORSAppliesOrIsNamed(t *testing.T) {
 	require.Equal(t, "https://b.example", mustPlan(t, args, "MINIO_API_CORS_ALLOW_ORIGIN=https://b.example").settings["MINIKV_CORS"])
 
 	writeLegacyStore(t, "disk1/.minikv")
-	p := mustPlan(t, args, "")
-	require.Equal(t, "*", p.settings["MINIKV_CORS"])
-	require.Contains(t, statusOf(p), "api_cors_allow_origin")
+	require.Equal(t, "https://a.example", mustPlan(t, args, "").settings["MINIKV_CORS"])
 }
 
 func TestUnreadableStoredConfigIsRefusedOrNamed(t *testing.T) {
@@ -207,8 +179,5 @@ func TestUnreadableStoredConfigIsRefusedOrNamed(t *testing.T) {
 	require.ErrorContains(t, err, "cannot tell whether MinIO's configuration restricts access")
 
 	writeLegacyStore(t, "disk1/.minikv")
-	require.Contains(t, statusOf(mustPlan(t, args, "")), "config/config.json")
-
-	writeFile(t, "disk1/.minikv/"+env.RulesFile, "")
 	require.Contains(t, strings.Join(mustPlan(t, args, "").notes, "\n"), "config/config.json")
 }

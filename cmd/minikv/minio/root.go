@@ -1,7 +1,6 @@
 package minio
 
 import (
-	"fmt"
 	"maps"
 	"path/filepath"
 
@@ -20,12 +19,8 @@ func (p *plan) setRootCredentials() error {
 	if err != nil {
 		return err
 	}
-	legacy := p.setup.LegacyStore != ""
 	if err := root.CheckPaired(); err != nil {
-		if !legacy {
-			return usageError{err}
-		}
-		p.ignored = append(p.ignored, fmt.Sprintf("a mistake in root's credentials (%v)", err))
+		return usageError{err}
 	}
 	generated := filepath.Join(p.data, "credentials.json")
 	var onDrives, wasGenerated bool
@@ -33,17 +28,12 @@ func (p *plan) setRootCredentials() error {
 		// Root must not return to the default when the user deletes MinIO's files.
 		onDrives, wasGenerated = t.hasOtherRoot(root.Password.Value), exists(generated)
 	}
-	if onDrives && !legacy {
+	if onDrives {
 		return usagef("the configuration on MinIO's drives has root's credentials; set them in MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
 	}
-	unchanged := root.IsDefault() || root.Password.Value == env.DefaultPassword
-	turnedOff := p.rootIsOff() && unchanged && !env.Own(root.Password.Source)
-	if onDrives || wasGenerated || turnedOff {
+	if wasGenerated {
 		p.note("MinIO refused the default credentials, so root has the generated ones in %s; to choose others, "+
 			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", generated)
-		if onDrives {
-			p.ignored = append(p.ignored, "root's credentials in the configuration on MinIO's drives")
-		}
 		return nil
 	}
 	if err := config.Check("root-user", root.User.Value); err != nil {
@@ -68,7 +58,7 @@ func (p *plan) setRootCredentials() error {
 // name the variable that the user set.
 func (p *plan) findRoot() (env.Pair, error) {
 	root := p.setup.Root
-	attempts := maps.Clone(p.setup.MinIOVars)
+	attempts := maps.Clone(p.setup.Vars)
 	for name, c := range map[string]*env.Credential{rootUser: &root.User, rootPassword: &root.Password} {
 		value, inFile := p.file[name]
 		if !inFile || c.Value != "" {

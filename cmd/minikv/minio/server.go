@@ -107,7 +107,7 @@ func (p *plan) run() int {
 	if err != nil {
 		log = zap.NewNop() // minikv serve reports the invalid format.
 	}
-	for _, n := range slices.Concat(p.notes, p.statusNotes(), p.unenforced) {
+	for _, n := range slices.Concat(p.notes, p.kms.notes, p.unenforced) {
 		log.Warn(n)
 	}
 	_ = log.Sync()
@@ -120,7 +120,7 @@ func (p *plan) run() int {
 		args = append(args, "--data", p.disks[i])
 	}
 	server := command.MinIOServer{
-		StatusNotes: p.statusNotes(), OnDataDir: p.markDirectories,
+		StatusNotes: p.kms.notes, OnDataDir: p.markDirectories,
 		IgnoredRestrictions: p.unenforced, LocalSecret: p.localSecret,
 		CreatesRingKey: !p.kms.only, LacksKMSKey: p.kms.missing,
 		Settings: p.storeSettings, MoreCertificates: p.moreCerts, Listen: p.listen,

@@ -112,8 +112,6 @@ func (p *plan) translateCORS() {
 	case p.vars[name] != "":
 		p.settings["MINIKV_CORS"] = p.vars[name]
 	case origins == "" || origins == "*":
-	case p.setup.LegacyStore != "":
-		p.ignored = append(p.ignored, source)
 	default:
 		p.setDefault("MINIKV_CORS", origins)
 		p.note("%s limits CORS; set %s=%s before you delete MinIO's files", source, name, origins)

@@ -15,9 +15,7 @@ const volumeDepthMax = 2
 // checkDefaultDrive refuses to begin an empty store in a directory that nobody has named, while
 // MinIO's data is on another volume.
 func (p *plan) checkDefaultDrive() error {
-	legacy := p.setup.LegacyStore != ""
-	begun := isStore(p.data) && !legacy
-	if !p.setup.DefaultDrive || p.takeover != nil || begun {
+	if !p.setup.DefaultDrive || p.takeover != nil || isStore(p.data) {
 		return nil
 	}
 	drive := findDrive("/", 1)
@@ -29,11 +27,7 @@ func (p *plan) checkDefaultDrive() error {
 	if drive == "" {
 		drive = findDrive(p.data, volumeDepthMax)
 	}
-	switch {
-	case drive == "":
-	case legacy:
-		p.ignored = append(p.ignored, "MinIO's data in "+drive)
-	default:
+	if drive != "" {
 		return usagef("%s has MinIO's data, but no setting names a drive. To serve that data, name all its drives in MINIO_VOLUMES; "+
 			"for an empty store, set MINIO_VOLUMES=%s", drive, p.data)
 	}

@@ -15,11 +15,9 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/keystream"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
-	"minikv/internal/s3client"
 )
 
 // drives is the source of a run that reads the drives of a MinIO deployment.
@@ -104,10 +102,7 @@ func entriesOf(k *miniofolder.Key) (all []Entry) {
 // importDrives takes the place of copyAndConfirm. It needs only one pass, because the server
 // compares each key as soon as it has stored it.
 func (r *run) importDrives(ctx context.Context, d *drives) error {
-	err := r.to.(*S3).checkImportsKeys(ctx)
-	if s3client.Code(err) == keystream.CodeFormatLevel && r.readOnly() {
-		r.note("%s", err)
-	} else if err != nil {
+	if err := r.to.(*S3).checkImportsKeys(ctx); err != nil {
 		return err
 	}
 	lastWrite, _ := d.folder.LastWrite()

@@ -142,7 +142,7 @@ func TestBackup(t *testing.T) {
 
 	r = harness.Command(t, nil, "restore", file, "--data", data)
 	require.Zero(t, r.Code, r.Err)
-	require.Contains(t, r.Err, "locked with another ring.key. Copy the previous ring.key to "+filepath.Join(data, "ring.key"))
+	require.Contains(t, r.Err, "locked with another ring.key. Copy the previous ring.key or ring.key.encrypted to "+data)
 	require.NoError(t, os.Rename(filepath.Join(n.Data, "ring.key"), filepath.Join(data, "ring.key")))
 	require.NoError(t, os.Rename(filepath.Join(n.Data, "volume-1"), filepath.Join(data, "volume-1")))
 	restored := harness.Start(t, harness.Options{Data: data})

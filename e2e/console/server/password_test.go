@@ -13,7 +13,6 @@ import (
 	"minikv/gateway"
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
-	"minikv/internal/object"
 )
 
 const (
@@ -152,14 +151,6 @@ func TestPasswordOfAnotherAccount(t *testing.T) {
 	require.Equal(t, "DeleteConflict", s.IAM(acme, nil, "DeleteUser", "UserName", "ann"))
 	require.Empty(t, s.IAM(acme, nil, "DeleteLoginProfile", "UserName", "ann"))
 	require.Empty(t, s.IAM(acme, nil, "DeleteUser", "UserName", "ann"), "the policy was detached with the password")
-}
-
-func TestPasswordDoesNotRaiseTheFormatLevel(t *testing.T) {
-	t.Parallel()
-	s := open(t, inproc.StartAtLevel(t, object.LevelSignIn-1, nil, 0))
-	s.CreateUser(inproc.Root, "ann", "")
-	r := s.signedIn(inproc.Root).send("POST", "api/iam/CreateLoginProfile", `{"UserName":"ann","Password":"long enough"}`)
-	require.Contains(t, r.expect("400 InvalidInput").body, "minikv format raise")
 }
 
 func TestLocalAndDirectorySignInStayApart(t *testing.T) {

@@ -26,7 +26,6 @@ base.S3_PORT = int(os.environ.get("FIXTURE_S3_PORT", "28400"))
 base.REST_PORT = int(os.environ.get("FIXTURE_REST_PORT", "28401"))
 base.SECRET = "a-secret-of-the-cluster-of-the-fixture-09fae68"
 base.COMMON.append("--iceberg")
-LEVEL = 22
 
 SCHEMA = {"type": "struct", "schema-id": 0, "fields": [{"id": 1, "name": "id", "type": "long", "required": False}]}
 TABLES, VIEWS = "namespaces/sales/tables", "namespaces/sales/views"
@@ -195,4 +194,4 @@ if __name__ == "__main__":
     if sys.argv[1] == "make":
         stores.make(binary, path, fill=fill, state=state, more=make_more)
     else:
-        stores.verify(binary, path, state=state, level=LEVEL, more=verify_more)
+        stores.verify(binary, path, state=state, more=verify_more)

@@ -180,7 +180,7 @@ def write_on(name, s):
     s.cli("undo", "restore", "history", "--to", "first", "--yes")
     same(f"{name}: restored snapshot", True, s.root.call("GET", "history", "coded").body == body("coded", 200_000))
 
-def verify(binary, data, state=state, level=14, more=lambda binary, work, manifest: None):
+def verify(binary, data, state=state, more=lambda binary, work, manifest: None):
     work = tempfile.mkdtemp(prefix="minikv-fixture-")
     at = lambda *name: os.path.join(work, *name)
     def run(*args):
@@ -212,7 +212,6 @@ def verify(binary, data, state=state, level=14, more=lambda binary, work, manife
             stop(servers)
             servers = start(binary, work, name)
             base.after_restart(name, servers[0], m[of], written)
-            same(name + ": format level", level, status(servers[0])["level"])
             stop(servers)
             run("volume", "verify", os.path.join(servers[0].name, "volume-1"))
         more(binary, work, m)

@@ -26,7 +26,6 @@ Values = dict[str, Any]
 base.S3_PORT = int(os.environ.get("FIXTURE_S3_PORT", "29400"))
 base.REST_PORT = int(os.environ.get("FIXTURE_REST_PORT", "29401"))
 base.SECRET = "a-secret-of-the-cluster-of-the-fixture-c69c506"
-LEVEL = 24
 BLOB_BYTES = 9000  # too large to be inline or staged
 
 def start(binary: str, work: str, name: str, *flags: str, host: str = base.SINGLE) -> Server:
@@ -363,4 +362,4 @@ if __name__ == "__main__":
     if sys.argv[1] == "make":
         stores.make(binary, path, fill=fill, state=state, more=make_more)
     else:
-        stores.verify(binary, path, state=state, level=LEVEL, more=verify_more)
+        stores.verify(binary, path, state=state, more=verify_more)

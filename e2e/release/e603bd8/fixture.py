@@ -25,7 +25,6 @@ Values = dict[str, Any]
 base.S3_PORT = int(os.environ.get("FIXTURE_S3_PORT", "27400"))
 base.REST_PORT = int(os.environ.get("FIXTURE_REST_PORT", "27401"))
 base.SECRET = "a-secret-of-the-cluster-of-the-fixture-e603bd8"
-LEVEL = 19
 MINIO = "127.0.0.8"
 PASSPHRASE = "the passphrase of the fixture's repository"
 USER_PASSWORD = 4711081547110815  # a number, because Server.cli sends its input as JSON
@@ -159,4 +158,4 @@ if __name__ == "__main__":
     if sys.argv[1] == "make":
         previous.make(binary, path, fill=fill, state=state, more=make_repository)
     else:
-        previous.verify(binary, path, state=state, level=LEVEL, more=verify_repository)
+        previous.verify(binary, path, state=state, more=verify_repository)

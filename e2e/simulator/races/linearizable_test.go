@@ -113,7 +113,7 @@ func (s *sim) awaitUnstaged(g *simGate) {
 	for deadline := time.Now().Add(simCatchUp); ; harness.Pause(s.t.Context(), simWorkers) {
 		a, err := g.meta.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
 		if err == nil && a.GetWorkers().StagedObjects == 0 {
-			require.Equal(s.t, s.staging.NewStores, len(a.GetWorkers().Workers) > 0, "whether the mover has run")
+			require.Equal(s.t, s.staging.On, len(a.GetWorkers().Workers) > 0, "whether the mover has run")
 			return
 		}
 		require.True(s.t, time.Now().Before(deadline), "objects stay staged: %v %v", a, err)

@@ -81,7 +81,7 @@ func openRig(ctx context.Context, fs vfs.FS) (r *rig, err error) {
 	r.gate, err = gateway.Open(ctx, gateway.Options{
 		Accounts: simAccounts(), Connect: gateway.Connected(r.meta, r),
 		BodyBudgetBytes: 16 << 20, InlineMax: 1 << 9, // about a sixth of the values are inline
-		Staging: objects.Staging{NewStores: true, Max: 2 << 10}, // about half of the values are staged
+		Staging: objects.Staging{On: true, Max: 2 << 10}, // about half of the values are staged
 		Node:    "g", WorkerInterval: 2 * time.Millisecond,
 	})
 	if err != nil {

@@ -83,7 +83,7 @@ func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 	// With these limits, about a fifth of the small values stay inline, and the staging backlog fills
 	// up.
 	if s.inlineMax == 0 && seed%3 > 0 {
-		s.staging = objects.Staging{NewStores: true, Max: object.InlineMax, InlineMax: 128, BacklogBytes: 16 << 10}
+		s.staging = objects.Staging{On: true, Max: object.InlineMax, InlineMax: 128, BacklogBytes: 16 << 10}
 	}
 	for _, f := range change {
 		f(s)

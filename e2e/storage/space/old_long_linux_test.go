@@ -23,14 +23,6 @@ func startOneDisk(t *testing.T) *harness.Node {
 	return harness.Start(t, harness.Options{Data: smallDisk(t, diskSize)})
 }
 
-// startUpgraded returns a store whose format level allows no holes.
-func startUpgraded(t *testing.T) *harness.Node {
-	n := harness.Start(t, harness.Options{Data: smallDisk(t, diskSize), Release: true, ReleaseCommit: harness.FourthRelease})
-	n.SetRelease(false)
-	n.Restart()
-	return n
-}
-
 func startFourDisks(t *testing.T) *harness.Node {
 	o := harness.Options{Data: filepath.Dir(smallDisk(t, diskSize))} // these directories must exist
 	for range 3 {
@@ -54,7 +46,6 @@ func TestOldStore(t *testing.T) {
 		"one disk":      {startOneDisk, 90, mixedSizes},
 		"worst padding": {startOneDisk, 90, []int{64<<10 + 1}},
 		"small objects": {startOneDisk, 85, []int{4000, 60_000}},
-		"no holes":      {startUpgraded, 80, mixedSizes},
 		"2+2":           {startFourDisks, 2 * 90, mixedSizes[1:]},
 		"cluster":       {startCluster, 90, mixedSizes},
 	} {

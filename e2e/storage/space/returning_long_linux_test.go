@@ -43,9 +43,12 @@ func TestNodeThatRelease050FilledWithSnapshotsStarts(t *testing.T) {
 	require.NoError(t, o.away.Launch())
 	require.Eventually(t, func() bool { return operator.Exited(t, o.away) }, 2*time.Minute, time.Millisecond)
 	leaveFree(t, o.away.Data, 0)
+	filled := usageOf(t, o.away.Data).UsedBytes
 	operator.SwitchRelease(t, false, o.first, o.second)
 	o.away.SetRelease(false)
 	o.away.Run()
+	// The leader's new snapshot can be larger than the one that the node has removed.
+	leaveFree(t, o.away.Data, filled+8*mib-usageOf(t, o.away.Data).UsedBytes)
 	o.requireRecovered()
 }
 

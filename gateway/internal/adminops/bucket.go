@@ -5,7 +5,6 @@ import (
 
 	"minikv/gateway/iam"
 	"minikv/gateway/objects"
-	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 )
@@ -30,13 +29,6 @@ func (g *Operations) setBucket(ctx context.Context, q *ops.BucketSetRequest, _ o
 	settings, err := g.showBucket(ctx, &q.BucketShowRequest, nil)
 	if err != nil || settings.LeadingSlashes == q.LeadingSlashes {
 		return settings, err
-	}
-	if err := g.Origins.RefreshLayout(ctx); err != nil {
-		return nil, err
-	}
-	if !g.Objects.HasLevel(object.LevelLeadingSlashes) {
-		return nil, errs.E(ops.BucketSet.Name, errs.Conflict, "dropping leading slashes needs format level %d: run minikv format raise",
-			object.LevelLeadingSlashes)
 	}
 	settings.LeadingSlashes = q.LeadingSlashes
 	return settings, g.Origins.SetLeadingSlashes(ctx, q.Bucket, q.LeadingSlashes == ops.SlashesDrop)

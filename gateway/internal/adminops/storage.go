@@ -144,17 +144,9 @@ func (s storage) set(q *ops.StorageSetRequest) (*ops.StorageAnswer, error) {
 			return nil, err
 		}
 	}
-	// Below object.LevelPools, skip a rule that only restates the default behavior, because the
-	// command would needlessly raise the format level.
-	inherits := rule.Pool == nil && rule.Compression == 0
-	storeWide := q.Bucket == "" && q.Class == ""
-	builtIn := rule.GetPool() == 0 && rule.Compression <= uint32(object.CompressOff)
-	isDefault := inherits || (storeWide && builtIn)
-	if !isDefault || s.meta.Layout().GetCluster().GetLevel() >= object.LevelPools {
-		op := &metapb.SetStorage{Bucket: q.Bucket, Rule: rule, SetPool: q.Code != "", SetCompression: q.Compress != ""}
-		if err := s.objects.SetStorage(s.ctx, op); err != nil {
-			return nil, err
-		}
+	op := &metapb.SetStorage{Bucket: q.Bucket, Rule: rule, SetPool: q.Code != "", SetCompression: q.Compress != ""}
+	if err := s.objects.SetStorage(s.ctx, op); err != nil {
+		return nil, err
 	}
 	return s.show(&ops.StorageShowRequest{Bucket: q.Bucket})
 }

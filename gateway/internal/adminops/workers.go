@@ -45,21 +45,15 @@ func (g *Operations) workerOps() []ops.Handler {
 
 // selectedWorkers reads the workers that match the request, including those of deleted buckets.
 func (c workerCall) selectedWorkers() ([]*metapb.WorkerRow, error) {
-	if err := c.meta.RefreshLayout(c.ctx); err != nil {
+	a, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
+	if err != nil {
 		return nil, err
 	}
-	var rows []*metapb.WorkerRow
-	if c.meta.Layout().GetCluster().GetLevel() >= object.LevelChanges {
-		a, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
-		if err != nil {
-			return nil, err
-		}
-		rows = slices.DeleteFunc(a.GetWorkers().GetWorkers(), func(w *metapb.WorkerRow) bool {
-			otherBucket := c.Bucket != "" && w.Bucket != c.Bucket
-			otherWorker := c.Worker != "" && w.Name != c.Worker
-			return len(w.BucketId) == 0 || otherBucket || otherWorker
-		})
-	}
+	rows := slices.DeleteFunc(a.GetWorkers().GetWorkers(), func(w *metapb.WorkerRow) bool {
+		otherBucket := c.Bucket != "" && w.Bucket != c.Bucket
+		otherWorker := c.Worker != "" && w.Name != c.Worker
+		return len(w.BucketId) == 0 || otherBucket || otherWorker
+	})
 	if len(rows) > 0 {
 		return rows, nil
 	}

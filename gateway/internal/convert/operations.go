@@ -68,14 +68,9 @@ func (c *Converter) resume(ctx context.Context, q *ops.ConvertResumeRequest, _ o
 	return c.set(ctx, &metapb.SetConversion{Limit: q.BytesPerSecond})
 }
 
-// currentLayout returns an error if the store's format level has no conversions.
 func (c *Converter) currentLayout(ctx context.Context) (*metapb.Layout, error) {
 	err := c.meta.RefreshLayout(ctx)
-	l := c.meta.Layout()
-	if level := l.GetCluster().GetLevel(); err == nil && level < object.LevelConvert {
-		err = errs.E("", errs.InvalidRequest, "a conversion needs format level %d, and the store has level %d: run minikv format raise", object.LevelConvert, level)
-	}
-	return l, err
+	return c.meta.Layout(), err
 }
 
 func (c *Converter) page(ctx context.Context, q *metapb.ConvertibleQuery) (*metapb.ConvertibleAnswer, error) {

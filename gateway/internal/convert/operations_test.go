@@ -22,7 +22,7 @@ type runningConversion struct {
 func (*runningConversion) RefreshLayout(context.Context) error { return nil }
 
 func (*runningConversion) Layout() *metapb.Layout {
-	return &metapb.Layout{Cluster: &metapb.ClusterRow{Level: object.LevelConvert}}
+	return &metapb.Layout{Cluster: &metapb.ClusterRow{Level: object.LevelFloor}}
 }
 
 func (*runningConversion) Read(context.Context, *metapb.Query) (*metapb.Answer, error) {

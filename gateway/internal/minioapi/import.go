@@ -29,10 +29,6 @@ func (c *call) importRecord(query url.Values, body []byte) error {
 		return err
 	}
 	if c.HTTP.Method == http.MethodPut {
-		// Storing the record would raise the store's format level.
-		if !c.Port.Identities.HasLevel(object.LevelDocuments) {
-			return s3.NewError(s3.CodeNotImplemented, "The store's format level is too low to record imports. Run `minikv format raise`.")
-		}
 		if err := c.setDocument(bucket, documents.TypeOf(documents.ImportRecordName), body); err != nil {
 			return err
 		}
@@ -104,11 +100,8 @@ func (c *call) callKMS(action string, fields url.Values) error {
 // importKMSKey creates a missing KMS key as the import of an encrypted version would. A bucket's
 // default encryption needs it before the first version arrives.
 func (c *call) importKMSKey(name string) error {
-	switch {
-	case !c.Account.Operator():
+	if !c.Account.Operator() {
 		return s3.NewError(s3.CodeAccessDenied, "This operation requires root credentials.")
-	case !c.Port.Identities.HasLevel(object.LevelImport):
-		return errImportLevel()
 	}
 	v := object.ImportedVersion{KMSKey: name, Row: &metapb.ObjectRow{Seal: &metapb.Seal{Kind: object.SealedByMaster}}}
 	_, err := c.Port.Objects.SealOfImport(c.HTTP.Context(), &metapb.BucketRow{Owner: c.Account.CanonicalID}, v)

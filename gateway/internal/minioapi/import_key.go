@@ -41,9 +41,6 @@ func (c *call) serveImportKey(query string) error {
 	switch method := c.HTTP.Method; {
 	case !c.Account.Operator():
 		return s3.NewError(s3.CodeAccessDenied, "This operation requires root credentials.")
-	// The first imported version would raise the store's format level, which cannot be undone.
-	case method != http.MethodPost && !c.Port.Identities.HasLevel(object.LevelImport):
-		return errImportLevel()
 	case method == http.MethodGet:
 		c.SendEmpty(http.StatusNoContent)
 		return nil
@@ -68,11 +65,6 @@ func (c *call) serveImportKey(query string) error {
 		return err
 	}
 	return s3.NewError(s3.CodeMethodNotAllowed, "")
-}
-
-func errImportLevel() error {
-	return &s3.Error{Code: keystream.CodeFormatLevel, Status: http.StatusConflict, Message: fmt.Sprintf(
-		"Importing MinIO's data folder needs format level %d. Update all nodes, and run `minikv format raise`.", object.LevelImport)}
 }
 
 func (c *call) receiveKey(secret keystream.Secret) error {

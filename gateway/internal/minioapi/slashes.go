@@ -7,7 +7,6 @@ import (
 
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/s3"
-	"minikv/internal/object"
 	"minikv/internal/ops"
 )
 
@@ -36,8 +35,8 @@ func (c *call) setLeadingSlashes(bucket string, body []byte) error {
 		return s3.NewError(s3.CodeAccessDenied, "Changing the rule for leading slashes requires root credentials.")
 	case json.Unmarshal(body, &settings) != nil:
 		return s3.NewError(s3.CodeInvalidRequest, "The body is not a JSON object with the settings of a bucket.")
-	case c.Port.Operations == nil || !c.Port.Identities.HasLevel(object.LevelLeadingSlashes):
-		return s3.NewError(s3.CodeNotImplemented, "The store's format level is too low to drop leading slashes. Run `minikv format raise`.")
+	case c.Port.Operations == nil:
+		return s3.NewError(s3.CodeNotImplemented, "This gateway has no admin operations.")
 	}
 	q := &ops.BucketSetRequest{BucketShowRequest: ops.BucketShowRequest{Bucket: bucket}, LeadingSlashes: settings.LeadingSlashes}
 	if _, err := ops.Call(c.HTTP.Context(), c.Port.Operations, ops.BucketSet, q, nil); err != nil {

@@ -66,9 +66,8 @@ func (c *call) setStorageRules(b *metapb.BucketRow, body []byte) error {
 		return s3.NewError(s3.CodeAccessDenied, "Changing storage rules requires root credentials.")
 	case json.Unmarshal(body, &rules) != nil:
 		return s3.NewError(s3.CodeInvalidRequest, "The body is not a JSON list of storage rules.")
-	// Storing a rule would raise the store's format level.
-	case c.Port.Operations == nil || !c.Port.Identities.HasLevel(object.LevelPools):
-		return s3.NewError(s3.CodeNotImplemented, "The store's format level is too low for storage rules. Run `minikv format raise`.")
+	case c.Port.Operations == nil:
+		return s3.NewError(s3.CodeNotImplemented, "This gateway has no admin operations.")
 	}
 	// The list replaces the bucket's rules, so whatever it leaves out returns to the default.
 	for _, old := range b.Storage {

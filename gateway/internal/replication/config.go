@@ -12,7 +12,6 @@ import (
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
-	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/metaquery"
 	"minikv/internal/object"
@@ -236,11 +235,8 @@ func retryIfStale(do func() error) (err error) {
 // storeDocument stores a bucket document and updates c.bucket. It fails if the bucket no longer has
 // the revision of c.
 func (s *Service) storeDocument(ctx context.Context, c *config, op *metapb.SetBucketConfig) error {
-	if err := metadata.RaiseLevel(ctx, s.meta, object.LevelChanges); err != nil {
-		return err
-	}
 	op.Bucket = &metapb.BucketRef{Name: c.bucket.Name, Id: c.bucket.Id, Revision: c.bucket.Revision}
-	cmd := &metapb.Command{By: metadata.SettingActor(ctx, s.meta), Op: &metapb.Command_SetBucketConfig{SetBucketConfig: op}}
+	cmd := &metapb.Command{By: object.ActorOf(ctx), Op: &metapb.Command_SetBucketConfig{SetBucketConfig: op}}
 	res, err := s.propose(ctx, cmd)
 	if err != nil {
 		return err

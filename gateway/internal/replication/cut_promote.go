@@ -143,9 +143,6 @@ func (p *promotion) examine(ctx context.Context, b *promotedBucket) error {
 		return nil
 	}
 	why := pairing.CutObstacle(b.Row.Pair, b.point)
-	if b.State().Role == pairing.Standby && !p.objects.HasLevel(object.LevelCut) {
-		why = fmt.Sprintf("has no complete index, which needs format level %d before the primary fails; see minikv format", object.LevelCut)
-	}
 	if why != "" {
 		return b.leaveOutUncut(ctx, why)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	imported "minikv/internal/miniofolder/importtest"
 	"minikv/internal/object"
@@ -47,24 +46,6 @@ func TestAStandbyKeepsImportedVersions(t *testing.T) {
 		require.NoError(t, b.importKey("switched", unusualVersions...))
 		b.sync()
 		require.Equal(t, b.get("?versions"), a.get("?versions"))
-	})
-}
-
-func TestAStandbyBelowTheLevelRefusesOnlyImportedVersions(t *testing.T) {
-	withSitesAt(t, object.LevelImport-1, func(t *testing.T, a, b *site) {
-		pair(t, a, b)
-		a.sync()
-		require.NoError(t, a.importKey("imported", imported.Object(1, "one")))
-		a.put("written", "two")
-		state := a.wait()
-		require.EqualValues(t, 1, state.Parked)
-		require.Contains(t, fmt.Sprintf("%+v", state), "run minikv format raise there")
-		require.Equal(t, []string{"written=two"}, b.contents())
-
-		require.NoError(t, metadata.RaiseLevel(t.Context(), b.meta, object.LevelImport))
-		advanceTime(5 * time.Minute)
-		a.sync()
-		require.Equal(t, "one", b.get("imported?versionId="+imported.ID(1)))
 	})
 }
 

@@ -1,13 +1,11 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
-	"minikv/gateway/internal/sites"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -125,9 +123,6 @@ func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*o
 	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
 		if isPeer(c.bucket, r) && !pairing.Sends(c.bucket.Pair.State) {
 			return invalid("the bucket %s is not the primary; run minikv replicate resync there", c.bucket.Name)
-		}
-		if now, err := sites.Position(object.WithCaller(ctx, nil), s.meta); q.Deep && now == nil {
-			return cmp.Or(err, invalid("--deep needs format level %d; run minikv format raise", object.LevelTimelines))
 		}
 		if q.Delete && !isPeer(c.bucket, r) && !slices.ContainsFunc(c.rulesOf(r), (*documents.ReplicationRule).Deletes) {
 			return invalid("no rule of the remote %s replicates deletions, so nothing is deleted there; leave out --delete, or name another remote with --remote", r.Name)

@@ -212,12 +212,8 @@ func (v *remoteState) describe() ops.Replication {
 
 func (v *remoteState) pairNotes() (notes []string) {
 	r := v.row.Replication
-	switch {
-	case !sites.KeepsTimelines(v.meta):
-		notes = append(notes, fmt.Sprintf("the pair cannot detect a rollback of a site, because this store is below format level %d: run minikv format raise", object.LevelTimelines))
-	case len(r.GetHeld()) == 0 && !pairing.Unbound(v.row.Pair.State):
-		notes = append(notes, fmt.Sprintf("the pair cannot detect a rollback of a site, because the other site has not reported format level %d: "+
-			"upgrade it, and run minikv format raise there", object.LevelTimelines))
+	if len(r.GetHeld()) == 0 && !pairing.Unbound(v.row.Pair.State) {
+		notes = append(notes, "the pair cannot detect a rollback of a site, because the other site reports no log position: upgrade it")
 	}
 	if r.GetOtherKey() > 0 {
 		notes = append(notes, fmt.Sprintf("versions that one site has encrypted with another KMS key than the original, such as %q: %d; %s",

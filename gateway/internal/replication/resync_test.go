@@ -141,9 +141,7 @@ func failOverToDamagedStandby(t *testing.T, a, b *site) {
 	b.start()
 	promoted, err := b.Promote(t.Context(), &ops.PromoteRequest{Bucket: bucket})
 	require.NoError(t, err)
-	if b.meta.Layout().Cluster.Level >= object.LevelLeftOut {
-		assert.Contains(t, strings.Join(promoted.Notes, ""), `"key"`)
-	}
+	assert.Contains(t, strings.Join(promoted.Notes, ""), `"key"`)
 	a.fail(nil)
 	a.start()
 	rejoined, err := a.Rejoin(t.Context(), &ops.RejoinRequest{Bucket: bucket}, noProgress)
@@ -183,14 +181,6 @@ func TestSkipAcceptsWhatADeepScanLeftOutBeforeAFailover(t *testing.T) {
 		require.EqualValues(t, 1, skipped.Omitted)
 		b.sync()
 		a.sync()
-	})
-}
-
-func TestADeepScanDoesNotRaiseTheLevelOfTheStandby(t *testing.T) {
-	withSitesAt(t, object.LevelImport, func(t *testing.T, a, b *site) {
-		failOverToDamagedStandby(t, a, b)
-		require.NoError(t, b.meta.RefreshLayout(t.Context()))
-		require.EqualValues(t, object.LevelImport, b.meta.Layout().Cluster.Level)
 	})
 }
 

@@ -77,17 +77,12 @@ type fault func(w http.ResponseWriter, r *http.Request, next http.Handler)
 
 // withSites runs a test with two sites. The workers of both are running.
 func withSites(t *testing.T, test func(t *testing.T, a, b *site)) {
-	withSitesAt(t, 0, test)
-}
-
-// withSitesAt is like withSites, and sets the format level of b. Zero means the newest level.
-func withSitesAt(t *testing.T, level uint32, test func(t *testing.T, a, b *site)) {
 	synctest.Test(t, func(t *testing.T) {
 		sites := map[string]*site{}
 		dial := func(_ context.Context, _, address string) (net.Conn, error) { return sites[address].port.dial() }
 		network := reach.New(reach.Options{Allowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, Dial: dial})
 		// Both buckets have the same name, log index and time of creation.
-		a, b := newSite(t, "127.0.0.1:1", network, 0), newSite(t, "127.0.0.1:2", network, level)
+		a, b := newSite(t, "127.0.0.1:1", network), newSite(t, "127.0.0.1:2", network)
 		sites[a.address], sites[b.address] = a, b
 		sites[otherAddressOfA] = a
 		a.start()
@@ -96,9 +91,9 @@ func withSitesAt(t *testing.T, level uint32, test func(t *testing.T, a, b *site)
 	})
 }
 
-func newSite(t *testing.T, address string, network *reach.Client, level uint32) *site {
+func newSite(t *testing.T, address string, network *reach.Client) *site {
 	s := &site{t: t, address: address, port: listener{make(chan net.Conn), make(chan struct{})}}
-	s.openStore(level)
+	s.openStore()
 	accounts := gateway.NewAccounts([]iam.User{{
 		Account: iam.Account{AccessKey: accessKey, CanonicalID: "root-id", AccountID: "111111111111", Root: true}, SecretKey: secretKey,
 	}}, nil)
@@ -131,10 +126,10 @@ func newSite(t *testing.T, address string, network *reach.Client, level uint32) 
 	return s
 }
 
-func (s *site) openStore(level uint32) {
+func (s *site) openStore() {
 	t := s.t
 	cfg := coordinator.Config{
-		FS: vfs.NewMem(), Dir: "/meta", Log: zap.NewNop(), Fatal: func(err error) { t.Error(err) }, BallastBytes: -1, Day: day, FoundLevel: level,
+		FS: vfs.NewMem(), Dir: "/meta", Log: zap.NewNop(), Fatal: func(err error) { t.Error(err) }, BallastBytes: -1, Day: day,
 		Pool: coordinator.Pool{Shards: 1}, Volumes: []*metapb.VolumeRow{{Number: 1, Id: make([]byte, 16)}},
 		Space: func() (free, total uint64, err error) { return 1 << 40, 1 << 40, nil },
 		KV:    kv.Options{CacheBytes: 1 << 20, MemTableBytes: 1 << 20},

@@ -47,9 +47,8 @@ func (l *link) standby() *standby {
 	return &standby{l, peer}
 }
 
-// recordsPositions reports whether the link belongs to a worker, and that worker's checkpoints may
-// use the fields that need object.LevelTimelines.
-func (l *link) recordsPositions() bool { return l.state != nil && sites.KeepsTimelines(l.meta) }
+// recordsPositions reports whether the link belongs to a worker, whose checkpoints have positions.
+func (l *link) recordsPositions() bool { return l.state != nil }
 
 func (s *standby) local() *sites.Local { return &sites.Local{Meta: s.meta, Row: s.bucket} }
 

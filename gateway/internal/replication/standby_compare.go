@@ -141,11 +141,11 @@ func (t *transfer) hasWrongData(ctx context.Context, v sites.Version, deep bool)
 	return d.kind != "", err
 }
 
-// replace sends a version again to overwrite the standby's copy, and reports whether it did. Below
-// object.LevelTimelines, the copy must first be removed. In that case replace acts only if wrong is
+// replace sends a version again to overwrite the standby's copy, and reports whether it did. At a
+// standby without timelines, the copy must first be removed. Then replace acts only if wrong is
 // true, and only after it has read the whole local object successfully.
 func (t *transfer) replace(ctx context.Context, v sites.Version, wrong bool) (bool, error) {
-	atomic := sites.KeepsTimelines(t.meta) && t.state.peerTimeline.Load() != 0 && !v.Here.DeleteMarker
+	atomic := t.state.peerTimeline.Load() != 0 && !v.Here.DeleteMarker
 	if !atomic && !wrong {
 		return false, nil
 	}

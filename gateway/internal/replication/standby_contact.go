@@ -127,9 +127,6 @@ func (c *contacts) dueForRecord(b *metapb.BucketRow) map[string]heard {
 // recordedContacts reads contactsDocument.
 func (s *Service) recordedContacts(ctx context.Context) (map[string]contact, error) {
 	recorded := map[string]contact{}
-	if !s.objects.HasLevel(object.LevelCut) {
-		return recorded, nil
-	}
 	text, err := metadata.StoreDocument(object.WithCaller(ctx, nil), s.meta, contactsDocument)
 	if err != nil || len(text) == 0 {
 		return recorded, err
@@ -140,7 +137,7 @@ func (s *Service) recordedContacts(ctx context.Context) (map[string]contact, err
 // recordContacts updates contactsDocument if that is due for the standby b.
 func (s *Service) recordContacts(ctx context.Context, b *metapb.BucketRow) error {
 	due := s.contacts.dueForRecord(b)
-	if due == nil || !s.objects.HasLevel(object.LevelCut) {
+	if due == nil {
 		return nil
 	}
 	recorded, err := s.recordedContacts(ctx)

@@ -10,7 +10,6 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/internal/sites"
 	"minikv/gateway/internal/sites/standbypb"
-	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -95,7 +94,7 @@ func (t *site) meet(ctx context.Context) error {
 func (t *site) set(ctx context.Context, op *metapb.SetPair) error {
 	ctx, from := object.WithCaller(ctx, nil), t.State()
 	op.Peer = t.peerState
-	if op.Action == metapb.PairAction_PAIR_HAND_OVER && sites.KeepsTimelines(t.meta) {
+	if op.Action == metapb.PairAction_PAIR_HAND_OVER {
 		op.Position = &metapb.PeerPosition{Now: sites.Known(t.peerResponse.GetReport().GetPosition())}
 	}
 	return retryIfStale(func() error {
@@ -206,7 +205,7 @@ func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action 
 // enableVersioningAndLock enables versioning on the bucket of c and, if lock is true, object lock.
 func (s *Service) enableVersioningAndLock(ctx context.Context, c *config, lock bool) error {
 	do := func(cmd *metapb.Command) error {
-		cmd.By = metadata.SettingActor(ctx, s.meta)
+		cmd.By = object.ActorOf(ctx)
 		res, err := s.propose(ctx, cmd)
 		if err == nil {
 			c.bucket = res.GetBucket()

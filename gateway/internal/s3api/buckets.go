@@ -8,7 +8,6 @@ import (
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -87,7 +86,7 @@ func (c *call) createBucket() error {
 	}
 	lock := strings.EqualFold(c.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true")
 	cmd := &metapb.CreateBucket{Owner: c.Account.CanonicalID, Region: region, ObjectLock: lock}
-	if b.Location == irelandAlias && c.s.objects.HasLevel(object.LevelLimits) {
+	if b.Location == irelandAlias {
 		cmd.Location = b.Location
 	}
 	_, err = c.s.objects.CreateBucket(c.HTTP.Context(), c.ask(), cmd, docs)

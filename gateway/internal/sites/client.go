@@ -13,7 +13,6 @@ import (
 
 	"minikv/gateway/internal/sites/standbypb"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
@@ -40,9 +39,11 @@ const (
 	requestTimeout = time.Minute
 )
 
-// IsImported reports whether a request has a version that needs object.LevelImport.
-func IsImported(q *standbypb.Request) bool {
-	return metapb.SurveyOf(&metapb.Command{Replica: q.Replica}).Level >= object.LevelImport
+// isImported reports whether a request has an imported version, which a standby of 0.6.0 refuses
+// below format level 19.
+func isImported(q *standbypb.Request) bool {
+	const levelOfImports = 19
+	return metapb.SurveyOf(&metapb.Command{Replica: q.Replica}).Level >= levelOfImports
 }
 
 // Upload is like Call, but sends size bytes from data after the request.
@@ -65,9 +66,8 @@ func (r *Remote) Upload(ctx context.Context, q *standbypb.Request, data io.Reade
 		req.Stream = io.MultiReader(req.Stream, data)
 	}
 	resp, err := r.Client.Send(ctx, req)
-	if s3client.Status(err) == http.StatusNotImplemented && IsImported(q) {
-		return nil, errs.E("", errs.InvalidRequest,
-			"an imported version needs format level %d at the standby: update it, and run minikv format raise there", object.LevelImport)
+	if s3client.Status(err) == http.StatusNotImplemented && isImported(q) {
+		return nil, errs.E("", errs.InvalidRequest, "the standby's format level is too low for an imported version: upgrade that site")
 	}
 	if err != nil {
 		return nil, err

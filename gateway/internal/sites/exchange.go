@@ -24,14 +24,7 @@ type Message interface {
 	GetReport() *standbypb.Report // nil if the sender's release has no reports
 }
 
-// KeepsTimelines reports whether the store has reached object.LevelTimelines, so that commands may
-// carry log positions without raising the format level. It uses the cached layout, which is up to
-// date after a call of Position, Report or Meet.
-func KeepsTimelines(meta metadata.Store) bool {
-	return meta.Layout().GetCluster().GetLevel() >= object.LevelTimelines
-}
-
-// Position returns the store's current log position, or nil if the store keeps no timelines.
+// Position returns the store's current log position.
 func Position(ctx context.Context, meta metadata.Store) (*metapb.LogPosition, error) {
 	a, err := (&Local{Meta: meta}).query(ctx, new(metapb.ReplicationQuery))
 	return a.GetPosition(), err
@@ -87,11 +80,11 @@ const storeIDLen = 8
 
 // CompletePoint returns what a message of the other site tells about the point up to which this
 // bucket is complete; see pairing.CompletePoint. It returns nil unless the bucket is that site's
-// standby, and the store has object.LevelCut.
+// standby.
 func (l *Local) CompletePoint(m Message) *metapb.CompletePoint {
 	r := m.GetReport()
 	isStandby := l.State().GetRole() == pairing.Standby && pairing.SameTerm(l.State(), m.GetState())
-	if !isStandby || r.GetWorker() == nil || l.Meta.Layout().GetCluster().GetLevel() < object.LevelCut {
+	if !isStandby || r.GetWorker() == nil {
 		return nil
 	}
 	point := pairing.CompletePoint(l.Row.Pair, r.Worker, r.Position, r.TimeMs)
@@ -107,8 +100,7 @@ func (l *Local) CompletePoint(m Message) *metapb.CompletePoint {
 // errBelowTimelines is returned if this site holds log positions of the other site, but the other
 // site reports no position because it was rolled back to a lower format level.
 var errBelowTimelines = errs.E("sites.Meet", errs.InvalidBucketState,
-	"a site of the pair was rolled back to a time before its format level was raised: run minikv format raise at the site that has a level below %d",
-	object.LevelTimelines)
+	"a site of the pair was rolled back to a time before its format level was raised: upgrade that site")
 
 // Meet updates this site's state from a message of the other site. w is the row of the site's
 // worker and may be nil, as for pairing.Meet.
@@ -181,7 +173,7 @@ func (l *Local) meetOnce(ctx context.Context, m Message, w *metapb.WorkerRow) er
 func (l *Local) changedLeftOut(m Message, w *metapb.WorkerRow) *metapb.LeftOut {
 	reported, stored := m.GetReport().GetLeftOut(), w.Replication.GetLeftOutHere()
 	switch {
-	case reported == nil, len(reported.Key) > object.KeyBytesMax, l.Meta.Layout().GetCluster().GetLevel() < object.LevelLeftOut:
+	case reported == nil, len(reported.Key) > object.KeyBytesMax:
 		return nil
 	case reported.Count == stored.GetCount() && reported.Key == stored.GetKey():
 		return nil

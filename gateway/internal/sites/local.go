@@ -10,7 +10,6 @@ import (
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/metaquery"
-	"minikv/internal/object"
 	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
@@ -47,32 +46,12 @@ func (l *Local) Set(ctx context.Context, op *metapb.SetPair) error {
 	if err != nil {
 		return err
 	}
-	before := l.Row
-	if l.Row = res.GetBucket(); l.Row.Replicates && object.TakesOver(before, l.Row) {
-		return l.startRuleWalks(ctx)
-	}
+	l.Row = res.GetBucket()
 	return nil
-}
-
-// startRuleWalks starts a walk (a full comparison) for each remote of the bucket's replication
-// rules, so that the rules send the objects that the bucket received as a standby. From
-// object.LevelTimelines on, it does nothing, because the role change itself starts these walks.
-func (l *Local) startRuleWalks(ctx context.Context) error {
-	a, err := l.query(ctx, &metapb.ReplicationQuery{BucketId: l.Row.Id})
-	for _, w := range a.GetWorkers() {
-		if err == nil && a.Position == nil && len(w.Replication.GetRules()) > 0 && !w.Restored {
-			op := &metapb.UpdateReplication{BucketId: w.BucketId, Worker: w.Name, Walk: true}
-			_, err = l.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_UpdateReplication{UpdateReplication: op}})
-		}
-	}
-	return err
 }
 
 func (l *Local) query(ctx context.Context, q *metapb.ReplicationQuery) (*metapb.ReplicationAnswer, error) {
 	a, err := l.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Replication{Replication: q}})
-	if a.GetReplication().GetPosition() != nil && !KeepsTimelines(l.Meta) {
-		err = l.Meta.RefreshLayout(ctx)
-	}
 	return a.GetReplication(), err
 }
 

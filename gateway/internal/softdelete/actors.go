@@ -21,7 +21,7 @@ type actors struct {
 }
 
 func (a *actors) add(page *metapb.RestorePlanAnswer) {
-	a.merge(&actors{page.Matched || len(page.Changes) > 0, page.Actors}, true) // a leader of an older release does not set Matched
+	a.merge(&actors{page.Matched, page.Actors}, true)
 }
 
 // merge adds other to a. It includes the counts by caller only if withNames is true, and limits the

@@ -61,9 +61,6 @@ func (u undo) openLosses(bucket, prefix, moment string) (*lossReader, error) {
 
 func (u undo) readLosses(q *metapb.LossesQuery) (*metapb.LossesAnswer, error) {
 	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Losses{Losses: q}})
-	if errs.Is(err, errs.Unsupported) {
-		err = u.fail(errs.Conflict, "the leader runs a release that cannot list changes: upgrade all coordinators")
-	}
 	return a.GetLosses(), err
 }
 

@@ -17,13 +17,12 @@ import (
 type deletions struct {
 	metadata.Store
 	count, everyMs, actors uint64
-	level                  uint32
 }
 
 func (d deletions) RefreshLayout(context.Context) error { return nil }
 
 func (d deletions) Layout() *metapb.Layout {
-	return &metapb.Layout{Cluster: &metapb.ClusterRow{Level: d.level}}
+	return &metapb.Layout{Cluster: &metapb.ClusterRow{}}
 }
 
 func (d deletions) Read(_ context.Context, query *metapb.Query) (*metapb.Answer, error) {
@@ -74,19 +73,13 @@ func TestPagesOfGroupsAreBoundedAndLoseNoChange(t *testing.T) {
 }
 
 func TestALargeGroupIsSelectedByItsActorAndPrefix(t *testing.T) {
-	u := undo{ctx: t.Context(), meta: deletions{count: lossRowsMax + 1, everyMs: 1, actors: 1, level: object.LevelRestoreFilters}}
+	u := undo{ctx: t.Context(), meta: deletions{count: lossRowsMax + 1, everyMs: 1, actors: 1}}
 	a, err := u.changes(&ops.ChangeGroupsRequest{Bucket: "b"})
 	require.NoError(t, err)
 	q := &ops.RestoreRequest{Bucket: "b", Group: a.Groups[0].ID}
 	require.NoError(t, u.narrow(q))
 	require.Equal(t, []string{"logs/", a.Groups[0].Before}, []string{q.Prefix, q.To})
 	require.Equal(t, &metapb.RestoreFilter{OneActor: true, Actor: "0", KeepNew: true}, u.filter)
-}
-
-func TestFiltersAreRefusedBelowTheirFormatLevel(t *testing.T) {
-	u := undo{ctx: t.Context(), meta: deletions{level: object.LevelRestoreFilters - 1}}
-	_, err := u.plan(&ops.RestoreRequest{Bucket: "b", Undelete: true, Keys: []string{"a"}})
-	require.ErrorContains(t, err, "minikv format raise")
 }
 
 func TestSharedPrefixSplitsNoCharacter(t *testing.T) {

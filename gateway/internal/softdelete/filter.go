@@ -44,12 +44,7 @@ func (u *undo) narrow(q *ops.RestoreRequest) error {
 	if !u.mayName(q.Bucket) {
 		return u.errDenied(q.Bucket)
 	}
-	// A leader of an older release would ignore the filter in a plan.
-	if err := u.meta.RefreshLayout(u.ctx); err != nil || u.meta.Layout().GetCluster().GetLevel() >= object.LevelRestoreFilters {
-		return err
-	}
-	return u.fail(errs.Conflict, "restoring a group of changes or a selection of keys needs format level %d: run minikv format raise",
-		object.LevelRestoreFilters)
+	return nil
 }
 
 // selectGroup makes q and f select the changes that the caller sees in the group q.Group. It names

@@ -41,16 +41,8 @@ func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 	if err != nil {
 		return nil, err
 	}
-	inUse, err := u.inUse()
-	if err != nil {
-		return nil, err
-	}
-	// In a store that does not use soft delete yet, a command that changes nothing would still raise
-	// the format level.
-	overridesDefault := q.Bucket != "" && op.KeepS != nil
-	needsCommand := inUse || op.GetKeepS() > 0 || overridesDefault
-	if needsCommand && !q.DryRun {
-		cmd := &metapb.Command{By: metadata.SettingActor(u.ctx, u.meta), Op: &metapb.Command_SetSoftDelete{SetSoftDelete: op}}
+	if !q.DryRun {
+		cmd := &metapb.Command{By: object.ActorOf(u.ctx), Op: &metapb.Command_SetSoftDelete{SetSoftDelete: op}}
 		if _, err := u.meta.Do(u.ctx, cmd); err != nil {
 			return nil, err
 		}
@@ -87,10 +79,7 @@ func (u undo) authorizePeriod(bucket string) error {
 	if err != nil {
 		return err
 	}
-	if err := u.authorizeErasure(b.Bucket); err != nil {
-		return err
-	}
-	return u.checkMayRaiseLevel()
+	return u.authorizeErasure(b.Bucket)
 }
 
 // erasedBy counts the history that the new soft delete period in op would erase immediately. It
@@ -119,13 +108,10 @@ func (u undo) erasedBy(op *metapb.SetSoftDelete) (*ops.UndoErased, error) {
 			if err != nil {
 				return nil, err
 			}
-			// A leader of an older release does not return these counts, so use the bucket's whole history
-			// as an upper bound.
-			whole := &metapb.OlderAnswer{Objects: b.Kept.KeptRows, Bytes: b.Kept.KeptBytes + b.Kept.KeptMetadataBytes}
-			page := cmp.Or(a.GetHistory().GetOlder(), whole)
-			erased.Objects += page.Objects
-			erased.Bytes += page.Bytes
-			q.After = page.Next
+			page := a.GetHistory().GetOlder()
+			erased.Objects += page.GetObjects()
+			erased.Bytes += page.GetBytes()
+			q.After = page.GetNext()
 		}
 	}
 	if erased.Buckets == 0 {
@@ -151,14 +137,9 @@ func (u undo) purge(q *ops.UndoPurgeRequest) (*ops.UndoPurgeAnswer, error) {
 		}
 	}
 	a := new(ops.UndoPurgeAnswer)
-	inUse, err := u.inUse()
-	switch {
-	case err != nil || !inUse:
-	case q.Prefix == "":
+	if q.Prefix == "" {
 		err = u.purgeBuckets(q.All, h.Buckets, a)
-	case u.meta.Layout().GetCluster().GetLevel() < object.LevelSettings:
-		err = u.fail(errs.Conflict, "purging a key or a prefix needs format level %d: run minikv format raise, or purge the whole bucket", object.LevelSettings)
-	default:
+	} else {
 		err = u.purgeKeys(q, h.Buckets, a)
 	}
 	for _, b := range h.Buckets {

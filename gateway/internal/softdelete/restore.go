@@ -62,10 +62,6 @@ func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out resto
 	if err != nil {
 		return out, err
 	}
-	// planSettings needs the current format level.
-	if err := u.meta.RefreshLayout(u.ctx); err != nil {
-		return out, err
-	}
 	skippable := []errs.Kind{errs.Conflict, errs.NoSuchBucket, errs.AccessDenied, errs.LimitExceeded}
 	for rest := h.Buckets; len(rest) > 0; {
 		// The current and the deleted buckets of one name are adjacent, and are handled together.

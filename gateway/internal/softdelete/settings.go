@@ -57,11 +57,8 @@ func (u undo) planSettings(q *ops.RestoreRequest, t target) (s settings, err err
 		return s, err
 	}
 	if q.To != "" && q.Filtered() && !t.SettingsKnown && t.Bucket.Revision != 0 {
-		s.changes = append(s.changes, ops.SettingChange{Bucket: t.Bucket.Name, Setting: "configuration", Remains: fmt.Sprintf(
-			"it may have changed since the moment, and only format level %d records by whom: check the policy and the lifecycle rules", object.LevelSettings)})
-	}
-	if u.meta.Layout().GetCluster().GetLevel() < object.LevelSettings {
-		return s, nil
+		const remains = "it may have changed since the moment, before the store recorded by whom: check the policy and the lifecycle rules"
+		s.changes = append(s.changes, ops.SettingChange{Bucket: t.Bucket.Name, Setting: "configuration", Remains: remains})
 	}
 	spec, byCaller := proto.CloneOf(t.spec), q.Filtered() && !q.Lifecycle
 	if q.Lifecycle {

@@ -71,22 +71,6 @@ func (u undo) fail(kind errs.Kind, format string, args ...any) error {
 	return errs.E(u.spec.Name, kind, format, args...)
 }
 
-// inUse reports whether the store has reached the format level of soft delete. Callers check this
-// before they propose a soft delete command, which would raise the level even if it is refused.
-func (u undo) inUse() (bool, error) {
-	err := u.meta.RefreshLayout(u.ctx)
-	return u.meta.Layout().GetCluster().GetLevel() >= object.LevelSoftDelete, err
-}
-
-// checkMayRaiseLevel allows only root to be the first to use soft delete in an upgraded store,
-// because that raises the format level irreversibly.
-func (u undo) checkMayRaiseLevel() error {
-	if inUse, err := u.inUse(); err != nil || inUse || ops.Viewer(u.ctx) == "" {
-		return err
-	}
-	return u.fail(errs.AccessDenied, "the store's format level has no soft delete: root must run minikv format raise or minikv undo set first")
-}
-
 // parseMoment converts a moment as a user writes it to the form that object.ParseMoment reads. It
 // additionally accepts what units.ParseTime does, except local times, because the user's zone is
 // unknown. For "" and "now" it returns "".
@@ -233,10 +217,6 @@ func (u undo) addSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
 	if err := object.CheckSnapshotName(q.Name); err != nil {
 		return nil, err
 	}
-	if err := u.checkMayRaiseLevel(); err != nil {
-		return nil, err
-	}
-	// Check these cases here, because a command that is refused would still raise the format level.
 	switch {
 	case b.Bucket.Origin != 0:
 		return nil, u.fail(errs.Conflict, "bucket %q can have no snapshot while it has an origin", q.Bucket)

@@ -117,12 +117,7 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	if r.Permit, err = c.allow(key); err != nil {
 		return nil, err
 	}
-	if err := c.addPosition(); err != nil {
-		return nil, err
-	}
-	if err := c.checkLevel(); err != nil {
-		return nil, err
-	}
+	c.addPosition()
 	switch q.Operation {
 	case standbypb.Operation_PUT:
 		err = o.PutReplica(ctx, r)
@@ -151,40 +146,16 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	return answer, err
 }
 
-// addPosition copies the primary's log position into the command's Replica, unless that would raise
-// this store's format level.
-func (c *call) addPosition() error {
+// addPosition copies the primary's log position into the command's Replica.
+func (c *call) addPosition() {
 	r := c.q.Replica
 	r.Position, r.StandbyTimeline = nil, 0
 	r.Replace, r.ChangeIndex = false, 0
 	if c.q.Position == nil {
-		return nil
-	}
-	// The cached format level may be outdated, so the coordinators are queried too.
-	if !sites.KeepsTimelines(c.meta) {
-		if now, err := sites.Position(c.HTTP.Context(), c.meta); now == nil {
-			return err
-		}
+		return
 	}
 	r.Position, r.StandbyTimeline = sites.Known(c.q.Position), c.q.StandbyTimeline
-	r.Replace = c.q.Replace
-	if c.Port.Objects.HasLevel(object.LevelCut) {
-		r.ChangeIndex = c.q.ChangeIndex
-	}
-	return nil
-}
-
-// checkLevel refuses an imported version if it would raise this store's format level. That prevents
-// a downgrade, so the other site must not cause it.
-func (c *call) checkLevel() error {
-	o := c.Port.Objects
-	if o.HasLevel(object.LevelImport) || !sites.IsImported(c.q) {
-		return nil
-	}
-	if err := c.meta.RefreshLayout(c.HTTP.Context()); err != nil || o.HasLevel(object.LevelImport) {
-		return err
-	}
-	return s3.Errorf(s3.CodeNotImplemented, "The standby is below format level %d.", object.LevelImport)
+	r.Replace, r.ChangeIndex = c.q.Replace, c.q.ChangeIndex
 }
 
 // allow authorizes the request. It refuses a write that does not carry the id of the bucket's pair,

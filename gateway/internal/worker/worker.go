@@ -21,7 +21,6 @@ import (
 
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/proto/metapb"
 )
@@ -113,12 +112,8 @@ func Run(ctx context.Context, cfg Config) {
 	}
 }
 
-// poll reads the rows of all workers and starts the tasks that are due. It does nothing below
-// object.LevelWorkers, because a claim would raise the format level.
+// poll reads the rows of all workers and starts the tasks that are due.
 func (r *runner) poll(ctx context.Context) {
-	if r.Meta.Layout().GetCluster().GetLevel() < object.LevelWorkers {
-		return
-	}
 	a, err := r.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
 	if err != nil {
 		return // the metadata client logs outages

@@ -18,7 +18,6 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -37,7 +36,6 @@ type store struct {
 	index uint64
 }
 
-// newStore returns a store whose format level is below object.LevelWorkers.
 func newStore(t *testing.T) *store {
 	db, err := kv.Open(vfs.NewMem(), "db", kv.Options{})
 	require.NoError(t, err)
@@ -46,22 +44,16 @@ func newStore(t *testing.T) *store {
 	require.NoError(t, err)
 	s := &store{t: t, db: db, m: m}
 	s.hasWork.Store(true)
-	s.must(&metapb.Command{Op: &metapb.Command_CreateCluster{CreateCluster: &metapb.CreateCluster{
+	s.must(&metapb.Command{Level: meta.Level, Op: &metapb.Command_CreateCluster{CreateCluster: &metapb.CreateCluster{
 		Id: make([]byte, 16), Fsync: "always", Pool: &metapb.PoolRow{Shards: 1, Replication: 1, BlobSize: 4 << 20},
 		Volumes: []*metapb.VolumeRow{{Number: 1, Id: []byte{1}}}, Shards: []*metapb.ShardRow{{Epoch: 1, Members: []uint32{1}}},
 	}}})
 	return s
 }
 
-func (s *store) raiseLevel() {
-	s.must(&metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelWorkers}}})
-}
-
 func withStore(t *testing.T, test func(*testing.T, *store)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStore(t)
-		s.raiseLevel()
-		test(t, s)
+		test(t, newStore(t))
 	})
 }
 
@@ -388,19 +380,6 @@ func TestWorkerThatNoGatewayCanRunShowsTheReason(t *testing.T) {
 		advanceSeconds(staleAfter + unableDelay + 1)
 		assert.Equal(t, "the target is down", s.row().Error, "after the only able gateway has died")
 		assert.Zero(t, unable.runs.Load())
-	})
-}
-
-// Claiming a worker would raise the format level, which prevents a downgrade.
-func TestNothingIsClaimedBelowTheFormatLevelOfWorkers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStore(t)
-		s.start("a", steppingTask)
-		advanceSeconds(5)
-		require.Nil(t, s.row())
-		s.raiseLevel()
-		advanceSeconds(1)
-		assert.Equal(t, "a", s.row().GetNode())
 	})
 }
 

@@ -31,9 +31,6 @@ import (
 //	DELETE  removes the versions of a key whose import has not finished
 const Call = "minikv-import-key"
 
-// CodeFormatLevel is the error code of a store whose format level is too low for the call.
-const CodeFormatLevel = "FormatLevelTooLow"
-
 // Result is the response to PUT and POST.
 type Result struct {
 	Copied bool `json:"copied,omitempty"`

@@ -59,8 +59,8 @@ func askBackups(ctx context.Context, d *ops.Dispatcher, cfg *config.Config) *ops
 		return nil
 	}
 	r := new(report)
-	if err == nil || errs.Is(err, errs.Unsupported) {
-		r.add(ops.ProblemBackupFailing, "no backups are made, because the leader lacks the setting backup.to, or runs an older version")
+	if err == nil {
+		r.add(ops.ProblemBackupFailing, "no backups are made, because the leader lacks the setting backup.to")
 	}
 	return &ops.RepoStatusAnswer{Repository: cfg.Backup.To.String(), Problems: r.problems}
 }

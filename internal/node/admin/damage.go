@@ -30,7 +30,7 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 	}
 	s, err := queryStats(ctx, v, q)
 	d := s.GetDamage()
-	if err != nil || d == nil { // a leader of an older release does not report damage
+	if err != nil || d == nil {
 		return
 	}
 	a.Counts.UnderReplicated = s.Missing
@@ -145,12 +145,8 @@ func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		r.addWithRemedy(ops.ProblemDataLost, "minikv repair", "repair has found no intact data of %s, but volume %d is back and may have it: run minikv repair. "+
 			"If that does not help, minikv verify --deep names the objects: upload them again or delete them", blobs, a.Volumes[returned].Number)
 	default:
-		purge := ""
-		if a.Level < object.LevelRecovery && a.SoftDelete != nil && a.SoftDelete.Objects > 0 {
-			purge = "; below format level 15, deleted ones count until minikv undo purge"
-		}
 		r.add(ops.ProblemDataLost, "the data of %s is lost: no volume has enough of it intact for a repair. minikv verify --deep names the objects: "+
-			"upload them again or delete them, with their versions and snapshots%s", blobs, purge)
+			"upload them again or delete them, with their versions and snapshots", blobs)
 	}
 }
 

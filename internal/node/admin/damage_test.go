@@ -9,7 +9,6 @@ import (
 	"minikv/coordinator"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/findings"
-	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -36,39 +35,31 @@ func TestDamageProblemCodesAndRemedies(t *testing.T) {
 	}
 }
 
-// The status shows the findings of a verification until the same check passes. Recording them does
-// not raise the format level.
+// The status shows the findings of a verification until the same check passes.
 func TestFindingsStayUntilTheirCheckPasses(t *testing.T) {
-	for level, shown := range map[uint32]int{object.LevelLimits: 0, object.LevelPools: 1} {
-		c, err := coordinator.Open(t.Context(), coordinator.Config{
-			FS: vfs.NewMem(), Dir: "/c", Fatal: func(err error) { t.Error(err) }, FoundLevel: level, BallastBytes: -1,
-			Pool: coordinator.Pool{Shards: 16}, Volumes: []*metapb.VolumeRow{{Number: 1, Id: make([]byte, 16)}},
-		})
-		require.NoError(t, err)
-		t.Cleanup(func() { c.Close() })
-		require.NoError(t, c.WaitReady(t.Context()))
-		store := findings.Store{Read: c.Read, Do: func(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
-			return upkeep.Propose(ctx, c, "test", cmd)
-		}}
-		record := func(f findings.Set, passed string) []ops.Problem {
-			require.NoError(t, f.Record(t.Context(), store, func(name string) bool { return name == passed }))
-			r := new(report)
-			judgeWorkers(&ops.StatusAnswer{FailingWorkers: statusWorkers(c.Counts().Failing)}, r)
-			return r.problems
-		}
-		found := findings.Set{}
-		found.Add(findings.Checksums, "object a")
-		require.Len(t, record(found, findings.Checksums), shown)
-		for _, p := range record(findings.Set{}, findings.References) {
-			require.Equal(t, []string{"objects-wrong", "minikv verify --deep"}, []string{string(p.Code), p.Remedy})
-			shown--
-		}
-		require.Zero(t, shown)
-		require.Empty(t, record(findings.Set{}, findings.Checksums))
-		l, err := c.Layout(t.Context())
-		require.NoError(t, err)
-		require.Equal(t, level, l.Cluster.Level)
+	c, err := coordinator.Open(t.Context(), coordinator.Config{
+		FS: vfs.NewMem(), Dir: "/c", Fatal: func(err error) { t.Error(err) }, BallastBytes: -1,
+		Pool: coordinator.Pool{Shards: 16}, Volumes: []*metapb.VolumeRow{{Number: 1, Id: make([]byte, 16)}},
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	require.NoError(t, c.WaitReady(t.Context()))
+	store := findings.Store{Read: c.Read, Do: func(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
+		return upkeep.Propose(ctx, c, "test", cmd)
+	}}
+	record := func(f findings.Set, passed string) []ops.Problem {
+		require.NoError(t, f.Record(t.Context(), store, func(name string) bool { return name == passed }))
+		r := new(report)
+		judgeWorkers(&ops.StatusAnswer{FailingWorkers: statusWorkers(c.Counts().Failing)}, r)
+		return r.problems
 	}
+	found := findings.Set{}
+	found.Add(findings.Checksums, "object a")
+	require.Len(t, record(found, findings.Checksums), 1)
+	stays := record(findings.Set{}, findings.References)
+	require.Len(t, stays, 1)
+	require.Equal(t, []string{"objects-wrong", "minikv verify --deep"}, []string{string(stays[0].Code), stays[0].Remedy})
+	require.Empty(t, record(findings.Set{}, findings.Checksums))
 }
 
 // After a failure, repair pauses before it retries. If a volume with the data comes back during

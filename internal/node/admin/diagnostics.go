@@ -5,15 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/internal/config"
-	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/rpc"
 )
 
 // addDiagnostics adds to a status the reasons why coordinators are unreachable, the certificates of
-// the local node, and notes about versions and the format level.
-func addDiagnostics(a *ops.StatusAnswer, v View, cfg *config.Config) {
+// the local node, and notes about versions.
+func addDiagnostics(a *ops.StatusAnswer, v View) {
 	for i := range a.Coordinators {
 		if c := &a.Coordinators[i]; !c.Up {
 			c.Cause = rpc.WhySilent(v.WhySilent(c.Address))
@@ -24,12 +22,11 @@ func addDiagnostics(a *ops.StatusAnswer, v View, cfg *config.Config) {
 			n.Certificates = statusCertificates(v.Certificates())
 		}
 	}
-	a.Notes = append(versionNotes(a, cfg), formatNotes(a.Level)...)
+	a.Notes = versionNotes(a)
 }
 
-// versionNotes returns notes if the nodes run different releases, as during a rolling upgrade,
-// including the features that are unavailable until the upgrade ends.
-func versionNotes(a *ops.StatusAnswer, cfg *config.Config) (notes []string) {
+// versionNotes returns notes if the nodes run different releases, as during a rolling upgrade.
+func versionNotes(a *ops.StatusAnswer) (notes []string) {
 	by := map[string][]string{}
 	for _, n := range a.Nodes {
 		if n.Up && n.Version != "" {
@@ -44,9 +41,6 @@ func versionNotes(a *ops.StatusAnswer, cfg *config.Config) (notes []string) {
 		groups = append(groups, version+" on "+strings.Join(by[version], ", "))
 	}
 	notes = append(notes, "nodes run different versions: "+strings.Join(groups, "; "))
-	if cfg.InlineMax > 0 && a.Level < object.LevelInline {
-		notes = append(notes, "inline.max has no effect until all coordinators support it: small objects are stored on volumes")
-	}
 	return notes
 }
 

@@ -219,9 +219,6 @@ func (e *erasure) runStep(ctx context.Context, n *eraseNode, step string) {
 	}
 	result, err := e.callWithProbes(ctx, n, call)
 	switch {
-	case errs.Is(err, errs.Unsupported):
-		n.down = true
-		e.addLeftover(n, "nothing is erased, because its version of minikv cannot do that: upgrade it")
 	case err != nil:
 		n.down = step == EraseCatchUp
 		e.addLeftover(n, "%s: %s", map[string]string{

@@ -4,11 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"minikv/coordinator"
 	"minikv/coordinator/meta"
+	"minikv/internal/config"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/ops"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
 )
 
 // formatOps returns the handlers for the format level. They run only while coord is the leader.
@@ -44,12 +49,44 @@ func checkRaised(answer []byte) error {
 		"upgrade all nodes first; minikv status shows their versions", a.Level, meta.Level)
 }
 
-// formatNotes returns a note if the store is below the newest format level. Level 0 means that the
-// node does not know of a cluster yet.
-func formatNotes(level uint32) []string {
-	if level == 0 || level >= meta.Level {
+// formatNotes says when the store reaches the newest format level, if it is at the floor.
+func formatNotes(a *ops.StatusAnswer, c *metapb.ClusterRow, known *coordpb.NodesReply, cfg *config.Config) []string {
+	if a.Level != object.LevelFloor {
 		return nil
 	}
-	return []string{fmt.Sprintf("the metadata has format level %d of %d: when all nodes are upgraded and you will not "+
-		"downgrade, run minikv format raise", level, meta.Level)}
+	when := "when you run minikv format raise"
+	if wait, isPlanned := untilRaise(a, known, cfg); isPlanned {
+		condition := "if all nodes keep running"
+		if c.GetKeep() || c.GetIsolated() {
+			condition = "but not before minikv resume"
+		}
+		when = fmt.Sprintf("in %s %s, or %s; format.raise manual holds it", ops.PeriodText(uint32(wait/time.Second)), condition, when)
+	}
+	return []string{fmt.Sprintf("the store can go back to minikv 0.6.0 until its format level rises from %d to %d, %s", a.Level, meta.Level, when)}
+}
+
+// untilRaise returns how long the nodes must still run, in whole hours or minutes. isPlanned is
+// false if one of them holds the level.
+func untilRaise(a *ops.StatusAnswer, known *coordpb.NodesReply, cfg *config.Config) (wait time.Duration, isPlanned bool) {
+	for _, n := range known.GetNodes() {
+		if n.Info.GetRaiseAfterMs() == 0 {
+			return 0, false
+		}
+		wait = max(wait, time.Duration(n.Info.RaiseAfterMs-n.Info.UptimeMs)*time.Millisecond)
+	}
+	if len(known.GetNodes()) == 0 && len(a.Nodes) > 0 { // A single process need not send heartbeats.
+		wait = cfg.FormatRaise - time.Duration(a.Nodes[0].Uptime)*time.Second
+	}
+	if wait > 2*time.Hour {
+		return wait.Round(time.Hour), cfg.FormatRaise != 0
+	}
+	return max(time.Minute, wait.Round(time.Minute)), cfg.FormatRaise != 0
+}
+
+// reportOldNodes names the nodes that the leader refuses. Their volumes may still answer.
+func reportOldNodes(a *ops.StatusAnswer, known *coordpb.NodesReply) {
+	for _, name := range known.GetTooOld() {
+		message := fmt.Sprintf("node %s is refused, because its version lacks format level %d: upgrade it", name, a.Level)
+		a.AddProblem(ops.Problem{Code: ops.ProblemNodeTooOld.Code, Health: ops.ProblemNodeTooOld.Health, Message: message})
+	}
 }

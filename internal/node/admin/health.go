@@ -12,6 +12,7 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/internal/config"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/rpc"
 	"minikv/internal/space"
@@ -62,6 +63,11 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout, ownData string) {
 	r := new(report)
 	for _, lack := range a.Waiting {
 		r.add(ops.ProblemClusterWaiting, "waiting for the cluster: %s", lack)
+	}
+	if a.Level != 0 && a.Level < object.LevelFloor { // This node contacts no volume yet, so it can judge none.
+		r.add(ops.ProblemClusterWaiting, "the store is not migrated to format level %d yet: this node serves nothing", object.LevelFloor)
+		r.conclude(a)
+		return
 	}
 	// The list of things that the node waits for is updated only periodically, so it can be empty
 	// although the cluster is not founded yet.

@@ -7,7 +7,6 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/ldap"
-	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
@@ -27,7 +26,7 @@ type ldapResult struct {
 
 func lastLDAPRound(ctx context.Context, v View, layout *metapb.Layout) ldapResult {
 	reader, ok := v.(WorkerReader)
-	if !ok || layout.GetCluster().GetLevel() < object.LevelSignIn {
+	if !ok {
 		return ldapResult{}
 	}
 	rows, err := reader.Workers(ctx)

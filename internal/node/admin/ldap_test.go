@@ -18,7 +18,7 @@ func (viewWithoutWorkers) Workers(context.Context) ([]*metapb.WorkerRow, error) 
 }
 
 func TestStatusSaysThatTheLDAPReportWasNotRead(t *testing.T) {
-	layout := &metapb.Layout{Cluster: &metapb.ClusterRow{Level: object.LevelSignIn}}
+	layout := &metapb.Layout{Cluster: &metapb.ClusterRow{Level: object.LevelFloor}}
 	round := lastLDAPRound(t.Context(), viewWithoutWorkers{}, layout)
 
 	var gateway ops.StatusAnswer

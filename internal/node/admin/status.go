@@ -141,10 +141,10 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 	if i := slices.IndexFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == a.Node }); i >= 0 && ownRing != "" {
 		a.Nodes[i].Keyring = ownRing
 	}
-	addDiagnostics(a, v, cfg)
-	describeStaging(a, layout.GetCluster(), cfg)
-	describeCompression(a, cfg)
+	addDiagnostics(a, v)
+	a.Staging = cfg.Stages()
 	a.CollectionPaused = layout.GetCluster().GetKeep() && !layout.GetCluster().GetLoading()
+	a.Notes = append(a.Notes, formatNotes(a, layout.GetCluster(), known, cfg)...)
 	if layout.GetCluster().GetIsolated() {
 		a.Notes = append(a.Notes, "the store was restored: it contacts no standby, remote or notification target until you run minikv resume --yes")
 	}
@@ -182,6 +182,7 @@ func collectStatus(ctx context.Context, v View, cfg *config.Config, askMoves fun
 		kind, message := ops.ProblemRedundancyUnknown, "what the store survives could not be checked: "+errs.Plain(unchecked)
 		a.AddProblem(ops.Problem{Code: kind.Code, Health: kind.Health, Message: message})
 	}
+	reportOldNodes(a, known)
 	describeACME(a, v)
 	describeLDAP(a, ldapRound, cfg.LDAP.Enabled())
 	return a

@@ -214,8 +214,7 @@ func (s *Service) position(ctx context.Context) (repo.Position, error) {
 	case c.GetLoading():
 		err = errs.E("", errs.Conflict, "a backup is being restored into this store")
 	case now == nil:
-		err = errs.E("", errs.InvalidRequest, "backups need format level %d, and the store has level %d: run minikv format raise",
-			object.LevelTimelines, c.GetLevel())
+		err = errs.E("", errs.Unavailable, "the store has no log position yet")
 	}
 	return positionOf(c, now), err
 }
@@ -323,10 +322,6 @@ func (s *Service) adopt(ctx context.Context, q *ops.RepoAdoptRequest, _ ops.Prog
 func (s *Service) hold(ctx context.Context, q *ops.RepoHoldRequest, _ ops.Progress) (*ops.RepoBackupInfo, error) {
 	if q.Backup == "" {
 		return nil, errs.E("", errs.Invalid, "name a backup from minikv repo list")
-	}
-	const needed = object.LevelHoles // the first level at which no node of e603bd8 can lead
-	if level := s.cluster().GetLevel(); level < needed && !q.Release {
-		return nil, errs.E("", errs.InvalidRequest, "holds need format level %d, and the store has level %d: run minikv format raise", needed, level)
 	}
 	if err := s.lock(ctx); err != nil {
 		return nil, err

@@ -119,7 +119,7 @@ func newReadOnlyMetadata(ctx context.Context, db *kv.DB, m *repo.Manifest, ring 
 		return nil, err
 	}
 	oneVolume := &metapb.Layout{
-		Cluster: new(metapb.ClusterRow), Pools: []*metapb.PoolRow{{Shards: 1, Replication: 1, BlobSize: 4 << 20}},
+		Cluster: &metapb.ClusterRow{Level: object.LevelFloor}, Pools: []*metapb.PoolRow{{Shards: 1, Replication: 1, BlobSize: 4 << 20}},
 		Volumes: []*metapb.VolumeRow{{Number: 1}}, Shards: []*metapb.ShardRow{{Members: []uint32{1}}},
 	}
 	if err := meta.Transplant(ctx, db, meta.Destination{Layout: oneVolume, Ring: outer.Ring}); err != nil {

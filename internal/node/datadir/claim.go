@@ -35,6 +35,7 @@ func Own(name string) bool {
 func Reserved(name string) bool {
 	files := []string{
 		markerName, foundedName, credentialsName, ringKeyName, acmeName, nodeIDName, historyName, jobsName, MinIOKeyFile, disks.RecordName,
+		EncryptedRingKeyName,
 		joiningName, joinedName,
 	}
 	return Own(name) || slices.Contains(files, name) || strings.HasPrefix(name, "DISK-")

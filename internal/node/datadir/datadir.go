@@ -10,6 +10,7 @@
 //	DATA/RESTORING          marks an unfinished restore, and holds the reason as text
 //	DATA/credentials.json   root credentials generated at the first start, mode 0600
 //	DATA/ring.key           unlocks the key ring in the metadata, mode 0600
+//	DATA/ring.key.encrypted the same under MinIO's KMS key, for older backups
 //	DATA/MINIO-KMS          marks a store that must not create ring.key
 //	DATA/acme.json          the certificate of acme.domain and its keys, mode 0600
 //	DATA/history.bin        samples of the node's metrics
@@ -340,7 +341,7 @@ func (d *Dir) checkForeignFiles(restore bool) error {
 	}
 	for _, e := range entries {
 		known := slices.Contains(namesBeforeMarker, e) || slices.Contains(d.allowedNames, e)
-		forRestore := restore && (isVolume(e) || e == ringKeyName)
+		forRestore := restore && (isVolume(e) || e == ringKeyName || e == EncryptedRingKeyName)
 		if !known && !forRestore {
 			advice := ". Set --data to an empty directory or to a new subdirectory of this one, or move the files away"
 			if slices.Contains(entries, disks.MetadataDir) || slices.ContainsFunc(entries, isVolume) {

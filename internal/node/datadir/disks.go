@@ -40,6 +40,7 @@ func withLayout(opt disks.Options) disks.Options {
 			_, err := ReadRingKey(fs, dir)
 			return err
 		},
+		EncryptedRingKeyName: func(vfs.FS, string) error { return nil }, // Only the KMS key can check it.
 		nodeIDName: func(fs vfs.FS, dir string) error {
 			_, err := (&Dir{Path: dir, fs: fs}).storedNodeID()
 			return err

@@ -56,7 +56,7 @@ func (d *Dir) MakeRingKey() ([]byte, error) {
 }
 
 // MinIOKeyFile is an empty file in the data directories of a store that was created with MinIO's
-// KMS key. Other stores create ring.key, so that they keep opening without the variable.
+// KMS key. It is also written when ring.key is encrypted. Other stores create ring.key.
 const MinIOKeyFile = "MINIO-KMS"
 
 // MarkMinIOKey creates MinIOKeyFile on each disk in use, unless one of them has a ring.key.
@@ -64,6 +64,10 @@ func MarkMinIOKey(d *Dir) error {
 	if d.anyDiskHas(ringKeyName) {
 		return nil
 	}
+	return d.markMinIOKey()
+}
+
+func (d *Dir) markMinIOKey() error {
 	for _, dir := range d.eachDisk() {
 		if err := vfs.AtomicWriteFile(dir.fs, filepath.Join(dir.Path, MinIOKeyFile), nil, 0o600); err != nil {
 			return errs.Wrap("datadir.MarkMinIOKey", err)

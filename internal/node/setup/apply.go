@@ -51,9 +51,8 @@ type Worker struct {
 	applying  pace.Mutex // guards the fields below
 	resources []*resource
 	// unrecorded has the results of steps that were taken, but could not be recorded yet.
-	unrecorded     map[itemID]func(*entry)
-	volatileRecord []byte          // the record of a store whose format level has no documents
-	logged         map[string]bool // the differences that have already been logged
+	unrecorded map[itemID]func(*entry)
+	logged     map[string]bool // the differences that have already been logged
 }
 
 // New returns a Worker that applies p to s.

@@ -11,7 +11,6 @@ import (
 
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 )
 
 // recordDocument is the store document with the record, as JSON in gzip.
@@ -135,21 +134,14 @@ func decodeRecord(document []byte) (*record, error) {
 
 // readRecord returns the document of the record.
 func (w *Worker) readRecord(ctx context.Context) ([]byte, error) {
-	if !w.Objects.HasLevel(object.LevelImport) {
-		return w.volatileRecord, nil
-	}
 	return metadata.StoreDocument(ctx, w.Metadata, recordDocument)
 }
 
 // writeRecord replaces the document old, unless r equals it.
 func (w *Worker) writeRecord(ctx context.Context, r *record, old []byte) error {
 	document, err := r.encode()
-	switch {
-	case err != nil || bytes.Equal(document, old):
+	if err != nil || bytes.Equal(document, old) {
 		return err
-	case !w.Objects.HasLevel(object.LevelImport):
-		w.volatileRecord = document
-		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()

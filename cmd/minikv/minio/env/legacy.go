@@ -1,14 +1,13 @@
 package env
 
-// Releases up to e603bd8 read fewer sources than MinIO, in another order. Their stores keep these
-// legacy rules, because an upgrade must neither hide a store nor change its configured credentials.
+// Releases up to e603bd8 read fewer sources than MinIO, in another order. A store without RulesFile
+// may be theirs, and an upgrade must neither hide it nor change its root. It is therefore served
+// only if both sets of rules agree about these.
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,21 +20,20 @@ const (
 	StoreDir = ".minikv"
 )
 
-func (v Vars) legacyDrives(paths []string) (drives []string, byDefault bool) {
+func (v Vars) legacyDrives(paths []string) []string {
 	if len(paths) > 0 {
-		return paths, false
+		return paths
 	}
 	if listed := strings.Fields(v["MINIO_VOLUMES"]); len(listed) > 0 {
-		return listed, false
+		return listed
 	}
-	return []string{defaultDrive()}, true
+	return []string{defaultDrive()}
 }
 
 // legacyStore returns a directory of the store that the legacy rules find, or "" if there is none
 // or it has RulesFile. A directory without metadata is left from an interrupted first start.
 func (v Vars) legacyStore(l Launch) (store string) {
-	drives, _ := v.legacyDrives(l.Paths)
-	for _, dir := range slices.Concat(l.Stores, storeDirs(drives)) {
+	for _, dir := range slices.Concat(l.Stores, storeDirs(v.legacyDrives(l.Paths))) {
 		has := func(name string) bool { return exists(filepath.Join(dir, name)) }
 		if has(RulesFile) {
 			return ""
@@ -55,69 +53,56 @@ func storeDirs(drives []string) (dirs []string) {
 			if u, err := url.Parse(drive); err == nil && u.Scheme != "" && u.Host != "" {
 				drive = u.Path
 			}
-			dirs = append(dirs, drive, filepath.Join(drive, StoreDir))
+			dirs = append(dirs, filepath.Clean(drive), filepath.Join(drive, StoreDir))
 		}
 	}
 	return dirs
 }
 
-// hiddenStore returns a store on the ignored drives that is not among the served directories, or
-// "". A downgrade leads to one, because the older release begins a new store by its own rules.
-func hiddenStore(ignored, served []string) string {
-	for _, dir := range storeDirs(ignored) {
-		isServed := slices.ContainsFunc(served, func(other string) bool { return sameFile(dir, other) })
-		if !isServed && exists(filepath.Join(dir, "minikv.json")) {
-			return dir
-		}
+// checkLegacyStore refuses the settings that a store has ignored so far, if they would give it
+// other drives, addresses or root credentials. v has the variables without config.env.
+func (s *Setup) checkLegacyStore(v Vars, l Launch) error {
+	store := v.legacyStore(l)
+	if store == "" {
+		return nil
 	}
-	return ""
-}
-
-func sameFile(a, b string) bool {
-	infoA, errA := os.Stat(a)
-	infoB, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
-}
-
-// applyLegacyRules replaces what load has found, and records the differences.
-func (s *Setup) applyLegacyRules(v Vars, l Launch) error {
-	drives, byDefault := v.legacyDrives(l.Paths)
-	if s.Drives != nil && !slices.Equal(s.Drives, drives) {
-		s.ignore("the drives %s, which %s names", strings.Join(s.Drives, " "), s.drivesSource())
-	}
-	if other := hiddenStore(s.Drives, slices.Concat(l.Stores, storeDirs(drives))); other != "" {
-		s.ignore("another minikv store in %s, whose objects are not served", other)
+	var ignored []string
+	if !slices.Equal(storeDirs(s.Drives), storeDirs(v.legacyDrives(l.Paths))) {
+		ignored = append(ignored, fmt.Sprintf("the drives %s, which %s names", strings.Join(s.Drives, " "), s.drivesSource()))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Vars)) {
-		if s.Vars[name] != v[name] && !rootVariable.MatchString(name) {
-			s.ignore("%s in config.env", name)
+		if s.Vars[name] != v[name] && Own(name) {
+			ignored = append(ignored, name+" in config.env")
 		}
 	}
 	if s.File.Address != "" || s.File.ConsoleAddress != "" || s.File.CertsDir != "" {
-		s.ignore("the addresses and certs-dir in %s", s.File.name)
+		ignored = append(ignored, "the addresses and certs-dir in "+s.File.name)
 	}
-	if s.MinIOErr != nil {
-		s.ignore("settings that cannot be read (%v)", s.MinIOErr)
+	if source := s.otherRootSource(v); source != "" {
+		ignored = append(ignored, "root's credentials in "+source)
 	}
-	s.Vars = v
-	s.File = ConfigFile{}
-	s.Drives = drives
-	s.DefaultDrive = byDefault
+	if ignored == nil {
+		return nil
+	}
+	return fmt.Errorf("the store in %s comes from minikv 0.4.0 or earlier, or from a restore, and has ignored %s. "+
+		"To keep the store as it is, remove these settings. To have them apply as on MinIO, create the empty file %s",
+		store, strings.Join(ignored, "; "), filepath.Join(store, RulesFile))
+}
 
-	user, errUser := v.credential("access_key", userNames)
-	password, errPassword := v.credential("secret_key", passwordNames)
-	s.Root = Pair{user, password}
-	same := user.Value == s.MinIORoot.User.Value && password.Value == s.MinIORoot.Password.Value
+// otherRootSource returns the source of root's credentials if the legacy rules have found others.
+func (s *Setup) otherRootSource(v Vars) string {
+	user, _ := v.credential("access_key", userNames) // With an error, the store has not started.
+	password, _ := v.credential("secret_key", passwordNames)
+	root, _ := s.Keys()
 	switch {
-	case same, s.Root.IsEmpty(), s.MinIOErr != nil, s.MinIORoot.IsDefault(), Own(password.Source):
-	case password.Value == DefaultPassword: // MinIO refused it.
-		s.Root = s.MinIORoot
-	case password.Value == s.MinIORoot.Password.Value:
-		s.ignore("root's user name in %s", s.MinIORoot.User.Source)
-	default:
-		s.ignore("root's credentials in %s", s.MinIORoot.Password.Source)
+	case password.Value == "", password.Value == DefaultPassword && root.Password.Value != DefaultPassword: // Those gave way to MinIO's.
+		return ""
+	case password.Value != root.Password.Value:
+		return root.Password.Source
+	case user.Value != root.User.Value:
+		return root.User.Source
 	}
-	return errors.Join(errUser, errPassword)
+	return ""
 }
 
 func (s *Setup) drivesSource() string {
@@ -133,8 +118,4 @@ func (s *Setup) drivesSource() string {
 		return distributedNodes
 	}
 	return "MINIO_DATA_DIR"
-}
-
-func (s *Setup) ignore(format string, args ...any) {
-	s.Ignored = append(s.Ignored, fmt.Sprintf(format, args...))
 }

@@ -2,7 +2,6 @@ package env
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -37,31 +36,23 @@ type Setup struct {
 	// Root comes from Vars. If it is empty, MinIORoot applies.
 	Root Pair
 
-	// MinIOVars and MinIORoot are what MinIO would use. MinIOErr is set if they cannot be determined.
-	MinIOVars Vars
+	// MinIORoot is what MinIO would use. MinIOErr is set if it cannot be determined.
 	MinIORoot Pair
 	MinIOErr  error
-
-	// LegacyStore is the directory of the store if it keeps the legacy rules, and Ignored then names
-	// the sources that do not apply.
-	LegacyStore string
-	Ignored     []string
 }
 
 // Resolve combines the variables with the other sources. The precedence is the one that
 // TestSourcesMatchMinIO observes on a real MinIO.
 func (v Vars) Resolve(l Launch) (*Setup, error) {
-	s := &Setup{Vars: v, MinIOVars: v}
+	s := &Setup{Vars: v}
 	err := s.load(l)
-	if store := v.legacyStore(l); store != "" {
-		s.LegacyStore, s.MinIOErr = store, errors.Join(err, s.MinIOErr)
-		return s, s.applyLegacyRules(v, l)
-	}
 	if err != nil {
 		return nil, err
 	}
-	s.Root.User, s.Root.Password, err = s.Vars.Credentials()
-	return s, err
+	if s.Root.User, s.Root.Password, err = s.Vars.Credentials(); err != nil {
+		return s, err
+	}
+	return s, s.checkLegacyStore(v, l)
 }
 
 // Local returns the setup of the server in this container, as far as the variables show it.
@@ -83,7 +74,7 @@ func (s *Setup) load(l Launch) (err error) {
 		if err := all.addFile(name); err != nil {
 			return err
 		}
-		s.Vars, s.MinIOVars = all, all
+		s.Vars = all
 	}
 	if s.File, err = readConfigFile(cmp.Or(l.ConfigFile, s.Vars["MINIO_CONFIG"])); err != nil {
 		return err

@@ -9,7 +9,6 @@ import { serverInfo } from "../../lib/health";
 import { useRefusal } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { Checkbox, Field, Input, Select } from "../../ui/Field";
-import { RaisesFormatLevel } from "../../ui/FormatLevel";
 import { Card } from "../../ui/Page";
 import { Loaded } from "../../ui/States";
 import { EditDialog } from "../buckets/Editor";
@@ -89,7 +88,6 @@ function EditRule({ current, rule, withRule }: RuleProps<Rule[], Rule>) {
         value={test}
         onChange={setTest}
       />
-      <RaisesFormatLevel feature="notifications" />
     </EditDialog>
   );
 }

@@ -10,7 +10,6 @@ import { useQuery } from "../../lib/query";
 import { ShowCommand } from "../../ui/Command";
 import { Dialog, FormDialog, openDialog } from "../../ui/Dialog";
 import { Checkbox, Field, Input, Select, TextArea } from "../../ui/Field";
-import { RaisesFormatLevel } from "../../ui/FormatLevel";
 import { Impact } from "../../ui/Impact";
 import { Loaded, Notice } from "../../ui/States";
 import { Table } from "../../ui/Table";
@@ -144,7 +143,6 @@ export function AddReplication({ bucket, remotes }: { bucket: string; remotes: R
           </fieldset>
         </details>
       )}
-      <RaisesFormatLevel feature="replication" />
     </FormDialog>
   );
 }

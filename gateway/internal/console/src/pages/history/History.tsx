@@ -12,7 +12,6 @@ import { href, navigate, param } from "../../lib/router";
 import { Button, LinkButton } from "../../ui/Button";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Field, Input } from "../../ui/Field";
-import { RaisesFormatLevel } from "../../ui/FormatLevel";
 import { Menu } from "../../ui/Menu";
 import { Card } from "../../ui/Page";
 import { Empty, Loaded, Notice } from "../../ui/States";
@@ -108,7 +107,6 @@ function AddSnapshot({ bucket }: { bucket: string }) {
       <Field label="Name" hint="Lowercase letters, digits and hyphens.">
         <Input value={name} onChange={setName} placeholder="before-import" required />
       </Field>
-      <RaisesFormatLevel feature="soft delete" />
     </FormDialog>
   );
 }

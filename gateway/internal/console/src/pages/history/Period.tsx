@@ -3,7 +3,6 @@ import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
 import { FormDialog } from "../../ui/Dialog";
 import { Choice, Field, Input, Select } from "../../ui/Field";
-import { RaisesFormatLevel } from "../../ui/FormatLevel";
 import { Notice } from "../../ui/States";
 import { type PeriodUnit, periodText, periodUnits, splitPeriod } from "./state";
 
@@ -65,7 +64,6 @@ export function EditPeriod({ bucket, seconds, inherited, defaultSeconds = 0 }: P
           {!bucket && ", in all buckets without a period of their own"}. This cannot be undone.
         </Notice>
       )}
-      <RaisesFormatLevel feature="soft delete" />
     </FormDialog>
   );
 }

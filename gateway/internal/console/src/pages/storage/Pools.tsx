@@ -9,7 +9,6 @@ import { useQuery } from "../../lib/query";
 import { Button } from "../../ui/Button";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Checkbox, Field, Input } from "../../ui/Field";
-import { RaisesFormatLevel } from "../../ui/FormatLevel";
 import { Menu } from "../../ui/Menu";
 import { Card } from "../../ui/Page";
 import { Loaded, Notice } from "../../ui/States";
@@ -58,7 +57,6 @@ function AddPool({ suggested = "" }: { suggested?: string }) {
         value={yes}
         onChange={setYes}
       />
-      <RaisesFormatLevel feature="pools and compression" />
     </FormDialog>
   );
 }

@@ -10,7 +10,6 @@ import { Button } from "../../ui/Button";
 import { ShowCommand } from "../../ui/Command";
 import { Dialog, FormDialog, openDialog } from "../../ui/Dialog";
 import { Field, Select } from "../../ui/Field";
-import { RaisesFormatLevel } from "../../ui/FormatLevel";
 import { ErrorNotice, Loaded, Notice } from "../../ui/States";
 import { Facts } from "../../ui/Values";
 import { Row, RowValue } from "../buckets/Editor";
@@ -62,7 +61,6 @@ export function EditStorage({ setting }: { setting: StorageSetting }) {
       {compress === "encrypted" && (
         <Notice tone="warn">The stored size of an encrypted object then reveals something about its content.</Notice>
       )}
-      <RaisesFormatLevel feature="pools and compression" />
     </FormDialog>
   );
 }
