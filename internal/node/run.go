@@ -58,6 +58,9 @@ func (n *Node) setUpProcess() (err error) {
 	if writesLogs(n.cfg) {
 		process.SpareProcessor()
 	}
+	following, stop := context.WithCancel(context.Background())
+	go process.FollowResizes(following, n.cfg.MemoryLimit, n.log)
+	n.onClose("limits", func() error { stop(); return nil })
 	return nil
 }
 

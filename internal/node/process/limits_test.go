@@ -46,6 +46,15 @@ func TestCgroupLimit(t *testing.T) {
 	}
 }
 
+func TestANewCPULimitIsNoticed(t *testing.T) {
+	for self, file := range map[string]string{"0::/a/b\n": "a/cpu.max", "2:cpu,cpuacct:/a\n": "cpu,cpuacct/a/cpu.cfs_quota_us"} {
+		dir := writeFiles(t, map[string]string{"self": self, file: "100000\n"})
+		before := cpuQuotas(filepath.Join(dir, "self"), dir)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte("400000\n"), 0o600))
+		require.NotEqual(t, before, cpuQuotas(filepath.Join(dir, "self"), dir), file)
+	}
+}
+
 func TestLowOpenFileLimitIsLogged(t *testing.T) {
 	files := map[string]string{"VOLUME": ""}
 	for i := range 600 {

@@ -3,9 +3,7 @@ package process
 import (
 	"math"
 	"os"
-	"path"
 	"runtime/debug"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -21,14 +19,15 @@ func LimitMemory(bytes int64, log *zap.Logger) {
 		return
 	}
 	if bytes == 0 {
-		limit, ok := cgroupLimit("/proc/self/cgroup", "/sys/fs/cgroup")
+		limit, ok := cgroupLimit(ownCgroups, cgroupRoot)
 		if !ok {
 			return
 		}
 		bytes = limit / 10 * 9
 	}
-	debug.SetMemoryLimit(bytes)
-	log.Info("memory limit", zap.Int64("bytes", bytes))
+	if debug.SetMemoryLimit(bytes) != bytes {
+		log.Info("memory limit", zap.Int64("bytes", bytes))
+	}
 }
 
 // WarnMemory logs a warning if the memory limit is too low for a busy node with the given number of
@@ -44,36 +43,12 @@ func WarnMemory(disks int, clustered bool, log *zap.Logger) {
 	}
 }
 
-// cgroupLimit returns the lowest memory limit of the process's cgroups and their ancestors, for
-// cgroup v1 and v2. In a container, the listed paths are often those of the host, while the
-// container's own cgroup is mounted at the root. The walk up the path ends there, and so still
-// finds the limit.
+// cgroupLimit returns the lowest memory limit of the process's cgroups and their ancestors. Above
+// memory.high, the kernel throttles the process.
 func cgroupLimit(self, root string) (bytes int64, ok bool) {
-	b, err := os.ReadFile(self)
-	if err != nil {
-		return 0, false
-	}
-	for line := range strings.Lines(string(b)) { // hierarchy:controllers:path; see cgroups(7)
-		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
-		controllers, group, found := strings.Cut(line, ":")
-		mount, files := root, []string{"memory.max", "memory.high"} // above memory.high, the kernel throttles the process
-		switch {
-		case !found:
-			continue
-		case slices.Contains(strings.Split(controllers, ","), "memory"):
-			mount, files = path.Join(root, controllers), []string{"memory.limit_in_bytes"}
-		case controllers != "":
-			continue
-		}
-		for dir := path.Clean("/" + group); ; dir = path.Dir(dir) {
-			for _, file := range files {
-				if n, found := readLimit(path.Join(mount, dir, file)); found && (!ok || n < bytes) {
-					bytes, ok = n, true
-				}
-			}
-			if dir == "/" {
-				break
-			}
+	for _, file := range cgroupFiles(self, root, "memory", "memory.limit_in_bytes", "memory.max", "memory.high") {
+		if n, found := readLimit(file); found && (!ok || n < bytes) {
+			bytes, ok = n, true
 		}
 	}
 	return bytes, ok

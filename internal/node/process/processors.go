@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // SpareProcessor raises GOMAXPROCS by one, for nodes that sync log files. A goroutine in fsync
@@ -17,5 +18,16 @@ var SpareProcessor = sync.OnceFunc(addProcessor)
 func addProcessor() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
+		hasSpare.Store(true)
+	}
+}
+
+var hasSpare atomic.Bool
+
+// recountProcessors follows a new CPU limit. The runtime does that only until GOMAXPROCS is set.
+func recountProcessors() {
+	if hasSpare.Load() {
+		runtime.SetDefaultGOMAXPROCS()
+		addProcessor()
 	}
 }
