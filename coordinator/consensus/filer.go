@@ -14,10 +14,9 @@ import (
 //
 //   - It writes the correct codec ID into segment headers.
 //   - It gives each segment its own size. raft-wal knows only one size, and records it in META.
-//   - It tracks when a sealed tail is waiting for its rotation, because raft-wal seals the wrong
-//     segment if the log is truncated at that moment.
-//   - It reads segments without an index, which raft-wal leaves when it truncates the end of the
-//     log.
+//   - It tracks when a sealed tail is waiting for its rotation, so that space is secured for the
+//     right segment.
+//   - It seals a truncated tail without an index, and reads such segments.
 type filer struct {
 	*segment.Filer
 	fs     vfs.FS
@@ -164,6 +163,13 @@ func (w *tailWriter) Append(entries []types.LogEntry) error {
 		t.entries += len(entries)
 	})
 	return nil
+}
+
+// ForceSeal is called when the end of the log is truncated. It writes no index, because a follower
+// must be able to truncate its log on a full disk.
+func (w *tailWriter) ForceSeal() (indexStart uint64, err error) {
+	_, indexStart, err = w.SegmentWriter.Sealed()
+	return indexStart, err
 }
 
 // sealSoon makes the next append seal the tail segment, and returns that segment's ID.
