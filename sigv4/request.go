@@ -47,8 +47,17 @@ type Request struct {
 	// the payload line, as Apache Iceberg's Java client sends it.
 	AllowBase64Hash bool
 
+	// AllowPlusAsSpace accepts a version 4 signature of the path with each '+' read as a space, as AWS
+	// reads it. Verify then changes Path to what was signed, and PlusIsSpace reports that.
+	AllowPlusAsSpace bool
+
+	// AllowUnencodedPath accepts a version 4 signature of the path as it was sent, as curl makes it,
+	// instead of its strict encoding. Both decode to the same Path.
+	AllowUnencodedPath bool
+
 	rawPath       string
 	canonicalPath string
+	plusIsSpace   bool
 }
 
 // NewRequest converts an incoming server request to a Request. It parses RequestURI instead of URL,
@@ -98,6 +107,27 @@ func SplitTarget(target string) (path, query string) {
 
 // CanonicalPath returns the strictly encoded path, the canonical URI.
 func (r *Request) CanonicalPath() string { return r.canonicalPath }
+
+// PlusIsSpace reports whether Verify has found that each '+' in the path was signed as a space.
+func (r *Request) PlusIsSpace() bool { return r.plusIsSpace }
+
+// otherReadings returns a copy of the request for each other form in which its path may be signed.
+// In each of them, Path is the signed path, decoded once.
+func (r *Request) otherReadings() (all []Request) {
+	if r.AllowUnencodedPath && r.rawPath != r.canonicalPath {
+		unencoded := *r
+		unencoded.canonicalPath = r.rawPath
+		all = append(all, unencoded)
+	}
+	if r.AllowPlusAsSpace && strings.Contains(r.rawPath, "+") {
+		spaced := *r
+		spaced.plusIsSpace = true
+		spaced.rawPath = strings.ReplaceAll(r.rawPath, "+", "%20")
+		spaced.Path, spaced.canonicalPath, _ = reencode(spaced.rawPath, false) // ParseRequest has checked it
+		all = append(all, spaced)
+	}
+	return all
+}
 
 // headerValues returns the values of the header with the given lower-case name, and whether the
 // request has it. It reconstructs the headers that net/http keeps outside of http.Header.

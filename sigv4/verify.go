@@ -292,7 +292,7 @@ func (v *Verifier) verify(r *Request, c *credentials, res *Result) (*Result, err
 		key: key, time: c.signTime(), scope: c.scope, signed: c.signed,
 		payload: res.Payload.Line, presigned: c.kind == inQuery,
 	}
-	ok := s.check(r, &t, c.signature)
+	ok := s.check(r, &t, c.signature) || checkOtherReadings(r, &t, c.signature)
 	if !known {
 		return nil, c.errUnknown()
 	}
@@ -327,6 +327,23 @@ func (s *scratch) check(r *Request, t *toSign, provided string) bool {
 	second.identityEncoding = true
 	sig, missing = retry.sign(r, &second)
 	return sig.matches(provided) && (missing == "" || missing == acceptEncoding)
+}
+
+// checkOtherReadings reports whether provided is the signature of another reading of the path, and
+// then changes r to that reading (V1).
+func checkOtherReadings(r *Request, t *toSign, provided string) bool {
+	s := scratchPool.Get().(*scratch)
+	defer s.release()
+	for _, other := range r.otherReadings() {
+		if !s.check(&other, t, provided) {
+			continue
+		}
+		if other.plusIsSpace {
+			*r = other
+		}
+		return true
+	}
+	return false
 }
 
 // signingKey returns the signing key for the request's access key and scope. For an unknown access

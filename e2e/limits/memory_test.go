@@ -100,7 +100,7 @@ func TestMemoryOf64Uploads(t *testing.T) {
 			// On a slow disk, an upload may get SlowDown after a long wait for memory. Real clients retry
 			// then, so this one does too.
 			c := n.AWS(func(o *s3.Options) {
-				o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts = 5 })
+				o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts, o.BaseDelay = 5, time.Second })
 			})
 			_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String(fmt.Sprintf("u/%02d", i)),
 				ContentLength: aws.Int64(size), Body: harness.Repeat(block, size)})

@@ -93,38 +93,25 @@ func TestSourcesOfImages(t *testing.T) {
 	}
 }
 
-func TestSourcesThatALegacyStoreIgnoresAreInItsStatus(t *testing.T) {
-	t.Parallel()
-	r, rest := newSandbox(t), harness.FreePort(t)
-	require.NoError(t, os.Symlink("minio", r.dir+"/bin/minikv"))
-	env := "MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD=ann-secret MINIKV_REST=" + rest + " MINIKV_ENDPOINT=http://" + rest
-	serveAsRoot(t, r.container(t.Context(), env, "exec minio server /data"), r.s3, "ann", "ann-secret")()
-	require.NoError(t, os.Remove(r.dir+"/data/MINIO-RULES"))
-
-	env += " MINIO_ARGS=/export MINIO_API_ROOT_ACCESS=off"
-	defer serveAsRoot(t, r.container(t.Context(), env, "exec minio server /data"), r.s3, "ann", "ann-secret")()
-	r.do(env, "minikv status | grep -z 'MINIO_ARGS.*MINIO_API_ROOT_ACCESS'")
-	require.NoDirExists(t, r.dir+"/export")
-	require.NoFileExists(t, r.dir+"/data/MINIO-RULES")
-}
-
-func TestGeneratedRootIsExplainedWithoutContradiction(t *testing.T) {
+func TestALegacyStoreStartsOnlyIfItIgnoresNoSetting(t *testing.T) {
 	t.Parallel()
 	r := newSandbox(t)
 	const ann = "MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD=ann-secret"
 	serveAsRoot(t, r.container(t.Context(), ann, "exec minio server /data"), r.s3, "ann", "ann-secret")()
 	require.NoError(t, os.Remove(r.dir+"/data/MINIO-RULES"))
 
-	const rootOff = "MINIO_ROOT_USER=minioadmin MINIO_ROOT_PASSWORD=minioadmin MINIO_API_ROOT_ACCESS=off"
-	server := r.container(t.Context(), rootOff, "exec minio server /data >log 2>&1")
-	require.NoError(t, server.Start())
-	defer func() { _, _ = server.Process.Kill(), server.Wait() }()
-	log := func() string {
-		text, _ := os.ReadFile(r.dir + "/log") // The shell may not have created it yet.
-		return string(text)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for _, setting := range []string{"MINIO_ARGS=/export", "MINIO_API_ROOT_ACCESS=off"} {
+		out, err := r.container(ctx, ann+" "+setting, "exec minio server /data").CombinedOutput()
+		require.Error(t, err)
+		name, _, _ := strings.Cut(setting, "=")
+		require.Contains(t, string(out), name)
+		require.NoDirExists(t, r.dir+"/export")
+		require.NoFileExists(t, r.dir+"/data/MINIO-RULES")
 	}
-	harness.AwaitText(t, log, "API: http", "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
-	require.NotContains(t, log(), "MINIO_ROOT_USER is a MinIO variable and is ignored")
+	serveAsRoot(t, r.container(t.Context(), ann, "exec minio server /data"), r.s3, "ann", "ann-secret")()
+	require.FileExists(t, r.dir+"/data/MINIO-RULES")
 }
 
 // serveAsRoot starts a server, waits until it accepts the credentials, and checks that it refuses

@@ -97,7 +97,7 @@ func TestServersStartTogetherAndAnnounceOnBothStreams(t *testing.T) {
 		streams = append(streams, stdout, stderr)
 	}
 	for _, stream := range streams {
-		harness.AwaitText(t, stream.String, "API: http://")
+		harness.AwaitText(t, stream.String, "API: http://", "\nDocs: ")
 	}
 }
 

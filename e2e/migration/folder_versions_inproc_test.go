@@ -97,7 +97,8 @@ func TestAttributesOfAnObjectInAFolderHaveItsParts(t *testing.T) {
 	}
 	first, second := page("0"), page("1")
 	require.Contains(t, first, "<IsTruncated>true")
-	require.Contains(t, second, "<PartNumber>3<")
+	require.Contains(t, second, "<PartNumber>2<")
+	require.Equal(t, "b", x.get("/k?partNumber=2"))
 	x.ok("DELETE", "/k?tagging", "") // copies the key
 	require.Equal(t, []string{first, second}, []string{page("0"), page("1")})
 }

@@ -128,8 +128,8 @@ func TestImportedVersionsKeepTheirPartsETagsAndEncryption(t *testing.T) {
 		_, text = x.ok("PUT", upload+"&partNumber=1", "", "x-amz-copy-source", "bkt/"+data)
 		require.Contains(t, text, fmt.Sprintf("%x", imported.Object(1, data).Row.Etag))
 	}
-	require.Equal(t, "bb", x.get("/abbccc?partNumber=3"))
-	require.Contains(t, x.get("/abbccc?attributes", "x-amz-object-attributes", "ObjectParts"), "<PartNumber>5</PartNumber>")
+	require.Equal(t, "bb", x.get("/abbccc?partNumber=2"))
+	require.Contains(t, x.get("/abbccc?attributes", "x-amz-object-attributes", "ObjectParts"), "<PartNumber>3</PartNumber>")
 	require.Equal(t, large, x.get("/"+large+"?partNumber=1"))
 	require.Equal(t, large[95:205], x.get("/"+large, "Range", "bytes=95-204"))
 

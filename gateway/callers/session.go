@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -36,7 +37,9 @@ type Session struct {
 	BaseHash []byte            `json:"h,omitempty"` // HashSecret of the secret of Base
 	Policies []string          `json:"p,omitempty"` // session policies, which restrict its rights
 	Tags     map[string]string `json:"t,omitempty"`
-	// Said holds the claims of the web identity token, by condition key.
+	// Transitive holds the keys of the Tags that pass to the next session of a role chain.
+	Transitive []string `json:"x,omitempty"`
+	// Said holds the claims of the web identity token, or the source identity, by condition key.
 	Said    map[string][]string `json:"v,omitempty"`
 	Began   uint64              `json:"i"` // the Raft index at which the session was authorized
 	Issued  int64               `json:"w"` // in seconds since 1970
@@ -251,5 +254,7 @@ func (c *Callers) roleRights(row *metapb.CallerAnswer, account *iam.Account, x *
 		maps.DeleteFunc(r.Tags, func(key, _ string) bool { return SameTagKey(key, k) })
 		r.Tags[k] = v
 	}
+	r.TransitiveTags = maps.Clone(x.Tags)
+	maps.DeleteFunc(r.TransitiveTags, func(key, _ string) bool { return !slices.Contains(x.Transitive, key) })
 	return r
 }

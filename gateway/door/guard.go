@@ -22,9 +22,6 @@ const (
 	// regardless of its port.
 	browserCookiesMax = 24 << 10
 	guardBufferMin    = 4 << 10
-	// lingerBytesMax bounds the unread bytes that are discarded before a connection is closed. It is
-	// twice the largest REST batch, so that the sender of an oversized batch can still read the error.
-	lingerBytesMax = 64 << 20
 	// writePieceMax is the most that one write deadline covers on a TLS connection, which cannot
 	// resume a write after a timeout.
 	writePieceMax = 64 << 10
@@ -33,11 +30,6 @@ const (
 // HeadMax is the value of http.Server.MaxHeaderBytes for a server that listens through Guard. The
 // guard's own limits are stricter.
 const HeadMax = 2 * (requestLineMax + headerSectionMax)
-
-// lingerTime is how long a connection with unread request bytes is drained before it is closed.
-// Closing it immediately would send a TCP reset, and the client might lose the response (D3).
-// net/http lingers too, but only if the client did not send Expect.
-const lingerTime = 2 * time.Second
 
 // graceTime is how long the read of a body continues after its deadline. It only has to find bytes
 // that have already arrived.
@@ -348,16 +340,9 @@ func (g *guard) Close() error {
 		return net.ErrClosed
 	}
 	g.closeWatch()
-	if g.unread.Load() && g.CloseWrite() == nil && g.Conn.SetReadDeadline(time.Now().Add(lingerTime)) == nil {
-		go g.linger()
+	if g.unread.Load() && g.CloseWrite() == nil {
+		go linger(g.Conn)
 		return nil
 	}
 	return g.Conn.Close()
-}
-
-// linger discards the bytes that the client still sends, for at most lingerTime, and then closes
-// the connection.
-func (g *guard) linger() {
-	_, _ = io.CopyN(io.Discard, g.Conn, lingerBytesMax) // the connection is closed regardless of the error
-	_ = g.Conn.Close()
 }

@@ -160,7 +160,7 @@ func (l *limitListener) enter(from netip.Addr) bool {
 	return false
 }
 
-// leave releases the slot of a closed connection.
+// leave stops counting a closed connection for its address.
 func (l *limitListener) leave(from netip.Addr) {
 	if from.IsValid() {
 		l.mu.Lock()
@@ -169,7 +169,6 @@ func (l *limitListener) leave(from netip.Addr) {
 		}
 		l.mu.Unlock()
 	}
-	<-l.slots
 }
 
 func (l *limitListener) Close() error {
@@ -183,13 +182,22 @@ type limitedConn struct {
 	l       *limitListener
 	from    netip.Addr
 	expires time.Time // when a spare connection ends; zero for a regular one
-	once    sync.Once
+
+	left, leftSlot sync.Once
 }
 
 func (c *limitedConn) Close() error {
 	err := c.TCPConn.Close()
-	c.once.Do(func() { c.l.leave(c.from) })
+	c.left.Do(func() { c.l.leave(c.from) })
+	leaveSlot(c)
 	return err
+}
+
+// leaveSlot stops counting a connection toward Limits.Total.
+func leaveSlot(c net.Conn) {
+	if lc, ok := Underlying(c).(*limitedConn); ok {
+		lc.leftSlot.Do(func() { <-lc.l.slots })
+	}
 }
 
 // capped returns the deadline t, limited to the expiry time of a spare connection.

@@ -26,6 +26,8 @@ type Rights struct {
 	Name   string // for aws:username; "" for a role session
 	UserID string // for aws:userid
 	Tags   map[string]string
+	// TransitiveTags holds the session tags that pass to a role which the caller assumes.
+	TransitiveTags map[string]string
 	// Said holds further condition keys of the caller, such as the claims of a web identity token or
 	// the groups of a directory user.
 	Said map[string][]string

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"math/big"
@@ -44,6 +45,17 @@ func (d *Draft) auditAccount(canonicalID string) {
 // account.
 func (d *Draft) accountsDraft() *Draft {
 	return &Draft{dir: d.dir, ctx: d.ctx, ask: d.ask, action: d.action}
+}
+
+// HasAccount reports whether the store has an account with a 12-digit ID.
+func (x *Directory) HasAccount(ctx context.Context, digits string) (bool, error) {
+	id := x.settings.ByDigits(digits).CanonicalID
+	if x.settings.Configured(id) != nil {
+		return true, nil
+	}
+	q := &metapb.Query_Identities{Identities: &metapb.IdentitiesQuery{Ids: []string{id}}}
+	a, err := x.meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: q})
+	return len(a.GetIdentities().GetRows()) > 0, err
 }
 
 // switchToAccount finds an account by its name or 12-digit ID, and redirects the Draft's reads and

@@ -43,6 +43,7 @@ type assumedRole struct{ AssumedRoleId, Arn string }
 type assumed struct {
 	Credentials     *Credentials
 	AssumedRoleUser assumedRole
+	SourceIdentity  string `json:",omitempty"`
 }
 
 type assumeRequest struct {
@@ -50,11 +51,11 @@ type assumeRequest struct {
 	DurationSeconds                              int
 	PolicyArns                                   []managedARN
 	Tags                                         []Tag
+	TransitiveTagKeys                            []string
+	SourceIdentity                               string
 	Factor
 
-	SourceIdentity    string     `here:"no"`
-	TransitiveTagKeys []string   `here:"no"`
-	ProvidedContexts  []struct{} `here:"no"`
+	ProvidedContexts []struct{} `here:"no"`
 }
 
 // Factor holds the parameters for multi-factor authentication (MFA). minikv has no MFA devices, and
@@ -88,6 +89,9 @@ var stsActions = []Verb{
 			return nil, err
 		}
 		if placeholder {
+			if len(q.TransitiveTagKeys) > 0 || q.SourceIdentity != "" {
+				return nil, fail(ValidationError, "TransitiveTagKeys and SourceIdentity need the RoleArn of a role of this store.")
+			}
 			c, err := d.ownSession(q.DurationSeconds, sessionDefault, q.Policy, q.PolicyArns)
 			if err != nil {
 				return nil, err
@@ -106,6 +110,9 @@ var stsActions = []Verb{
 		}
 		role, digits, err := d.findRole(q.RoleArn)
 		if err != nil {
+			return nil, err
+		}
+		if err := q.inherit(d.ask.Who.Rights()); err != nil {
 			return nil, err
 		}
 		if err := d.mayAssume(role, q); err != nil {
@@ -279,6 +286,9 @@ func (d *Draft) mayAssume(role *metapb.IdentityRow, q *assumeRequest) (err error
 	if len(q.Tags) > 0 { // session tags can affect the session's permissions
 		actions = append(actions, "sts:TagSession")
 	}
+	if q.SourceIdentity != "" {
+		actions = append(actions, "sts:SetSourceIdentity")
+	}
 	facts := func(key string) []string { return d.assumeConditionValues(q, key) }
 	for _, action := range actions {
 		v := trust.Decide(&policy.Request{Who: who.Principal(), Action: action, Values: facts})
@@ -299,6 +309,10 @@ func (d *Draft) assumeConditionValues(q *assumeRequest, key string) []string {
 		return oneOrNone(q.ExternalId)
 	case "sts:rolesessionname":
 		return oneOrNone(q.RoleSessionName)
+	case "sts:sourceidentity":
+		return oneOrNone(q.SourceIdentity)
+	case "sts:transitivetagkeys":
+		return q.TransitiveTagKeys
 	}
 	return d.conditionValues(key)
 }
@@ -328,14 +342,10 @@ func (d *Draft) assume(role *metapb.IdentityRow, digits string, q *assumeRequest
 		life = withinLifeOf(keys, life)
 	}
 	s := &callers.Session{Of: role.Id, Account: role.Account, Name: q.RoleSessionName, Said: claims, SingleSignOn: d.singleSignOn}
-	for _, t := range q.Tags {
-		if s.Tags == nil {
-			s.Tags = make(map[string]string)
-		}
-		s.Tags[t.Key] = t.Value
-	}
+	q.describe(s)
 	c, err := d.issueCredentials(s, digits, life, q.Policy, q.PolicyArns)
-	return &assumed{c, assumedRole{role.Id + ":" + s.Name, "arn:aws:sts::" + digits + ":assumed-role/" + role.Name + "/" + s.Name}}, err
+	user := assumedRole{role.Id + ":" + s.Name, "arn:aws:sts::" + digits + ":assumed-role/" + role.Name + "/" + s.Name}
+	return &assumed{c, user, q.SourceIdentity}, err
 }
 
 // managedPolicyText returns the current text of a managed policy that is to restrict a session. The

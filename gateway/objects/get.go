@@ -26,7 +26,8 @@ type GetRequest struct {
 	Bucket  object.Bucket // Stat and Open set Bucket and Key from the Ask
 	Key     object.Key
 	Version string // the version ID as the client sent it; "" for the current version
-	// PartNumber selects one part, from 1 to 10,000. Zero selects none.
+	// PartNumber selects one part by its position, from 1 to 10,000, whichever numbers the upload has
+	// used. Zero selects none.
 	PartNumber uint32
 	// WantBody hints that data will be read, starting at Offset. If FromEnd is set, Offset counts back
 	// from the end. Length is the number of bytes, or 0 if that is unknown.
@@ -82,6 +83,18 @@ func (o *Objects) Stat(ctx context.Context, ask Ask, req GetRequest) (*Object, e
 }
 
 func (o *Objects) stat(ctx context.Context, req GetRequest) (*Object, error) {
+	for try := 1; ; try++ {
+		obj, err := o.statOnce(ctx, req)
+		if !errs.Is(err, errs.BlobMissing) { // the version was removed while its part was looked for
+			return obj, err
+		}
+		if try == openTriesMax {
+			return nil, errs.WrapKind("objects.Stat", errs.Unavailable, err)
+		}
+	}
+}
+
+func (o *Objects) statOnce(ctx context.Context, req GetRequest) (*Object, error) {
 	const op = "objects.Stat"
 	q := &metapb.GetObjectQuery{Bucket: string(req.Bucket), Key: string(req.Key), Version: req.Version}
 	switch {
@@ -105,8 +118,11 @@ func (o *Objects) stat(ctx context.Context, req GetRequest) (*Object, error) {
 		Bucket: g.Bucket, Row: g.Row, Size: g.Row.GetSize(), objects: o, request: &req,
 		inline: g.Inline, parts: g.Parts, more: g.MoreParts, unfinished: g.Unfinished,
 	}
-	if req.PartNumber > 0 && !object.IsSplit(g.Row) && len(g.Parts) > 0 && g.Parts[0].Number == req.PartNumber {
-		obj.Part = g.Parts[0]
+	if req.PartNumber == 0 || req.PartNumber > g.Row.GetParts() {
+		return obj, nil
+	}
+	if err := obj.selectPart(ctx, req.PartNumber); err != nil {
+		return nil, err
 	}
 	return obj, nil
 }
@@ -220,7 +236,7 @@ func (obj *Object) Allows(ctx context.Context, ask Ask) bool {
 // number, PartRange returns errs.InvalidPartNumber.
 func (obj *Object) PartRange(number uint32) (off, n uint64, err error) {
 	switch {
-	case obj.Part != nil && obj.Part.Number == number:
+	case obj.Part != nil:
 		return obj.Part.Offset, obj.Part.Size, nil
 	case obj.Row.GetParts() == 0 && number == 1:
 		return 0, obj.Size, nil

@@ -136,14 +136,14 @@ func TestManyPartsAreReadInPages(t *testing.T) {
 func TestPartNumbers(t *testing.T) {
 	w := newFixture(t, 1000, Options{})
 	key, _ := w.multipart(t, 1, 10, 20, 30) // the part numbers are 1, 4 and 7
-	for number, want := range map[uint32][2]uint64{1: {0, 10}, 4: {10, 20}, 7: {30, 30}} {
+	for number, want := range map[uint32][2]uint64{1: {0, 10}, 2: {10, 20}, 3: {30, 30}} {
 		obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{PartNumber: number})
 		require.NoError(t, err)
 		off, n, err := obj.PartRange(number)
 		require.NoError(t, err)
 		require.Equal(t, want, [2]uint64{off, n})
 	}
-	for _, number := range []uint32{2, 8} {
+	for _, number := range []uint32{4, 7} {
 		obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{PartNumber: number})
 		require.NoError(t, err)
 		_, _, err = obj.PartRange(number)

@@ -30,6 +30,59 @@ func (obj *Object) Parts(ctx context.Context, after, limit uint32) (*PartsPage, 
 	return page, errs.Wrap("objects.Parts", err)
 }
 
+// PartsAfter is like Parts, but skips a count of parts instead of those up to a number. The two
+// differ if the upload has left gaps in its part numbers.
+func (obj *Object) PartsAfter(ctx context.Context, count, limit uint32) (*PartsPage, error) {
+	number, err := obj.numberAt(ctx, count)
+	if err != nil {
+		return nil, err
+	}
+	return obj.Parts(ctx, number, limit)
+}
+
+// numberAt returns the upload's number of the part at a position, from 1. It returns 0 for 0, and
+// the highest possible number beyond the last part.
+func (obj *Object) numberAt(ctx context.Context, position uint32) (number uint32, err error) {
+	if position == 0 {
+		return 0, nil
+	}
+	beyond, err := obj.Parts(ctx, obj.Row.Parts, 1)
+	if err != nil || len(beyond.Parts) == 0 { // there are no gaps
+		return position, err
+	}
+	for position > 0 {
+		page, err := obj.Parts(ctx, number, min(position, partsPageMax))
+		if err != nil || len(page.Parts) == 0 {
+			return object.PartsMax, err
+		}
+		number = page.Parts[len(page.Parts)-1].Number
+		position -= uint32(len(page.Parts))
+	}
+	return number, nil
+}
+
+// selectPart sets obj.Part to the part at a position. The metadata has returned the first part
+// whose number is at least that, and an origin the part itself.
+func (obj *Object) selectPart(ctx context.Context, position uint32) error {
+	if position > 1 && !object.AtOrigin(obj.Row) {
+		number, err := obj.numberAt(ctx, position)
+		if err != nil {
+			return err
+		}
+		if len(obj.parts) == 0 || obj.parts[0].Number != number {
+			page, err := obj.Parts(ctx, number-1, 1)
+			if err != nil {
+				return err
+			}
+			obj.parts, obj.more = page.Parts, page.More
+		}
+	}
+	if len(obj.parts) > 0 {
+		obj.Part = obj.parts[0]
+	}
+	return nil
+}
+
 // bodyParts reads a page of the parts of a multipart body. It returns errs.BlobMissing if the body
 // has been deleted.
 func (o *Objects) bodyParts(ctx context.Context, q *metapb.BodyPartsQuery) (*PartsPage, error) {

@@ -62,7 +62,7 @@ func (v *Verifier) fetchKeys(ctx context.Context, issuer string) (*keySet, error
 		}
 	}
 	if len(k.all) == 0 {
-		return nil, fmt.Errorf("%s has no key for RS256, ES256 or EdDSA", about.Keys)
+		return nil, fmt.Errorf("%s has no key for %s", about.Keys, algorithmNames)
 	}
 	return k, nil
 }

@@ -131,7 +131,8 @@ func TestAlgorithms(t *testing.T) {
 	require.NoError(t, i.verify(i.token(jose.EdDSA, edKey, "ed")))
 	require.NoError(t, i.verify(i.token(jose.EdDSA, edKey, "")), "without an id each key may be meant")
 	require.ErrorIs(t, i.verify(i.token(jose.ES256, ecKey, "rsa")), ErrInvalid)
-	require.ErrorIs(t, i.verify(i.token(jose.RS512, rsaKey, "rsa")), ErrInvalid)
+	require.NoError(t, i.verify(i.token(jose.RS512, rsaKey, "rsa")))
+	require.ErrorIs(t, i.verify(i.token(jose.PS256, rsaKey, "rsa")), ErrInvalid)
 
 	// A token that is signed with HS256, using the public key as the secret, must be rejected.
 	public := x509.MarshalPKCS1PublicKey(&rsaKey.PublicKey)

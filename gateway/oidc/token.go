@@ -7,7 +7,7 @@
 //
 //  1. Callers verify a token only if its issuer is registered, so a token cannot make the store
 //     contact an arbitrary server.
-//  2. A signature must be RS256, ES256 or EdDSA, by a key that the issuer publishes.
+//  2. A signature must have one of the listed algorithms, and be by a key that the issuer publishes.
 //  3. Whatever tokens arrive, an issuer's keys are fetched at most once a minute, or every 10
 //     seconds after a failure.
 package oidc
@@ -31,7 +31,9 @@ const TokenMax = 20000
 // leeway is the clock skew that is tolerated between the issuer and the store.
 const leeway = time.Minute
 
-var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256, jose.EdDSA}
+var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
+
+const algorithmNames = "RS256, RS384, RS512, ES256, ES384, ES512 or EdDSA"
 
 // Parse and Verify return errors that wrap one of these.
 var (
@@ -137,7 +139,7 @@ func Parse(text string, now time.Time) (*Token, error) {
 	}
 	signed, err := jwt.ParseSigned(text, algorithms)
 	if err != nil {
-		return nil, refuse(ErrInvalid, "it is not a JWT signed with RS256, ES256 or EdDSA")
+		return nil, refuse(ErrInvalid, "it is not a JWT signed with %s", algorithmNames)
 	}
 	t := &Token{signed: signed}
 	if err := signed.UnsafeClaimsWithoutVerification(&t.claims); err != nil {

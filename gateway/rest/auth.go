@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"minikv/gateway/iam"
+	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/sigv4"
 )
@@ -31,8 +32,12 @@ func (c *call) identify() (err error) {
 			return c.basic(user, pass)
 		}
 	}
+	c.req.AllowPlusAsSpace, c.req.AllowUnencodedPath = true, true
 	if err := c.Authenticate(c.s.cfg.Verifier, c.req, sigv4.ServiceS3); err != nil {
 		return err
+	}
+	if c.req.PlusIsSpace() { // The key is the end of the path, whose length is unchanged.
+		c.key = object.Key(c.req.Path[len(c.req.Path)-len(c.key):])
 	}
 	res := c.Auth
 	if err := checkAmzHeaders("", res.QueryHeaders); err != nil {

@@ -25,6 +25,7 @@ const (
 	CodeInvalidBucketAclWithObjectOwnership            Code = "InvalidBucketAclWithObjectOwnership"
 	CodeInvalidTargetBucketForLogging                  Code = "InvalidTargetBucketForLogging"
 	CodeInvalidBucketName                              Code = "InvalidBucketName"
+	CodeInvalidBucketNamespace                         Code = "InvalidBucketNamespace"
 	CodeInvalidBucketOwnerAWSAccountID                 Code = "InvalidBucketOwnerAWSAccountID"
 	CodeInvalidBucketState                             Code = "InvalidBucketState"
 	CodeInvalidDigest                                  Code = "InvalidDigest"
@@ -56,6 +57,7 @@ const (
 	CodeMissingContentLength                           Code = "MissingContentLength"
 	CodeMissingRequestBodyError                        Code = "MissingRequestBodyError"
 	CodeMissingSecurityHeader                          Code = "MissingSecurityHeader"
+	CodeNoSuchAnnotation                               Code = "NoSuchAnnotation"
 	CodeNoSuchBucket                                   Code = "NoSuchBucket"
 	CodeMalformedPolicy                                Code = "MalformedPolicy"
 	CodeNoSuchBucketPolicy                             Code = "NoSuchBucketPolicy"
@@ -126,6 +128,7 @@ var codes = map[Code]codeInfo{
 	CodeInvalidTargetBucketForLogging:                  {400, "The target bucket for logging does not exist, is not owned by you, or does not have the appropriate grants for the log-delivery group"},
 	CodeInvalidBucketAclWithObjectOwnership:            {400, "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting"},
 	CodeInvalidBucketName:                              {400, "The specified bucket is not valid."},
+	CodeInvalidBucketNamespace:                         {400, "The bucket name does not fit its namespace."},
 	CodeInvalidBucketOwnerAWSAccountID:                 {400, "The value of the expected bucket owner parameter must be an AWS account ID."},
 	CodeInvalidBucketState:                             {409, "The request is not valid for the current state of the bucket."},
 	CodeInvalidDigest:                                  {400, "The Content-MD5 or checksum value that you specified is not valid."},
@@ -157,6 +160,7 @@ var codes = map[Code]codeInfo{
 	CodeMissingRequestBodyError:                        {400, "Request Body is empty"},
 	CodeMissingContentLength:                           {411, "You must provide the Content-Length HTTP header."},
 	CodeMissingSecurityHeader:                          {400, "Your request is missing a required header."},
+	CodeNoSuchAnnotation:                               {404, "The specified annotation does not exist."},
 	CodeNoSuchBucket:                                   {404, "The specified bucket does not exist"},
 	CodeMalformedPolicy:                                {400, "This policy contains invalid Json"},
 	CodeNoSuchBucketPolicy:                             {404, "The bucket policy does not exist"},

@@ -26,13 +26,13 @@ func TestEveryCodeHasItsStatus(t *testing.T) {
 			MalformedACLError UnresolvableGrantByEmailAddress InvalidBucketAclWithObjectOwnership InvalidTargetBucketForLogging
 			MissingSecurityHeader UnexpectedContent UnsupportedArgument IdempotencyParameterMismatch
 			MaxPostPreDataLengthExceededError InvalidBucketOwnerAWSAccountID IllegalVersioningConfigurationException
-			InvalidEncryptionAlgorithmError KMS.DisabledException KMS.NotFoundException MissingRequestBodyError`,
+			InvalidEncryptionAlgorithmError KMS.DisabledException KMS.NotFoundException MissingRequestBodyError InvalidBucketNamespace`,
 		403: "AccessDenied SignatureDoesNotMatch InvalidAccessKeyId RequestTimeTooSkewed AccessForbidden InvalidObjectState QuotaExceeded",
 		404: `NoSuchBucket NoSuchKey NoSuchVersion NoSuchUpload NoSuchBucketPolicy NoSuchLifecycleConfiguration
 			NoSuchCORSConfiguration NoSuchTagSet NoSuchWebsiteConfiguration NoSuchPublicAccessBlockConfiguration
 			OwnershipControlsNotFoundError ObjectLockConfigurationNotFoundError ReplicationConfigurationNotFoundError
 			ServerSideEncryptionConfigurationNotFoundError NoSuchConfiguration NoSuchObjectLockConfiguration
-			MetadataConfigurationNotFound`,
+			MetadataConfigurationNotFound NoSuchAnnotation`,
 		405: "MethodNotAllowed",
 		409: `BucketAlreadyExists BucketAlreadyOwnedByYou BucketNotEmpty InvalidBucketState ConditionalRequestConflict
 			OperationAborted`,

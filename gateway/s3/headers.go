@@ -32,7 +32,7 @@ const headerConfirm = "x-amz-confirm-remove-self-bucket-access"
 // function of the package evaluates. A name that ends in '*' is a prefix.
 var headerRules = map[string]headerRule{
 	"x-amz-acl":                         checkACL,
-	"x-amz-bucket-namespace":            acceptOnly("global"),
+	"x-amz-bucket-namespace":            checkNamespace,
 	"x-amz-bucket-object-lock-enabled":  checkBool,
 	"x-amz-grant-*":                     reject,
 	headerConfirm:                       checkBool,

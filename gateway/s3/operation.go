@@ -83,6 +83,7 @@ const noneListed = "<IsTruncated>false</IsTruncated>"
 var noneAnswers = map[string]noneAnswer{
 	"GetBucketAbac":                      {root: "AbacStatus", inner: "<Status>Disabled</Status>"},
 	"GetBucketAccelerateConfiguration":   {root: "AccelerateConfiguration"},
+	"GetBucketDefaultStorageClass":       {root: "DefaultStorageClassConfiguration", inner: "<DefaultStorageClass>STANDARD</DefaultStorageClass>"},
 	"GetBucketLogging":                   {root: "BucketLoggingStatus"},
 	"GetBucketNotificationConfiguration": {root: "NotificationConfiguration"},
 	"GetBucketRequestPayment":            {root: "RequestPaymentConfiguration", inner: "<Payer>BucketOwner</Payer>"},
@@ -103,6 +104,9 @@ var noneAnswers = map[string]noneAnswer{
 
 	"DeleteBucketMetadataConfiguration":      {},
 	"DeleteBucketMetadataTableConfiguration": {},
+
+	"ListObjectAnnotations": {root: "ListObjectAnnotationsOutput", inner: "<AnnotationCount>0</AnnotationCount><Annotations></Annotations>"},
+	"GetObjectAnnotation":   {code: CodeNoSuchAnnotation},
 
 	"RestoreObject": {code: CodeInvalidObjectState, message: "Restore is not allowed for the object's current storage class"},
 

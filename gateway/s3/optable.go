@@ -2,13 +2,9 @@ package s3
 
 import "minikv/gateway/iam"
 
-// operations lists every operation of the S3 API model (aws-sdk-go-v2, service/s3 v1.114.8). The
-// columns are the name, method, level, query key, required value of that key, second query key,
-// header, state, and the IAM action that the caller needs. A test checks that every operation of
-// the SDK is listed.
-//
-// ListDirectoryBuckets is omitted. Its request differs from ListBuckets only in x-id, which routing
-// ignores.
+// operations lists every operation of the S3 API model. The columns are the name, method, level,
+// query key, required value of that key, second query key, header, state, and the IAM action that
+// the caller needs. A test checks that every operation of the AWS SDK in go.mod is listed.
 var operations = []Operation{
 	{"AbortMultipartUpload", "DELETE", LevelObject, "uploadId", "", "", "", Supported, iam.AbortMultipartUpload},
 	{"CompleteMultipartUpload", "POST", LevelObject, "uploadId", "", "", "", Supported, iam.PutObject},
@@ -43,6 +39,7 @@ var operations = []Operation{
 	{"GetBucketAcl", "GET", LevelBucket, "acl", "", "", "", Supported, iam.GetBucketACL},
 	{"GetBucketAnalyticsConfiguration", "GET", LevelBucket, "analytics", "", "id", "", NoneAnswer, "s3:GetAnalyticsConfiguration"},
 	{"GetBucketCors", "GET", LevelBucket, "cors", "", "", "", Document, "s3:GetBucketCORS"},
+	{"GetBucketDefaultStorageClass", "GET", LevelBucket, "default-storage-class", "", "", "", NoneAnswer, "s3:GetBucketDefaultStorageClass"},
 	{"GetBucketEncryption", "GET", LevelBucket, "encryption", "", "", "", Document, "s3:GetEncryptionConfiguration"},
 	{"GetBucketIntelligentTieringConfiguration", "GET", LevelBucket, "intelligent-tiering", "", "id", "", NoneAnswer, "s3:GetIntelligentTieringConfiguration"},
 	{"GetBucketInventoryConfiguration", "GET", LevelBucket, "inventory", "", "id", "", NoneAnswer, "s3:GetInventoryConfiguration"},
@@ -63,13 +60,14 @@ var operations = []Operation{
 	{"GetBucketWebsite", "GET", LevelBucket, "website", "", "", "", Document, iam.GetBucketWebsite},
 	{"GetObject", "GET", LevelObject, "", "", "", "", Supported, iam.GetObject},
 	{"GetObjectAcl", "GET", LevelObject, "acl", "", "", "", Supported, iam.GetObjectACL},
-	{"GetObjectAnnotation", "GET", LevelObject, "annotation", "", "annotationName", "", NotImplemented, ""},
+	{"GetObjectAnnotation", "GET", LevelObject, "annotation", "", "annotationName", "", NoneAnswer, "s3:GetObjectAnnotation"},
 	{"GetObjectAttributes", "GET", LevelObject, "attributes", "", "", "", Supported, "s3:GetObjectAttributes"},
 	{"GetObjectLegalHold", "GET", LevelObject, "legal-hold", "", "", "", Supported, iam.GetObjectLegalHold},
 	{"GetObjectLockConfiguration", "GET", LevelBucket, "object-lock", "", "", "", Supported, "s3:GetBucketObjectLockConfiguration"},
 	{"GetObjectRetention", "GET", LevelObject, "retention", "", "", "", Supported, iam.GetObjectRetention},
 	{"GetObjectTagging", "GET", LevelObject, "tagging", "", "", "", Supported, "s3:GetObjectTagging"},
 	{"GetObjectTorrent", "GET", LevelObject, "torrent", "", "", "", NotImplemented, ""},
+	{"GetPart", "GET", LevelObject, "uploadId", "", "part", "", NotImplemented, ""},
 	{"GetPublicAccessBlock", "GET", LevelBucket, "publicAccessBlock", "", "", "", Document, "s3:GetBucketPublicAccessBlock"},
 	{"HeadBucket", "HEAD", LevelBucket, "", "", "", "", Supported, iam.ListBucket},
 	{"HeadObject", "HEAD", LevelObject, "", "", "", "", Supported, iam.GetObject},
@@ -78,8 +76,9 @@ var operations = []Operation{
 	{"ListBucketInventoryConfigurations", "GET", LevelBucket, "inventory", "", "", "", NoneAnswer, "s3:GetInventoryConfiguration"},
 	{"ListBucketMetricsConfigurations", "GET", LevelBucket, "metrics", "", "", "", NoneAnswer, "s3:GetMetricsConfiguration"},
 	{"ListBuckets", "GET", LevelService, "", "", "", "", Supported, iam.ListAllMyBuckets},
+	{"ListDirectoryBuckets", "GET", LevelService, "x-id", "ListDirectoryBuckets", "", "", NotImplemented, ""},
 	{"ListMultipartUploads", "GET", LevelBucket, "uploads", "", "", "", Supported, "s3:ListBucketMultipartUploads"},
-	{"ListObjectAnnotations", "GET", LevelObject, "annotation", "", "", "", NotImplemented, ""},
+	{"ListObjectAnnotations", "GET", LevelObject, "annotation", "", "", "", NoneAnswer, "s3:ListObjectAnnotations"},
 	{"ListObjects", "GET", LevelBucket, "", "", "", "", Supported, iam.ListBucket},
 	{"ListObjectsV2", "GET", LevelBucket, "list-type", "2", "", "", Supported, iam.ListBucket},
 	{"ListObjectVersions", "GET", LevelBucket, "versions", "", "", "", Supported, iam.ListBucketVersions},
@@ -89,6 +88,7 @@ var operations = []Operation{
 	{"PutBucketAcl", "PUT", LevelBucket, "acl", "", "", "", Supported, iam.PutBucketACL},
 	{"PutBucketAnalyticsConfiguration", "PUT", LevelBucket, "analytics", "", "id", "", NotImplemented, ""},
 	{"PutBucketCors", "PUT", LevelBucket, "cors", "", "", "", Document, "s3:PutBucketCORS"},
+	{"PutBucketDefaultStorageClass", "PUT", LevelBucket, "default-storage-class", "", "", "", Unchanged, "s3:PutBucketDefaultStorageClass"},
 	{"PutBucketEncryption", "PUT", LevelBucket, "encryption", "", "", "", Document, "s3:PutEncryptionConfiguration"},
 	{"PutBucketIntelligentTieringConfiguration", "PUT", LevelBucket, "intelligent-tiering", "", "id", "", NotImplemented, ""},
 	{"PutBucketInventoryConfiguration", "PUT", LevelBucket, "inventory", "", "id", "", NotImplemented, ""},

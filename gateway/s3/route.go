@@ -2,6 +2,7 @@ package s3
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -11,8 +12,7 @@ func unknownOperation(method string, level Level) *Operation {
 	return &Operation{Name: "Unknown", Method: method, Level: level, State: NotImplemented}
 }
 
-// Route finds the operation of a request from its method, level, query keys and headers. It ignores
-// the x-id parameter.
+// Route finds the operation of a request from its method, level, query keys and headers.
 //
 // The operation is never nil. If the error is not nil, the caller should send it after
 // authenticating the request. It is one of:
@@ -39,6 +39,9 @@ func Route(method string, level Level, q Query, h http.Header) (*Operation, erro
 	if op == nil {
 		return unknownOperation(method, level), noMatch(method, level, sub)
 	}
+	if err := refuseNewerOperation(op, q, h); err != nil {
+		return unknownOperation(method, level), err
+	}
 	if err := checkParams(op, q); err != nil {
 		return op, err
 	}
@@ -46,6 +49,37 @@ func Route(method string, level Level, q Query, h http.Header) (*Operation, erro
 		return op, notImplemented(op.Name)
 	}
 	return op, nil
+}
+
+// refuseNewerOperation refuses a request that matches op, but has a sign of an operation that is
+// newer than the table. SDKs name many operations in x-id, and select the others with a query key
+// that has no value. Only a signed request counts for that, because links have all kinds of keys.
+func refuseNewerOperation(op *Operation, q Query, h http.Header) error {
+	for _, p := range q {
+		if p.Name == "x-id" && p.Value != op.Name && isMissingOperation(p.Value) {
+			return notImplemented(p.Value)
+		}
+		mayBeSubresource := p.Value == "" && p.Name != op.Query2 && !subresources[p.Name] && subresourceName.MatchString(p.Name)
+		if mayBeSubresource && op.Method == http.MethodGet && !isParameter(p.Name) && isSignedV4(q, h) {
+			return notImplemented("The query parameter " + p.Name)
+		}
+	}
+	return nil
+}
+
+// These expressions match names in the style of AWS's operations and subresources.
+var (
+	operationName   = regexp.MustCompile(`^[A-Z][a-z]+[A-Za-z0-9]*$`)
+	subresourceName = regexp.MustCompile(`^[a-z][A-Za-z-]{2,}$`)
+)
+
+func isMissingOperation(name string) bool {
+	isServed := slices.ContainsFunc(operations, func(op Operation) bool { return op.Name == name && op.State != NotImplemented })
+	return !isServed && operationName.MatchString(name)
+}
+
+func isSignedV4(q Query, h http.Header) bool {
+	return q.Has("X-Amz-Signature") || strings.HasPrefix(h.Get("Authorization"), "AWS4-")
 }
 
 // pick returns the most specific operation that matches the request, or nil. A request with a
@@ -155,7 +189,7 @@ func HasParameter(name string) bool {
 //
 // For methods that write, it also refuses unknown query keys. Such a key may be a subresource that
 // AWS adds later, and the request must not be mistaken for the plain operation. GET and HEAD ignore
-// unknown keys, as on AWS.
+// unknown keys, as on AWS, except for those that refuseNewerOperation finds.
 func subresourceOf(method string, level Level, q Query) (string, error) {
 	found := ""
 	for _, p := range q {

@@ -106,11 +106,11 @@ func requestOf(t *testing.T, client *s3.Client, c *capture, m reflect.Method) *h
 func TestRouteFindsEveryOperationOfTheSDK(t *testing.T) {
 	c := &capture{}
 	client := sdkClient(c)
-	seen := map[string]bool{"PostObject": true, "ListDirectoryBuckets": true}
+	seen := map[string]bool{"PostObject": true}
 	typ := reflect.TypeOf(client)
 	for i := 0; i < typ.NumMethod(); i++ {
 		m := typ.Method(i)
-		if m.Type.NumIn() < 3 || m.Name == "ListDirectoryBuckets" || !strings.HasSuffix(m.Type.In(2).String(), m.Name+"Input") {
+		if m.Type.NumIn() < 3 || !strings.HasSuffix(m.Type.In(2).String(), m.Name+"Input") {
 			continue
 		}
 		r := requestOf(t, client, c, m)

@@ -96,6 +96,17 @@ func (t *Target) InHost(bucket string) {
 	t.setLevel(t.Key)
 }
 
+// ReadPlusAsSpace reinterprets each '+' in the path as a space. A "%2B" remains a plus sign.
+func (t *Target) ReadPlusAsSpace() {
+	t.RawPath = strings.ReplaceAll(t.RawPath, "+", "%20")
+	if t.VirtualHost {
+		t.InHost(t.Bucket)
+		return
+	}
+	path, _ := unescape(t.RawPath, false) // ParseTarget has already validated the path.
+	t.Bucket, t.Key, _ = strings.Cut(path[1:], "/")
+}
+
 func (t *Target) setLevel(path string) {
 	switch {
 	case t.Key != "":

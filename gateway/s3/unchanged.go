@@ -24,7 +24,22 @@ var unchangedWrites = map[string]struct {
 	root    string
 	content func(x *XMLReader) error
 }{
-	"PutBucketAbac": {"AbacStatus", (*XMLReader).requireDisabled},
+	"PutBucketAbac":                {"AbacStatus", (*XMLReader).requireDisabled},
+	"PutBucketDefaultStorageClass": {"DefaultStorageClassConfiguration", (*XMLReader).requireStandardClass},
+}
+
+// requireStandardClass consumes an element whose only child is a DefaultStorageClass of "STANDARD".
+func (x *XMLReader) requireStandardClass() error {
+	return x.Only("DefaultStorageClass", func() error {
+		class, err := x.Trimmed()
+		switch {
+		case err != nil || class == "STANDARD":
+			return err
+		case class == "INTELLIGENT_TIERING":
+			return notImplemented("A default storage class other than STANDARD")
+		}
+		return MalformedXML()
+	})
 }
 
 // requireDisabled consumes an element whose only child is a Status of "Disabled".

@@ -20,9 +20,9 @@ import (
 const readyPollInterval = 20 * time.Millisecond
 
 // announce waits until the server is ready, and then prints its URLs. Test suites that start a
-// container wait for the phrases "MinIO Object Storage Server" and "API: http://" from MinIO's
-// banner, so the text must contain them. MinIO has printed it to either stream, depending on its
-// release.
+// container wait for the phrases "MinIO Object Storage Server", "API: http://" and "Docs:" from
+// MinIO's banner, so the text must contain them. MinIO has printed it to either stream, depending
+// on its release.
 func (p *plan) announce(ctx context.Context, log *zap.Logger) {
 	for !p.isReady(ctx) {
 		if pace.Sleep(ctx, readyPollInterval) != nil {
@@ -35,6 +35,7 @@ func (p *plan) announce(ctx context.Context, log *zap.Logger) {
 	if address := p.consoleAddress(); address != "" {
 		fmt.Fprintln(&text, "WebUI:", strings.Join(p.listenerURLs(address), "  "))
 	}
+	text.WriteString("Docs: docs/guides/migrate-from-minio.md in minikv's manual\n")
 	fmt.Fprint(os.Stdout, text.String())
 	switch {
 	case isSameFile(os.Stdout, os.Stderr):

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/pflag"
@@ -195,8 +196,8 @@ func (n *Node) RESTURL() string { return "http://" + n.Host.Address(RESTPort) }
 func (n *Node) S3(from *http.Client) *s3.Client {
 	return s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: aws.String(n.S3URL()), UsePathStyle: true, HTTPClient: from,
-		RetryMaxAttempts: 8, // enough to outlast an election
-		Credentials:      credentials.NewStaticCredentialsProvider(RootKey, RootSecret, ""),
+		Retryer:     retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts, o.BaseDelay = 8, time.Second }), // outlasts an election
+		Credentials: credentials.NewStaticCredentialsProvider(RootKey, RootSecret, ""),
 	})
 }
 

@@ -160,6 +160,7 @@ func FormOf(who Caller, more ...string) string {
 // S3Bodies maps the names of the operations that need a request body to a minimal body.
 var S3Bodies = map[string]string{
 	"PutBucketCors":                      "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>",
+	"PutBucketDefaultStorageClass":       "<DefaultStorageClassConfiguration><DefaultStorageClass>STANDARD</DefaultStorageClass></DefaultStorageClassConfiguration>",
 	"PutBucketAbac":                      "<AbacStatus><Status>Disabled</Status></AbacStatus>",
 	"PutBucketAccelerateConfiguration":   "<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>",
 	"PutBucketEncryption":                "<ServerSideEncryptionConfiguration><Rule><BucketKeyEnabled>false</BucketKeyEnabled></Rule></ServerSideEncryptionConfiguration>",

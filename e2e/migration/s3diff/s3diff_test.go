@@ -108,8 +108,8 @@ func checkCoverage(t *testing.T, theirs *server) {
 	names := theirs.prepare(trial{op: operation{setup: []request{putObject}}, key: plainKey}, "coverage")
 	for _, op := range s3.Operations() {
 		covered := slices.ContainsFunc(operations, func(o operation) bool { return o.name == op.Name })
-		// MinIO takes RenameObject for the upload of an empty object.
-		if covered || op.State == s3.NotImplemented || op.Name == "RenameObject" {
+		// MinIO takes RenameObject for the upload of an empty object, and annotations for the object.
+		if covered || op.State == s3.NotImplemented || op.Name == "RenameObject" || op.Query == "annotation" {
 			continue
 		}
 		require.Equal(t, s3.LevelBucket, op.Level, "%s has no row", op.Name)

@@ -11,7 +11,8 @@ import (
 var (
 	objectActionNames = strings.Fields(`AbortMultipartUpload BypassGovernanceRetention DeleteObject
 		DeleteObjectAnnotation DeleteObjectTagging DeleteObjectVersion DeleteObjectVersionAnnotation
-		DeleteObjectVersionTagging GetObject GetObjectAcl GetObjectAnnotation GetObjectAttributes
+		DeleteObjectVersionTagging GetIncompleteUpload
+		GetObject GetObjectAcl GetObjectAnnotation GetObjectAttributes
 		GetObjectLegalHold GetObjectRetention GetObjectTagging GetObjectTorrent GetObjectVersion
 		GetObjectVersionAcl GetObjectVersionAnnotation GetObjectVersionAnnotationForReplication
 		GetObjectVersionAttributes GetObjectVersionForReplication GetObjectVersionTagging
@@ -23,7 +24,8 @@ var (
 	bucketActionNames = strings.Fields(`AllowVendedLogDeliveryForResource CreateBucket
 		CreateBucketMetadataTableConfiguration DeleteBucket DeleteBucketMetadataTableConfiguration
 		DeleteBucketPolicy DeleteBucketWebsite GetAccelerateConfiguration GetAnalyticsConfiguration
-		GetBucketAbac GetBucketAcl GetBucketCORS GetBucketLocation GetBucketLogging
+		GetBucketAbac GetBucketAcl GetBucketCORS GetBucketDefaultStorageClass
+		GetBucketLocation GetBucketLogging
 		GetBucketMetadataTableConfiguration GetBucketNotification GetBucketObjectLockConfiguration
 		GetBucketOwnershipControls GetBucketPolicy GetBucketPolicyStatus GetBucketPublicAccessBlock
 		GetBucketRequestPayment GetBucketTagging GetBucketVersioning GetBucketWebsite
@@ -31,7 +33,8 @@ var (
 		GetLifecycleConfiguration GetMetricsConfiguration GetReplicationConfiguration ListBucket
 		ListBucketMultipartUploads ListBucketVersions ListTagsForResource PauseReplication
 		PutAccelerateConfiguration PutAnalyticsConfiguration PutBucketAbac PutBucketAcl
-		PutBucketCORS PutBucketLogging PutBucketNotification PutBucketObjectLockConfiguration
+		PutBucketCORS PutBucketDefaultStorageClass
+		PutBucketLogging PutBucketNotification PutBucketObjectLockConfiguration
 		PutBucketOwnershipControls PutBucketPolicy PutBucketPublicAccessBlock
 		PutBucketRequestPayment PutBucketTagging PutBucketVersioning PutBucketWebsite
 		PutEncryptionConfiguration PutIntelligentTieringConfiguration PutInventoryConfiguration

@@ -56,8 +56,8 @@ var foreignActions = slices.Concat(
 	// These actions are not minikv operations, or resemble one closely enough that Lint would report a
 	// misspelling.
 	strings.Fields(`iam:UpdateGroupStatus kms:Decrypt kms:DeletePolicy kms:Encrypt kms:GenerateDataKey
-		kms:GetPolicy kms:ListPolicies kms:SetPolicy sts:AssumeRoot sts:TagSession`),
+		kms:GetPolicy kms:ListPolicies kms:SetPolicy sts:AssumeRoot sts:SetSourceIdentity sts:TagSession`),
 )
 
 // foreignKeys lists the IAM and STS condition keys that have values in minikv.
-var foreignKeys = strings.Fields(`iam:PolicyARN sts:ExternalId sts:RoleSessionName`)
+var foreignKeys = strings.Fields(`iam:PolicyARN sts:ExternalId sts:RoleSessionName sts:SourceIdentity sts:TransitiveTagKeys`)

@@ -12,7 +12,7 @@ import (
 // and https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
 var keyNames = strings.Fields(`aws:CurrentTime aws:EpochTime aws:MultiFactorAuthAge aws:MultiFactorAuthPresent
 	aws:PrincipalAccount aws:PrincipalArn aws:PrincipalIsAWSService aws:PrincipalType aws:Referer
-	aws:RequestedRegion aws:ResourceAccount aws:SecureTransport aws:SourceAccount aws:SourceArn
+	aws:RequestedRegion aws:ResourceAccount aws:SecureTransport aws:SourceAccount aws:SourceArn aws:SourceIdentity
 	aws:SourceIp aws:TagKeys aws:TokenIssueTime aws:UserAgent aws:userid aws:username aws:ViaAWSService
 	s3:authType s3:delimiter s3:if-match s3:if-none-match s3:locationconstraint s3:max-keys
 	s3:object-lock-legal-hold s3:object-lock-mode s3:object-lock-remaining-retention-days
@@ -29,7 +29,7 @@ var keyNames = strings.Fields(`aws:CurrentTime aws:EpochTime aws:MultiFactorAuth
 	aws:AssumedRoot aws:CalledVia aws:CalledViaFirst aws:CalledViaLast aws:ChatbotSourceArn
 	aws:Ec2InstanceSourcePrivateIPv4 aws:Ec2InstanceSourceVpc aws:FederatedProvider
 	aws:IsMcpServiceAction aws:PrincipalOrgID aws:PrincipalOrgPaths aws:PrincipalServiceName
-	aws:PrincipalServiceNamesList aws:ResourceOrgID aws:ResourceOrgPaths aws:SourceIdentity
+	aws:PrincipalServiceNamesList aws:ResourceOrgID aws:ResourceOrgPaths
 	aws:SourceOrgID aws:SourceOrgPaths aws:SourceOwner aws:SourceVpc aws:SourceVpcArn aws:SourceVpce
 	aws:VpceAccount aws:VpceOrgID aws:VpceOrgPaths aws:VpcSourceIp ec2:SourceInstanceARN
 	glue:RoleAssumedBy lambda:SourceFunctionArn ssm:SourceInstanceARN s3:AccessGrantScope

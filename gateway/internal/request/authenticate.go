@@ -17,6 +17,7 @@ func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service
 		r.acceptConsoleUser(service)
 		return nil
 	}
+	signed.AllowEmptyToken = true // Jenkins sends one beside a permanent key
 	ctx, span := tracing.Start(r.HTTP.Context(), "authenticate")
 	auth, found, err := r.pipeline.Callers.Verify(ctx, signed, func() (*sigv4.Result, error) {
 		return v.Verify(signed, service)

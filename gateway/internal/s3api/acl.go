@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"errors"
 	"net/http"
 
 	"minikv/gateway/documents"
@@ -96,6 +97,14 @@ func (c *call) getBucketACL() error {
 		return nil
 	}
 	permit, err := c.allow()
+	// MinIO has no action for this operation, and asks for the one that reads the policy.
+	if denied, ok := errors.AsType[*objects.Denied](err); ok && c.s.asMinIO && !denied.Decision.Denied {
+		ask := c.ask()
+		ask.Action = iam.GetBucketPolicy
+		if byPolicy, refusal := c.s.objects.Allow(c.HTTP.Context(), ask); refusal == nil {
+			permit, err = byPolicy, nil
+		}
+	}
 	if err != nil {
 		return err
 	}

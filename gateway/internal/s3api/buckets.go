@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -66,6 +67,9 @@ func (c *call) createBucket() error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkNamespace(region); err != nil {
+		return err
+	}
 	c.locationConstraint, c.sentTags = b.Location, b.Tags
 	docs := documents.Set{}
 	if len(b.Tags) > 0 {
@@ -101,6 +105,25 @@ func (c *call) createBucket() error {
 	c.Set("Location", "/"+string(c.bucket))
 	c.SendEmpty(http.StatusOK)
 	return nil
+}
+
+// checkNamespace refuses a new bucket whose name is not in the namespace that the request names, or
+// is in that of another account. The ID of an account at AWS reserves nothing, so that its buckets
+// can be imported under their names.
+func (c *call) checkNamespace(region string) error {
+	if c.Get(s3.HeaderNamespace) == s3.AccountRegional {
+		return s3.CheckRegionalName(string(c.bucket), c.Account.AccountID, cmp.Or(region, c.s.region))
+	}
+	owner := s3.NamespaceAccount(string(c.bucket))
+	if owner == "" || owner == c.Account.AccountID {
+		return nil
+	}
+	isReserved, err := c.s.identity.HasAccount(c.HTTP.Context(), owner)
+	if err != nil || !isReserved {
+		return err
+	}
+	return s3.Errorf(s3.CodeInvalidBucketNamespace, "Only the account %s can create a bucket with this name.", owner).
+		With("BucketName", string(c.bucket))
 }
 
 // irelandAlias is the legacy name of eu-west-1. GetBucketLocation returns it for a bucket that was

@@ -292,13 +292,14 @@ func (c *call) getObjectAttributes() error {
 }
 
 func (c *call) attributeParts(obj *objects.Object, a *s3.Attributes) error {
-	page, err := obj.Parts(c.HTTP.Context(), a.Params.Marker, uint32(max(a.Params.MaxParts, 1)))
+	page, err := obj.PartsAfter(c.HTTP.Context(), a.Params.Marker, uint32(max(a.Params.MaxParts, 1)))
 	if err != nil {
 		return errs.Wrap("gateway.GetObjectAttributes", err)
 	}
 	a.Truncated = page.More && a.Params.MaxParts > 0 // As in listings, a page of size 0 is never truncated.
-	for _, row := range page.Parts[:min(len(page.Parts), a.Params.MaxParts)] {
-		a.Parts = append(a.Parts, s3.Part{Number: row.Number, Size: row.Size, ETag: digest.ETagOf(row.Etag, 0),
+	for i, row := range page.Parts[:min(len(page.Parts), a.Params.MaxParts)] {
+		position := a.Params.Marker + uint32(i) + 1 // the partNumber with which the part can be read
+		a.Parts = append(a.Parts, s3.Part{Number: position, Size: row.Size, ETag: digest.ETagOf(row.Etag, 0),
 			Checksum: pickChecksum(row.Checksums, a.Checksum.Algorithm)})
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 // resolvePlusInKey returns the key that an unsigned request means if its path contains '+'. Links
 // may encode a space as '+', and S3 decodes it that way. Here '+' becomes a space only if a
 // publicly readable object exists at the key with spaces and none at the literal key. Signed
-// requests must not use this, because their signature covers the literal key.
+// requests must not use this, because their signature says which key they mean.
 func (c *call) resolvePlusInKey(key string) string {
 	asked, rest := c.target.Key, strings.TrimPrefix(key, c.target.Key)
 	if !strings.Contains(c.target.RawPath, "+") {

@@ -125,7 +125,7 @@ func (c *call) authenticate() (err error) {
 	if c.target.VirtualHost {
 		signed.HostBucket = c.target.Bucket
 	}
-	signed.AllowEmptyToken = c.s.asMinIO
+	signed.AllowPlusAsSpace = true
 	c.query = queryOf(signed.Query)
 	c.Headers = r.Header
 	if err := c.readForm(signed); err != nil {
@@ -138,6 +138,9 @@ func (c *call) authenticate() (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if signed.PlusIsSpace() {
+		c.target.ReadPlusAsSpace()
 	}
 	if c.Account == nil {
 		c.Account = iam.Anonymous
