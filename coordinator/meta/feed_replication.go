@@ -151,7 +151,11 @@ func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s.Omitted = 0
 	s.OmittedKey, s.OmittedReason = "", ""
 	s.OtherKey, s.OtherKeyName = 0, ""
+	s.Lacks = nil
 }
+
+// lacksMax limits ReplicationState.lacks. Further findings are only logged.
+const lacksMax = 16
 
 // noteProgress adds the progress that a replication worker's gateway reports to the worker's row.
 func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) error {
@@ -174,6 +178,11 @@ func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) e
 	s.OtherKey += p.OtherKey
 	if p.OtherKey > 0 {
 		s.OtherKeyName = p.OtherKeyName
+	}
+	for _, lack := range p.Lacks {
+		if len(s.Lacks) < lacksMax && len(lack) <= workerTextMax && !slices.Contains(s.Lacks, lack) {
+			s.Lacks = append(s.Lacks, lack)
+		}
 	}
 	s.CompleteMs = cmp.Or(p.CompleteMs, s.CompleteMs)
 	if err := t.noteCompletePoint(w, p.Complete); err != nil {

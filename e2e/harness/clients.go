@@ -36,6 +36,7 @@ const (
 func Retries(o *s3.Options) {
 	o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts, o.MaxBackoff = retriesMax, retriesPauseMax
+		o.BaseDelay = retriesPauseMax
 	})
 }
 
@@ -59,6 +60,7 @@ func (n *Node) AWSAs(key, secret string, options ...func(*s3.Options)) *s3.Clien
 	if Tiers() {
 		o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) {
 			o.MaxAttempts, o.MaxBackoff = retriesMax, retriesPauseMax
+			o.BaseDelay = retriesPauseMax
 			o.Retryables = []retry.IsErrorRetryable{retry.RetryableHTTPStatusCode{Codes: map[int]struct{}{503: {}}}}
 		})
 	}

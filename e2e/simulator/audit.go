@@ -322,7 +322,7 @@ func (b *bucket) auditDerivedState() {
 		b.auditExpiry()
 	}
 	if b.replicated && (e.restored || e.sitesDiverged || b.changesWereLost) {
-		b.primary.mustRun("replicate", "resync", b.name, "--delete")
+		b.primary.mustRun("replicate", "resync", b.name, "--delete", "--yes")
 	}
 	if b.replicated {
 		b.auditRemote()

@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -36,7 +37,30 @@ func (st *site) forward(client net.Conn) {
 	}
 	go func() {
 		defer server.Close()
-		_, _ = io.Copy(server, client) // an error only ends the connection
+		_, _ = io.Copy(server, throttledConn{client, st}) // an error only ends the connection
 	}()
 	_, _ = io.Copy(client, server)
+}
+
+// throttle has the balancer of the other site refuse all requests, as a hosted service does.
+func (x *storm) throttle() func() {
+	x.away.throttles.Store(true)
+	return func() { x.away.throttles.Store(false) }
+}
+
+// throttledConn reads a client's requests. While the site throttles, it answers them itself.
+type throttledConn struct {
+	client net.Conn
+	site   *site
+}
+
+const tooManyRequests = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 2\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+
+func (c throttledConn) Read(p []byte) (int, error) {
+	n, err := c.client.Read(p)
+	if n == 0 || !c.site.throttles.Load() {
+		return n, err
+	}
+	_, err = io.WriteString(c.client, tooManyRequests)
+	return 0, cmp.Or(err, io.EOF)
 }

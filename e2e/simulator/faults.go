@@ -61,6 +61,7 @@ var faults = slices.Concat(segmentFaults, []fault{
 	{"slow network", nil, (*storm).delay},
 	{"reset connections", nil, (*storm).reset},
 	{cutTarget, func(x *storm) bool { return x.plan.has(events) || x.away != nil }, (*storm).cutTargets},
+	{"throttling target", func(x *storm) bool { return x.away != nil }, (*storm).throttle},
 	{clockJump, nil, (*storm).jumpClock},
 	{"failed write", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpWrite) }},
 	{"failed fsync", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpSync, vfs.OpSyncDir) }},

@@ -243,7 +243,7 @@ func (b *bucket) removeLateReplicas(shown state) bool {
 		}
 		b.count("outcome: a late upload brings back a replica")
 	}
-	b.primary.mustRun("replicate", "resync", b.name, "--delete")
+	b.primary.mustRun("replicate", "resync", b.name, "--delete", "--yes")
 	b.awaitInSync()
 	return true
 }

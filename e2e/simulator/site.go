@@ -28,7 +28,8 @@ type site struct {
 	repository *repository // nil if the site makes no backups
 	isCopy     bool        // set if the site is restored from a backup of the home site
 
-	balancer string // the address of the site's load balancer
+	balancer  string      // the address of the site's load balancer
+	throttles atomic.Bool // the balancer refuses every request with 429
 	// onlyGateway, if not nil, is the machine that gets all requests.
 	onlyGateway atomic.Pointer[machine]
 

@@ -99,7 +99,7 @@ func (f *folderBucket) find(ctx context.Context, q *metapb.GetObjectQuery, a *me
 		v.Row.Seal, err = f.s.objects.SealOfImport(ctx, a.Bucket, v)
 	}
 	if err == nil {
-		a.Row, a.Parts = v.Row, slices.DeleteFunc(v.Parts, func(p *metapb.PartRow) bool { return p.Number < q.PartNumber })
+		a.Row, a.Parts = v.Row, v.Parts[min(len(v.Parts), int(max(q.PartNumber, 1))-1):]
 	}
 	return err
 }

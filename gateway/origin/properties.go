@@ -20,7 +20,7 @@ import (
 // set. Use isDenied to test the remaining errors for missing permissions.
 func (s *server) ignoreAbsent(ctx context.Context, name string, err error) error {
 	switch status := s3client.Status(err); {
-	case errors.Is(err, s3client.ErrUnsupported), status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented,
+	case errors.Is(err, s3client.ErrUnsupported),
 		status == http.StatusNotFound && s3client.Code(err) != "NoSuchBucket", status == http.StatusBadRequest && !s3client.Temporary(err):
 		return nil
 	}

@@ -46,13 +46,18 @@ func (s *server) checkBucketExists(ctx context.Context) error {
 	return a.Body.Close()
 }
 
+// retryAfterWaitMax is how long a client's request waits for an origin that has asked for a pause.
+const retryAfterWaitMax = 5 * time.Second
+
 func newServer(d *document, secret string, client *reach.Client) *server {
 	credentials := s3client.Static(d.AccessKey, secret, "")
 	return &server{
 		base: strings.TrimSuffix(d.Endpoint, "/") + "/" + sigv4.EncodePath(d.Bucket),
 		bucket: &s3client.Bucket{
 			Name: d.Bucket, Around: traced,
-			Client: s3client.New(s3client.Config{URL: d.Endpoint, Region: d.Region, Credentials: credentials, HTTP: client.Stream}),
+			Client: s3client.New(s3client.Config{
+				URL: d.Endpoint, Region: d.Region, Credentials: credentials, HTTP: client.Stream, WaitMax: retryAfterWaitMax,
+			}),
 		},
 	}
 }
@@ -60,7 +65,7 @@ func newServer(d *document, secret string, client *reach.Client) *server {
 func traced(ctx context.Context, q *s3client.Request, send func(context.Context) error) error {
 	ctx, span := tracing.Start(ctx, "origin.request")
 	span.Text("http.request.method", q.Method)
-	err := send(ctx)
+	err := s3client.RetryBriefly(ctx, q, send)
 	if s3client.Status(err) == http.StatusNotFound { // a 404 is a normal result, so do not mark the span as failed
 		span.End(nil)
 	} else {

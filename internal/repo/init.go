@@ -134,7 +134,15 @@ func checkFeatures(ctx context.Context, t target.Target, name string, o InitOpti
 // createNewThenExisting creates two files exclusively. The new one shows that the target can create
 // a file in this way at all, and the existing one should fail with target.ErrExists.
 func createNewThenExisting(ctx context.Context, t target.Target, fresh, existing string) error {
-	if err := t.CreateExclusive(ctx, fresh, []byte(fresh)); err != nil {
+	err := t.CreateExclusive(ctx, fresh, []byte(fresh))
+	// Either the request was repeated after a lost response, or the target refuses every name.
+	if errors.Is(err, target.ErrExists) {
+		err = t.ReadAt(ctx, fresh, make([]byte, len(fresh)), 0)
+		if errs.Is(err, errs.Corrupt) {
+			return errs.E("", errs.Unsupported, "a new file is refused as existing")
+		}
+	}
+	if err != nil {
 		return err
 	}
 	return t.CreateExclusive(ctx, existing, []byte(existing))

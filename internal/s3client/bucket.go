@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
-	"sync/atomic"
 )
 
 // Bucket is a client for one bucket of a server. Its methods succeed only if the response has the
@@ -26,14 +25,13 @@ type Bucket struct {
 	// Stream.
 	Around func(ctx context.Context, q *Request, send func(context.Context) error) error
 
-	bareETags      atomic.Bool // set if the server accepts If-Match only without quotes
-	noChecksumMode atomic.Bool // set if the credentials may not request checksums
+	known record
 }
 
 var (
 	// ErrGarbled means that a response has a success status, but is not a valid S3 response.
 	ErrGarbled = errors.New("the response is not that of an S3 server")
-	// ErrUnsupported means that the server does not implement a subresource.
+	// ErrUnsupported means that the server does not implement a subresource, or cannot list versions.
 	ErrUnsupported = errors.New("the server does not support it")
 )
 
@@ -48,12 +46,14 @@ func (c *Client) Garbled(want string, body []byte) error {
 func (b *Bucket) roundTrip(ctx context.Context, q Request, read func(*http.Response) error) error {
 	q.Bucket = b.Name
 	send := func(ctx context.Context) error {
-		resp, err := b.Client.Send(ctx, q)
-		if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == "" {
-			refusal.Message = q.Method + " was answered with " + http.StatusText(refusal.Status)
+		if q.check.isSet() {
+			if err := b.check(ctx, q); err != nil {
+				return err
+			}
 		}
+		resp, err := b.Client.Send(ctx, q)
 		if err != nil {
-			return err
+			return withStatusText(q.Method, err)
 		}
 		defer resp.Body.Close()
 		return read(resp)
@@ -62,6 +62,14 @@ func (b *Bucket) roundTrip(ctx context.Context, q Request, read func(*http.Respo
 		return send(ctx)
 	}
 	return b.Around(ctx, &q, send)
+}
+
+// withStatusText gives a message to a refusal that has no error document.
+func withStatusText(method string, err error) error {
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == "" {
+		refusal.Message = method + " was answered with " + http.StatusText(refusal.Status)
+	}
+	return err
 }
 
 // readBody reads the body of a successful response. It returns an *Error if the body is an S3 error
@@ -144,7 +152,7 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 		o.Modified, _ = http.ParseTime(o.Header.Get("Last-Modified")) // stays zero if the header is missing or invalid
 		return nil
 	}
-	withChecksums := !b.noChecksumMode.Load()
+	withChecksums := !b.known.skips(feature{kind: checksumMode})
 	if withChecksums {
 		q.Header = http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
 	}
@@ -154,7 +162,7 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 	// them.
 	if withChecksums && Status(err) == http.StatusForbidden {
 		if err = b.roundTrip(ctx, q, read); err == nil {
-			b.noChecksumMode.Store(true)
+			b.known.learn(feature{kind: checksumMode}, false)
 		}
 	}
 	switch {
@@ -193,42 +201,6 @@ func VersionQuery(subresource, version string) url.Values {
 	return q
 }
 
-// Condition is the precondition of a write or delete. The zero value is unconditional.
-type Condition struct {
-	Absent bool   // if true, the key must have no object
-	ETag   string // if set, the ETag that the key's object must have, without quotes
-}
-
-// conditionally calls send with h and the header that expresses c. Some versions of Ceph accept
-// If-Match only without quotes. After a 412, conditionally therefore tries that form too if the
-// object still has the expected ETag.
-func (b *Bucket) conditionally(ctx context.Context, key string, c Condition, h http.Header, send func(http.Header) error) error {
-	with := func(name, value string) error { return send(mergeHeaders(h, http.Header{name: {value}})) }
-	switch {
-	case c.Absent:
-		return with("If-None-Match", "*")
-	case c.ETag == "":
-		return send(h)
-	case b.bareETags.Load():
-		return with("If-Match", c.ETag)
-	}
-	refusal := with("If-Match", `"`+c.ETag+`"`)
-	if Status(refusal) != http.StatusPreconditionFailed {
-		return refusal
-	}
-	if now, err := b.Stat(ctx, key, "", 0); err != nil || now == nil || now.ETag != c.ETag {
-		return refusal
-	}
-	err := with("If-Match", c.ETag)
-	if err == nil {
-		b.bareETags.Store(true)
-	}
-	if Status(err) == http.StatusBadRequest {
-		return refusal
-	}
-	return err
-}
-
 func mergeHeaders(headers ...http.Header) http.Header {
 	all := http.Header{}
 	for _, h := range headers {
@@ -240,8 +212,9 @@ func mergeHeaders(headers ...http.Header) http.Header {
 // Delete deletes a version, or the current object if version is empty. It returns the version id of
 // the delete marker that the request creates, if any.
 func (b *Bucket) Delete(ctx context.Context, key, version string, c Condition, h http.Header) (marker string, err error) {
-	err = b.conditionally(ctx, key, c, h, func(h http.Header) error {
-		answer, err := b.Change(ctx, Request{Method: http.MethodDelete, Key: key, Query: VersionQuery("", version), Header: h})
+	q := Request{Method: http.MethodDelete, Key: key, Query: VersionQuery("", version), Header: h}
+	err = b.conditionally(c, q, func(q Request) error {
+		answer, err := b.Change(ctx, q)
 		marker = answer.Get("X-Amz-Version-Id")
 		return err
 	})

@@ -1,10 +1,13 @@
 // Package s3client is the client for other S3 stores. Import and export, read-through, replication,
-// the built-in mc and minikv doctor all use it.
+// backups, the built-in mc and minikv doctor all use it.
 //
 // A [Bucket] lists, reads the metadata of, and writes objects. It validates each response, because
 // the AWS SDK accepts any XML as an empty result. A [Client] also provides the SDK's client for
 // typed operations, and [Client.Send] for other requests. The caller supplies the HTTP client, so
 // that a gateway's restrictions on outgoing addresses apply.
+//
+// Only this package decides what a server's error means: [Temporary] says whether to try again, and
+// a Bucket finds out by trials which features its server lacks (negotiate.go, conditions.go).
 //
 // Begin reading at [Client.Send] and bucket.go.
 package s3client
@@ -18,11 +21,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/middleware"
 
 	"minikv/internal/object"
 )
@@ -52,7 +56,9 @@ type Config struct {
 	VirtualHost bool   // if true, the bucket is part of the host name instead of the path
 	Credentials aws.CredentialsProvider
 	HTTP        HTTP
-	Retryer     aws.Retryer // for the SDK's operations; if nil, the SDK's default
+	// WaitMax, if not 0, is how long a request may wait for the end of a server's Retry-After. If more
+	// time is left, the request fails at once with SlowDown.
+	WaitMax time.Duration
 }
 
 // Client is the client of one server. It is safe for concurrent use.
@@ -64,19 +70,21 @@ type Client struct {
 	aws     bool
 	regions sync.Map // cache of regions, keyed by bucket name
 	signer  atomic.Pointer[signer]
+	// notBefore is when the pause ends for which the server has asked, in Unix nanoseconds.
+	notBefore atomic.Int64
 }
 
-// New returns a client without contacting the server. Open also finds the server's region.
-func New(cfg Config) *Client { return newClient(cfg, false) }
+// New returns a client without contacting the server. Its SDK makes only a few attempts. Open also
+// finds the server's region.
+func New(cfg Config) *Client { return newClient(cfg, false, attemptsFew) }
 
-func newClient(cfg Config, isAWS bool) *Client {
+func newClient(cfg Config, isAWS bool, attempts int) *Client {
 	cfg.URL, cfg.Region = strings.TrimSuffix(cfg.URL, "/"), cmp.Or(cfg.Region, RegionDefault)
-	if cfg.Retryer == nil {
-		cfg.Retryer = retry.NewStandard()
-	}
+	c := &Client{cfg: cfg, aws: isAWS}
 	o := s3.Options{
-		Region: cfg.Region, Credentials: cfg.Credentials, HTTPClient: cfg.HTTP, UsePathStyle: !cfg.VirtualHost,
-		Retryer:                    notingRetryer{cfg.Retryer},
+		Region: cfg.Region, Credentials: cfg.Credentials, HTTPClient: HTTP(c.do), UsePathStyle: !cfg.VirtualHost,
+		Retryer:                    retryer(attempts),
+		APIOptions:                 []func(*middleware.Stack) error{signOnlyWhatAllAccept},
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 
@@ -85,7 +93,8 @@ func newClient(cfg Config, isAWS bool) *Client {
 	if !isAWS {
 		o.BaseEndpoint = &cfg.URL
 	}
-	return &Client{SDK: s3.New(o), cfg: cfg, aws: isAWS}
+	c.SDK = s3.New(o)
+	return c
 }
 
 // String returns the server's URL.

@@ -6,7 +6,6 @@ import (
 	"encoding/xml"
 	"fmt"
 	"iter"
-	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -41,13 +40,17 @@ type ListOptions struct {
 	Header   http.Header
 }
 
-// Listing reads a listing page by page. After an error, the next call requests the same page again.
+// Listing reads a listing page by page, and fails if a page does not continue the previous one.
+// After an error, the next call requests the same page again.
 type Listing struct {
 	bucket *Bucket
 	header http.Header
 	query  url.Values // query for the next page
 	last   string     // the key with which the previous page ended
 	done   bool
+
+	previous map[entryID]bool // the entries of the last page that had new ones
+	seen     map[uint64]bool  // hashes of the query and the first entry of each page
 }
 
 // List lists the current objects.
@@ -68,7 +71,7 @@ func (b *Bucket) listing(q url.Values, o ListOptions) *Listing {
 	if o.PageSize > 0 {
 		q.Set("max-keys", strconv.Itoa(o.PageSize))
 	}
-	return &Listing{bucket: b, header: o.Header, query: q}
+	return &Listing{bucket: b, header: o.Header, query: q, seen: map[uint64]bool{}}
 }
 
 // More reports whether the listing has another page.
@@ -77,9 +80,11 @@ func (l *Listing) More() bool { return !l.done }
 // listDocument is the XML of one page of a listing. The SDK's type is not used, because it
 // separates versions from delete markers and so loses their order.
 type listDocument struct {
-	EncodingType, NextKeyMarker, NextVersionIdMarker, NextContinuationToken string
+	XMLName xml.Name
 
-	IsTruncated bool
+	EncodingType, KeyMarker, NextKeyMarker, NextVersionIdMarker, NextContinuationToken string
+
+	IsTruncated *bool
 	Items       []struct {
 		XMLName                                                  xml.Name
 		Key, Prefix, VersionId, ETag, LastModified, StorageClass string
@@ -92,17 +97,15 @@ type listDocument struct {
 var (
 	objectsRoot  = regexp.MustCompile(`^List(Bucket|Objects)(V2)?(Result|Response|Output)$`)
 	versionsRoot = regexp.MustCompile(`^List(Bucket|Object)?Versions(Result|Response|Output)$`)
+	listingRoot  = regexp.MustCompile(objectsRoot.String() + "|" + versionsRoot.String())
 )
 
 // Page reads the next page, which may be empty even if more pages follow. The page has the keys in
-// the server's order, followed by the common prefixes.
+// the server's order, followed by the common prefixes. The error wraps ErrUnsupported if the server
+// cannot list versions.
 func (l *Listing) Page(ctx context.Context) ([]Entry, error) {
-	root, doc := objectsRoot, new(listDocument)
-	if l.query.Has("versions") {
-		root = versionsRoot
-	}
-	q := Request{Method: http.MethodGet, Query: l.query, Header: l.header}
-	if err := l.bucket.readDocument(ctx, q, root, "a listing", doc); err != nil {
+	doc, err := l.read(ctx)
+	if err != nil {
 		return nil, err
 	}
 	entries, prefixes, flagged, err := doc.entries(l.query.Get("prefix"))
@@ -112,41 +115,26 @@ func (l *Listing) Page(ctx context.Context) ([]Entry, error) {
 	if l.query.Has("versions") {
 		orderVersions(entries, flagged, l.last)
 	}
-	last := l.last
-	if len(entries) > 0 {
-		last = entries[len(entries)-1].Key
+	page, err := l.advance(doc, entries, prefixes)
+	if err != nil {
+		return nil, fmt.Errorf("%w: the listing of %s %w", ErrGarbled, l.bucket.Name, err)
 	}
-	if doc.IsTruncated {
-		next := l.nextQuery(doc, last)
-		if next.Encode() == l.query.Encode() {
-			return nil, fmt.Errorf("%w: the listing of %s is truncated, but has no new continuation token", ErrGarbled, l.bucket.Name)
-		}
-		l.query = next
-	}
-	l.last, l.done = last, !doc.IsTruncated
-	return append(entries, prefixes...), nil
+	return page, nil
 }
 
-// nextQuery returns the query for the page after doc. It treats markers as opaque, because MinIO
-// appends its own state to the key marker.
-func (l *Listing) nextQuery(doc *listDocument, last string) url.Values {
-	q := maps.Clone(l.query)
-	switch key, err := doc.decodeKey(doc.NextKeyMarker); {
-	case q.Has("versions"):
-		if key != "" && err == nil {
-			q.Set("key-marker", key)
-			q.Del("version-id-marker")
-			if doc.NextVersionIdMarker != "" {
-				q.Set("version-id-marker", doc.NextVersionIdMarker)
-			}
-		}
-	case doc.NextContinuationToken != "":
-		q.Set("continuation-token", doc.NextContinuationToken)
-	case last != l.last:
-		q.Del("continuation-token")
-		q.Set("start-after", last)
+func (l *Listing) read(ctx context.Context) (*listDocument, error) {
+	q, doc := Request{Method: http.MethodGet, Query: l.query, Header: l.header}, new(listDocument)
+	if !l.query.Has("versions") {
+		return doc, l.bucket.readDocument(ctx, q, objectsRoot, "a listing", doc)
 	}
-	return q
+	err := l.bucket.readDocument(ctx, q, listingRoot, "a listing", doc)
+	switch {
+	case unsupported(err):
+		return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)
+	case err == nil && !versionsRoot.MatchString(doc.XMLName.Local): // Google sends a listing of its own.
+		return nil, fmt.Errorf("cannot list the versions in %s: %w", l.bucket.Name, ErrUnsupported)
+	}
+	return doc, err
 }
 
 // emptyPagesMax limits the number of consecutive empty pages. A server sends such pages while it
@@ -267,6 +255,7 @@ var bucketsRoot = regexp.MustCompile(`^List(AllMyBucketsResult|BucketsResponse)$
 // temporary errors.
 func (c *Client) Buckets(ctx context.Context) (names []string, err error) {
 	service := &Bucket{Client: c, Around: c.Retrying}
+	tokens := map[string]bool{}
 	for q := (url.Values{}); ; {
 		var page struct {
 			ContinuationToken string
@@ -276,9 +265,13 @@ func (c *Client) Buckets(ctx context.Context) (names []string, err error) {
 			return nil, err
 		}
 		names = append(names, page.Names...)
-		if page.ContinuationToken == "" || page.ContinuationToken == q.Get("continuation-token") {
+		if page.ContinuationToken == "" {
 			return names, nil
 		}
+		if tokens[page.ContinuationToken] {
+			return nil, fmt.Errorf("%w: the listing of buckets %w", ErrGarbled, errNoProgress)
+		}
+		tokens[page.ContinuationToken] = true
 		q.Set("continuation-token", page.ContinuationToken)
 	}
 }

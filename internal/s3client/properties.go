@@ -33,7 +33,42 @@ var alternativeRoot = regexp.MustCompile(`(Configuration|Output|Result|Response|
 // Read returns the text of a subresource, or nil if it is not set. It returns ErrUnsupported if the
 // server does not implement the subresource. That includes servers that ignore the query parameter
 // and send the object or a listing.
-func (p Properties) Read(ctx context.Context, name string) (text []byte, err error) {
+//
+// Some servers say so for a bucket's subresource only with a general status 400, which can hide a
+// setting that exists. Refused then reports it as a Setting.
+func (p Properties) Read(ctx context.Context, name string) ([]byte, error) {
+	f, known := feature{objectProperty, name}, &p.bucket.known
+	if p.of.Key == "" {
+		f.kind = Setting
+	}
+	text, err := p.get(ctx, name)
+	if p.isVagueRefusal(err) {
+		text, err = p.get(ctx, name)
+	}
+	switch code := Code(err); {
+	case err == nil:
+		known.learn(f, true)
+		return text, nil
+	case code == "NoSuchKey" && p.of.Key != "", code == "NoSuchVersion", code == "NoSuchBucket":
+	case Status(err) == http.StatusNotFound, code == "NoSuchObjectLockConfiguration", code == "InvalidBucketObjectLockConfiguration",
+		code == "InvalidRequest" && p.of.Key != "": // returned if the bucket has no object lock
+		return nil, nil
+	case known.has(f) && Status(err) != http.StatusMethodNotAllowed: // It has been read before.
+	case p.isVagueRefusal(err):
+		known.learn(f, false)
+		err = ErrUnsupported
+	case unsupported(err):
+		err = ErrUnsupported
+	}
+	return nil, err
+}
+
+func (p Properties) isVagueRefusal(err error) bool {
+	code := Code(err)
+	return p.of.Key == "" && (code == "InvalidArgument" || code == "InvalidRequest" || code == "InvalidURI")
+}
+
+func (p Properties) get(ctx context.Context, name string) (text []byte, err error) {
 	q := Request{Method: http.MethodGet, Key: p.of.Key, Query: VersionQuery(name, p.of.Version)}
 	err = p.bucket.roundTrip(ctx, q, func(resp *http.Response) (err error) {
 		if etag := PlainETag(resp.Header.Get("Etag")); etag != "" && etag == p.of.ETag {
@@ -44,26 +79,7 @@ func (p Properties) Read(ctx context.Context, name string) (text []byte, err err
 		}
 		return err
 	})
-	switch code := Code(err); {
-	case err == nil:
-		return text, nil
-	case code == "NoSuchKey" && p.of.Key != "", code == "NoSuchVersion", code == "NoSuchBucket":
-	case Status(err) == http.StatusNotFound, code == "NoSuchObjectLockConfiguration", code == "InvalidBucketObjectLockConfiguration",
-		code == "InvalidRequest" && p.of.Key != "": // returned if the bucket has no object lock
-		return nil, nil
-	case unsupported(err), p.of.Key == "" && (code == "InvalidArgument" || code == "InvalidRequest" || code == "InvalidURI"):
-		err = ErrUnsupported
-	}
-	return nil, err
-}
-
-// unsupported reports whether err means that the server does not implement an operation.
-func unsupported(err error) bool {
-	switch Code(err) {
-	case "NotImplemented", "XNotImplemented", "NotSupported", "UnsupportedOperation", "UnsupportedArgument":
-		return true
-	}
-	return Status(err) == http.StatusNotImplemented || Status(err) == http.StatusMethodNotAllowed
+	return text, err
 }
 
 // Decode reads an XML subresource and decodes it into the value into. root is the name of its root
@@ -87,10 +103,16 @@ func (p Properties) write(ctx context.Context, name, root string, document any, 
 	if err := xml.NewEncoder(&body).EncodeElement(document, start); err != nil {
 		return err
 	}
-	_, err := p.bucket.Change(ctx, Request{
-		Method: http.MethodPut, Key: p.of.Key, Query: VersionQuery(name, p.of.Version), Header: mergeHeaders(p.header, h), Body: body.String(),
-	})
-	return err
+	return p.change(ctx, Request{Method: http.MethodPut, Header: h, Body: body.String()}, name)
+}
+
+// change writes or deletes a subresource. The error wraps ErrUnsupported if the server does not
+// implement that.
+func (p Properties) change(ctx context.Context, q Request, name string) error {
+	q.Key, q.Query = p.of.Key, VersionQuery(name, p.of.Version)
+	q.Header = mergeHeaders(p.header, q.Header)
+	_, err := p.bucket.Change(ctx, q)
+	return markUnsupported(err)
 }
 
 // Tag is a tag of an object.
@@ -112,9 +134,7 @@ func (p Properties) SetTags(ctx context.Context, tags []Tag) error {
 	if len(tags) > 0 {
 		return p.write(ctx, "tagging", "Tagging", tagging{tags}, nil)
 	}
-	q := Request{Method: http.MethodDelete, Key: p.of.Key, Query: VersionQuery("tagging", p.of.Version), Header: p.header}
-	_, err := p.bucket.Change(ctx, q)
-	return err
+	return p.change(ctx, Request{Method: http.MethodDelete}, "tagging")
 }
 
 // Retention is the retention period of a version. The zero value means that the version has none.

@@ -25,13 +25,12 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	cfg.URL = u.String()
 	cfg.Region = cmp.Or(hinted, RegionDefault)
 	cfg.VirtualHost = isAWS
-	cfg.Retryer = retryer()
 	if !isAWS {
 		if cfg.Region, cfg.VirtualHost, err = New(cfg).probe(ctx, cfg.Region); err != nil {
 			return nil, err
 		}
 	}
-	return newClient(cfg, isAWS), nil
+	return newClient(cfg, isAWS, AttemptsMax), nil
 }
 
 // awsS3 matches the host names of AWS's S3, also those for FIPS, IPv6, VPC endpoints and China.
@@ -58,8 +57,12 @@ var expectedRegion = regexp.MustCompile(`(?:expecting|expected)[^'"/]*(?:['"]|/)
 func (c *Client) probe(ctx context.Context, first string) (region string, virtual bool, err error) {
 	region = first
 	for range 2 {
-		// The request is not retried, so that a mistyped address fails immediately.
-		resp, err := c.Send(ctx, Request{Method: http.MethodGet, Region: region})
+		// Only throttling is retried, so that a mistyped address fails immediately.
+		var resp *http.Response
+		err := retryIf(ctx, Throttled, AttemptsMax, func() (err error) {
+			resp, err = c.Send(ctx, Request{Method: http.MethodGet, Region: region})
+			return err
+		})
 		if err == nil {
 			_, readErr := io.Copy(io.Discard, resp.Body)
 			return region, false, errors.Join(readErr, resp.Body.Close())

@@ -44,6 +44,9 @@ type Request struct {
 	// does not cover it.
 	Stream io.Reader
 	Size   int64
+
+	// check, if set, is a condition that a Bucket tests with HEAD before each attempt.
+	check Condition
 }
 
 // Error is the error for a response with a status of 300 or higher.
@@ -54,6 +57,8 @@ type Error struct {
 
 	Status      int    `xml:"-"`
 	ContentType string `xml:"-"`
+
+	completing bool // it is the response to CompleteMultipartUpload
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%s (%d %s)", e.Message, e.Status, e.Code) }
@@ -99,7 +104,7 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 		}
 	}
 	u.RawPath = httpbinding.EscapePath(u.Path, false)
-	u.RawQuery = strings.ReplaceAll(q.Query.Encode(), "+", "%20")
+	u.RawQuery = encodeQuery(q.Query)
 	body, size := q.Stream, q.Size
 	payload := "UNSIGNED-PAYLOAD" // a stream cannot be hashed in advance
 	if size == 0 {
@@ -123,13 +128,15 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
-	resp, err := c.cfg.HTTP(req)
+	resp, err := c.do(req)
 	if err != nil || resp.StatusCode < http.StatusMultipleChoices {
 		return resp, err
 	}
 	defer resp.Body.Close()
 	return nil, c.errorOf(resp)
 }
+
+func encodeQuery(q url.Values) string { return strings.ReplaceAll(q.Encode(), "+", "%20") }
 
 // signer is the SDK's signer for one secret key. Each secret needs its own signer, because the SDK
 // caches signing keys by access key alone.

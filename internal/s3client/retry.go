@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"syscall"
 	"time"
 
@@ -26,14 +27,18 @@ const (
 	pauseMax    = 20 * time.Second
 )
 
-// retryer returns the SDK's retry policy. It applies to requests without a stream, which the SDK
-// can repeat automatically.
-func retryer() aws.Retryer {
-	return retry.NewStandard(func(o *retry.StandardOptions) {
-		o.MaxAttempts = AttemptsMax
-		o.MaxBackoff = pauseMax
+// attemptsFew is the number of attempts for a caller that must not wait long.
+const attemptsFew = 3
+
+// retryer returns the policy with which the SDK repeats the requests that have no stream.
+func retryer(attempts int) aws.Retryer {
+	isTemporary := func(err error) aws.Ternary { return aws.BoolTernary(Temporary(err)) }
+	return notingRetryer{retry.NewStandard(func(o *retry.StandardOptions) {
+		o.MaxAttempts = attempts
+		o.Backoff = retry.BackoffDelayerFunc(func(attempt int, _ error) (time.Duration, error) { return pauseAfter(attempt), nil })
 		o.RateLimiter = ratelimit.None
-	})
+		o.Retryables = []retry.IsErrorRetryable{retry.IsErrorRetryableFunc(isTemporary)}
+	})}
 }
 
 // notingRetryer reports the retries of the SDK to pace.NoteRetry.
@@ -65,12 +70,30 @@ type Final struct{ Err error }
 func (f Final) Error() string { return f.Err.Error() }
 func (f Final) Unwrap() error { return f.Err }
 
-// Temporary reports whether the same request may succeed a little later.
+// Temporary reports whether the same request may succeed a little later. Client.do holds that
+// request back for as long as the server has asked with Retry-After.
 func Temporary(err error) bool {
 	if f := (Final{}); errors.Is(err, context.Canceled) || errors.As(err, &f) {
 		return false
 	}
+	switch status := Status(err); {
+	case status == http.StatusNotImplemented, status == http.StatusInsufficientStorage:
+		return false
+	case status == http.StatusRequestTimeout, status >= http.StatusInternalServerError, Throttled(err):
+		return true
+	case slices.Contains(temporaryCodes, Code(err)):
+		return true
+	}
 	return errors.Is(err, io.ErrUnexpectedEOF) || closedByServer(err) || retryables.IsErrorRetryable(err) == aws.TrueTernary
+}
+
+// temporaryCodes are the temporary errors with a status below 500 that the SDK does not know: a
+// conflict with an operation in progress, and R2's name for a broken connection.
+var temporaryCodes = []string{"OperationAborted", "ClientDisconnect"}
+
+// Throttled reports whether the server has refused a request only because it gets too many.
+func Throttled(err error) bool {
+	return Status(err) == http.StatusTooManyRequests || Code(err) == "SlowDown"
 }
 
 // closedByServer reports whether the server closed the connection of a request instead of
@@ -87,9 +110,23 @@ func closedByServer(err error) bool {
 // Retry calls do until it succeeds, returns an error that is not temporary, or has been called
 // AttemptsMax times.
 func Retry(ctx context.Context, do func() error) error {
+	return retryIf(ctx, Temporary, AttemptsMax, do)
+}
+
+// RetryBriefly sends a request, and repeats it a few times after a temporary refusal, unless it has
+// a Stream. It is for the Bucket.Around of a caller that handles outages itself.
+func RetryBriefly(ctx context.Context, q *Request, send func(context.Context) error) error {
+	if q.Stream != nil {
+		return send(ctx)
+	}
+	isTemporaryRefusal := func(err error) bool { return Status(err) != 0 && Temporary(err) }
+	return retryIf(ctx, isTemporaryRefusal, attemptsFew, func() error { return send(ctx) })
+}
+
+func retryIf(ctx context.Context, mayPass func(error) bool, attempts int, do func() error) error {
 	for attempt := 1; ; attempt++ {
 		err := do()
-		if err == nil || attempt == AttemptsMax || !Temporary(err) {
+		if err == nil || attempt >= attempts || !mayPass(err) {
 			return err
 		}
 		if !PauseAfter(ctx, attempt, err) {
@@ -106,8 +143,11 @@ func PauseAfter(ctx context.Context, attempt int, cause error) bool {
 
 // Pause waits before the next attempt, with exponential backoff. It returns false if ctx has ended.
 func Pause(ctx context.Context, attempt int) bool {
-	pause := pace.Backoff{First: pauseMin, Max: pauseMax}.After(attempt)
-	return pace.Sleep(ctx, pace.Jitter(pause)) == nil
+	return pace.Sleep(ctx, pauseAfter(attempt)) == nil
+}
+
+func pauseAfter(attempt int) time.Duration {
+	return pace.Jitter(pace.Backoff{First: pauseMin, Max: pauseMax}.After(max(attempt, 1)))
 }
 
 // Retrying is a function for Bucket.Around. It sends a request to the bucket's region, and retries

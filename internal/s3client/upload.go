@@ -3,7 +3,10 @@ package s3client
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"encoding/xml"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -28,6 +31,8 @@ type Upload struct {
 	Digests http.Header
 	// Data calls send with a range of the object. It is called again for each attempt.
 	Data func(ctx context.Context, offset, size int64, send func(io.Reader) error) error
+	// Unmetered, if not nil, is used instead of Data for bytes that are only hashed, and not sent.
+	Unmetered func(ctx context.Context, offset, size int64, send func(io.Reader) error) error
 	// Tries is the maximum number of attempts for each request with data, if the errors are temporary.
 	// At least one attempt is made.
 	Tries int
@@ -40,6 +45,10 @@ type Upload struct {
 	// Check, if not nil, is called with the ETags of the parts before the upload is completed. An
 	// error prevents the completion.
 	Check func(etags []string) error
+
+	// Optional has the kinds of features that Negotiate may leave out if the server lacks them.
+	// Omitted has those that it has left out of an attempt.
+	Optional, Omitted Kind
 }
 
 // Part is a part of an Upload. Its part number is its index in Upload.Parts plus 1.
@@ -54,6 +63,7 @@ type Uploaded struct {
 	ETag      string // without quotes
 	Version   string // empty if the bucket has no versioning
 	Encrypted bool
+	Omitted   Kind // see Upload.Omitted
 }
 
 const (
@@ -64,32 +74,62 @@ const (
 	abortTimeout = 10 * time.Second
 )
 
-// Upload writes an object.
-func (b *Bucket) Upload(ctx context.Context, u *Upload) (done Uploaded, err error) {
+// Upload writes an object. It leaves out those features of u.Optional that the server lacks.
+func (b *Bucket) Upload(ctx context.Context, u *Upload) (Uploaded, error) {
+	return b.Negotiate(u, func(attempt *Upload) (Uploaded, error) { return b.Attempt(ctx, attempt) })
+}
+
+// Attempt writes an object with all features that u has.
+func (b *Bucket) Attempt(ctx context.Context, u *Upload) (done Uploaded, err error) {
 	if len(u.Parts) > 0 {
 		return b.uploadParts(ctx, u)
 	}
-	err = b.conditionally(ctx, u.Key, u.Condition, mergeHeaders(u.Common, u.Header, u.Digests), func(h http.Header) (err error) {
-		done, err = b.sendData(ctx, u, nil, h, Part{Size: u.Size})
+	digests, err := u.digestsOf(ctx, Part{Size: u.Size, Digests: u.Digests})
+	if err != nil {
+		return done, err
+	}
+	q := Request{Method: http.MethodPut, Key: u.Key, Header: mergeHeaders(u.Common, u.Header, digests), Size: u.Size}
+	err = b.conditionally(u.Condition, q, func(q Request) (err error) {
+		done, err = b.sendData(ctx, u, q, 0)
 		return err
 	})
 	return done, err
 }
 
-// sendData sends PutObject or UploadPart.
-func (b *Bucket) sendData(ctx context.Context, u *Upload, query url.Values, h http.Header, p Part) (Uploaded, error) {
-	if p.Size > expectAbove {
-		h = mergeHeaders(h, http.Header{"Expect": {"100-continue"}})
+// digestsOf returns the digests to send with a range of the object. If the server needs a
+// Content-MD5 that the caller has not supplied, digestsOf reads the range to compute it.
+func (u *Upload) digestsOf(ctx context.Context, p Part) (http.Header, error) {
+	if u.Omitted&digestless == 0 || hasMD5(p.Digests) {
+		return p.Digests, nil
+	}
+	read, sum := u.Data, md5.New()
+	if u.Unmetered != nil {
+		read = u.Unmetered
+	}
+	err := read(ctx, p.Offset, p.Size, func(data io.Reader) error {
+		_, err := io.Copy(sum, data)
+		return err
+	})
+	return mergeHeaders(p.Digests, http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum.Sum(nil))}}), err
+}
+
+func hasMD5(digests http.Header) bool { return digests.Get("Content-Md5") != "" }
+
+// sendData sends PutObject or UploadPart, with the q.Size bytes at offset.
+func (b *Bucket) sendData(ctx context.Context, u *Upload, q Request, offset int64) (Uploaded, error) {
+	if q.Size > expectAbove {
+		q.Header = mergeHeaders(q.Header, http.Header{"Expect": {"100-continue"}})
 	}
 	for try := 1; ; try++ {
 		var answer http.Header
-		err := u.Data(ctx, p.Offset, p.Size, func(data io.Reader) (err error) {
+		err := u.Data(ctx, offset, q.Size, func(data io.Reader) (err error) {
 			if _, inMemory := data.(*bytes.Reader); !inMemory {
 				body := &detachableReader{source: data}
 				defer body.detach()
 				data = body
 			}
-			answer, err = b.Change(ctx, Request{Method: http.MethodPut, Key: u.Key, Query: query, Header: h, Stream: data, Size: p.Size})
+			q.Stream = data
+			answer, err = b.Change(ctx, q)
 			return err
 		})
 		done := uploadedOf(answer)
@@ -107,7 +147,7 @@ func (b *Bucket) sendData(ctx context.Context, u *Upload, query url.Values, h ht
 }
 
 func uploadedOf(h http.Header) Uploaded {
-	return Uploaded{PlainETag(h.Get("Etag")), h.Get("X-Amz-Version-Id"), h.Get("X-Amz-Server-Side-Encryption") != ""}
+	return Uploaded{ETag: PlainETag(h.Get("Etag")), Version: h.Get("X-Amz-Version-Id"), Encrypted: h.Get(headerEncryption) != ""}
 }
 
 // detachableReader is a request body that can be detached from its source. The HTTP client may
@@ -165,7 +205,13 @@ func (b *Bucket) Abort(ctx context.Context, u *Upload, id string) error {
 // SendPart sends u.Parts[i] to the multipart upload with the given id.
 func (b *Bucket) SendPart(ctx context.Context, u *Upload, id string, i int) (Uploaded, error) {
 	query := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(i + 1)}}
-	return b.sendData(ctx, u, query, mergeHeaders(u.Common, u.Parts[i].Digests), u.Parts[i])
+	p := u.Parts[i]
+	digests, err := u.digestsOf(ctx, p)
+	if err != nil {
+		return Uploaded{}, err
+	}
+	q := Request{Method: http.MethodPut, Key: u.Key, Query: query, Header: mergeHeaders(u.Common, digests), Size: p.Size}
+	return b.sendData(ctx, u, q, p.Offset)
 }
 
 // Encrypts sends a test byte to the multipart upload with the given id, and reports whether the
@@ -222,6 +268,9 @@ func (b *Bucket) uploadParts(ctx context.Context, u *Upload) (done Uploaded, err
 		}
 	}
 	done, err = b.complete(ctx, u, id, etags)
+	if refusal, ok := errors.AsType[*Error](err); ok {
+		refusal.completing = true
+	}
 	done.Encrypted = done.Encrypted || sent[0].Encrypted
 	return done, err
 }
@@ -248,8 +297,8 @@ func (b *Bucket) complete(ctx context.Context, u *Upload, id string, etags []str
 	if len(u.Digests) > 0 {
 		h.Set("X-Amz-Checksum-Type", u.ChecksumType)
 	}
-	err = b.conditionally(ctx, u.Key, u.Condition, h, func(h http.Header) error {
-		q := Request{Method: http.MethodPost, Key: u.Key, Query: url.Values{"uploadId": {id}}, Header: h, Body: body.String()}
+	q := Request{Method: http.MethodPost, Key: u.Key, Query: url.Values{"uploadId": {id}}, Header: h, Body: body.String()}
+	err = b.conditionally(u.Condition, q, func(q Request) error {
 		return b.roundTrip(ctx, q, func(resp *http.Response) error {
 			var result struct{ ETag string }
 			text, err := readBody(resp)

@@ -1810,9 +1810,11 @@ type ReplicationState struct {
 	// on, like the next field.
 	LeftOutHere *LeftOut `protobuf:"bytes,16,opt,name=left_out_here,json=leftOutHere,proto3" json:"left_out_here,omitempty"`
 	// True if a rejoin has discarded a deep walk that was not clean. The next walk is deep too.
-	DeepWalkDue   bool           `protobuf:"varint,17,opt,name=deep_walk_due,json=deepWalkDue,proto3" json:"deep_walk_due,omitempty"`
-	Complete      *CompletePoint `protobuf:"bytes,18,opt,name=complete,proto3" json:"complete,omitempty"` // set at a standby, from format level 24 on
-	Cut           *CutProgress   `protobuf:"bytes,19,opt,name=cut,proto3" json:"cut,omitempty"`           // the progress of the bucket's last cut
+	DeepWalkDue bool           `protobuf:"varint,17,opt,name=deep_walk_due,json=deepWalkDue,proto3" json:"deep_walk_due,omitempty"`
+	Complete    *CompletePoint `protobuf:"bytes,18,opt,name=complete,proto3" json:"complete,omitempty"` // set at a standby, from format level 24 on
+	Cut         *CutProgress   `protobuf:"bytes,19,opt,name=cut,proto3" json:"cut,omitempty"`           // the progress of the bucket's last cut
+	// What the remote has been found to lack since the last walk began, from format level 25 on.
+	Lacks         []string `protobuf:"bytes,20,rep,name=lacks,proto3" json:"lacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1976,6 +1978,13 @@ func (x *ReplicationState) GetComplete() *CompletePoint {
 func (x *ReplicationState) GetCut() *CutProgress {
 	if x != nil {
 		return x.Cut
+	}
+	return nil
+}
+
+func (x *ReplicationState) GetLacks() []string {
+	if x != nil {
+		return x.Lacks
 	}
 	return nil
 }
@@ -2695,6 +2704,7 @@ type ReplicationProgress struct {
 	OtherKey      uint64                 `protobuf:"varint,12,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`
 	OtherKeyName  string                 `protobuf:"bytes,13,opt,name=other_key_name,json=otherKeyName,proto3" json:"other_key_name,omitempty"`
 	Complete      *CompletePoint         `protobuf:"bytes,14,opt,name=complete,proto3" json:"complete,omitempty"` // without a position, only its obstacle is stored
+	Lacks         []string               `protobuf:"bytes,15,rep,name=lacks,proto3" json:"lacks,omitempty"`       // added to ReplicationState.lacks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2823,6 +2833,13 @@ func (x *ReplicationProgress) GetOtherKeyName() string {
 func (x *ReplicationProgress) GetComplete() *CompletePoint {
 	if x != nil {
 		return x.Complete
+	}
+	return nil
+}
+
+func (x *ReplicationProgress) GetLacks() []string {
+	if x != nil {
+		return x.Lacks
 	}
 	return nil
 }
@@ -4077,7 +4094,7 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\aworkers\x18\x05 \x01(\rR\aworkers\x12\x1c\n" +
 	"\trevivable\x18\x06 \x01(\bR\trevivable\x12 \n" +
 	"\fkept_for_cut\x18\a \x01(\bR\n" +
-	"keptForCut\"\xe0\x05\n" +
+	"keptForCut\"\xf6\x05\n" +
 	"\x10ReplicationState\x12/\n" +
 	"\x05rules\x18\x01 \x03(\v2\x19.minikv.meta.v1.RuleStartR\x05rules\x123\n" +
 	"\x04walk\x18\x02 \x01(\v2\x1f.minikv.meta.v1.ReplicationWalkR\x04walk\x12\x16\n" +
@@ -4101,7 +4118,8 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\rleft_out_here\x18\x10 \x01(\v2\x17.minikv.meta.v1.LeftOutR\vleftOutHere\x12\"\n" +
 	"\rdeep_walk_due\x18\x11 \x01(\bR\vdeepWalkDue\x129\n" +
 	"\bcomplete\x18\x12 \x01(\v2\x1d.minikv.meta.v1.CompletePointR\bcomplete\x12-\n" +
-	"\x03cut\x18\x13 \x01(\v2\x1b.minikv.meta.v1.CutProgressR\x03cut\"\xec\x01\n" +
+	"\x03cut\x18\x13 \x01(\v2\x1b.minikv.meta.v1.CutProgressR\x03cut\x12\x14\n" +
+	"\x05lacks\x18\x14 \x03(\tR\x05lacks\"\xec\x01\n" +
 	"\rCompletePoint\x12\x18\n" +
 	"\x04term\x18\x01 \x01(\rB\x04\x88\xb5\x18\x18R\x04term\x12=\n" +
 	"\bposition\x18\x02 \x01(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x18R\bposition\x12\x1d\n" +
@@ -4157,7 +4175,7 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tB\x04\x88\xb5\x18\rR\x05error\x12\x1f\n" +
 	"\bsince_ms\x18\x06 \x01(\x03B\x04\x88\xb5\x18\rR\asinceMs\x12\x1e\n" +
 	"\askipped\x18\a \x01(\bB\x04\x88\xb5\x18\rR\askipped\x12\x1c\n" +
-	"\x06worker\x18\b \x01(\tB\x04\x88\xb5\x18\rR\x06worker\"\xc4\x04\n" +
+	"\x06worker\x18\b \x01(\tB\x04\x88\xb5\x18\rR\x06worker\"\xe0\x04\n" +
 	"\x13ReplicationProgress\x12'\n" +
 	"\fsent_objects\x18\x01 \x01(\x04B\x04\x88\xb5\x18\rR\vsentObjects\x12#\n" +
 	"\n" +
@@ -4177,7 +4195,8 @@ const file_meta_feed_proto_rawDesc = "" +
 	"completeMs\x12!\n" +
 	"\tother_key\x18\f \x01(\x04B\x04\x88\xb5\x18\x10R\botherKey\x12*\n" +
 	"\x0eother_key_name\x18\r \x01(\tB\x04\x88\xb5\x18\x10R\fotherKeyName\x12?\n" +
-	"\bcomplete\x18\x0e \x01(\v2\x1d.minikv.meta.v1.CompletePointB\x04\x88\xb5\x18\x18R\bcomplete\"\x95\x02\n" +
+	"\bcomplete\x18\x0e \x01(\v2\x1d.minikv.meta.v1.CompletePointB\x04\x88\xb5\x18\x18R\bcomplete\x12\x1a\n" +
+	"\x05lacks\x18\x0f \x03(\tB\x04\x88\xb5\x18\x19R\x05lacks\"\x95\x02\n" +
 	"\n" +
 	"ParkChange\x12!\n" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\bbucketId\x12\x1c\n" +

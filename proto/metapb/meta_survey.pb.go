@@ -2586,6 +2586,9 @@ func (s *Survey) inReplicationProgress(x *ReplicationProgress) {
 		s.needs(24)
 		s.inCompletePoint(x.Complete)
 	}
+	if len(x.Lacks) > 0 {
+		s.needs(25)
+	}
 }
 
 func (s *Survey) inMoveItem(x *MoveItem) {

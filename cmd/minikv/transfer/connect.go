@@ -35,11 +35,6 @@ type S3 struct {
 	owners          sync.Map      // bucket name to the canonical ID of its owner
 	keyNames        sync.Map      // KMS key ID to key name
 
-	// noConditions and noChecksums are set once the server has rejected a conditional write or a
-	// checksum as unsupported.
-	noConditions, noChecksums atomic.Bool
-	noClasses                 sync.Map // the set of storage classes that the server has rejected
-
 	partSlots chan struct{} // semaphore that limits concurrent part uploads
 }
 

@@ -9,6 +9,8 @@ import (
 	"iter"
 	"strings"
 	"sync/atomic"
+
+	"minikv/internal/s3client"
 )
 
 // etagMismatchMax is how many consecutive objects of a bucket may have an ETag that cannot be
@@ -32,7 +34,7 @@ func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, prog
 	if err := r.fitToTarget(ctx, p, o); err != nil {
 		return "", err
 	}
-	acl := o.ACL
+	acl, tags := o.ACL, o.Tags
 	read := func(from, length int64) (io.ReadCloser, error) {
 		if from == 0 && length == first.length {
 			if b := first.take(); b != nil {
@@ -55,7 +57,8 @@ func (r *run) copyObject(ctx context.Context, p *pair, e Entry, old *Entry, prog
 	if err != nil {
 		return "", err
 	}
-	if o.ACL != acl {
+	// A later pass sets what the upload has left out with another request, or reports why it cannot.
+	if o.ACL != acl || o.Tags != tags {
 		p.deferred.Store(true)
 	}
 	if _, server := r.to.(*S3); server {
@@ -176,7 +179,7 @@ func (r *run) write(ctx context.Context, p *pair, o *Object, old *Entry, read Re
 	if err := verifyFile(&exported); err != nil {
 		return "", err
 	}
-	o.Odd, o.Parts = true, defaultLayout(o.Size)
+	o.Odd, o.Parts = true, s3client.DefaultLayout(o.Size)
 	return r.to.Write(ctx, p.to, o, old, read)
 }
 

@@ -99,7 +99,8 @@ func (r *run) encryptionFor(ctx context.Context, p *pair, key string, want Encry
 	var found encryptionChoice
 	for _, choice := range choices {
 		err := to.tryEncryption(ctx, p.to, key, choice)
-		if s3client.Code(err) == "KMS.NotFoundException" && choice.Key != "" && r.createsKey(ctx, to, choice.Key) {
+		hasNewKey := s3client.Code(err) == "KMS.NotFoundException" && choice.Key != "" && r.createsKey(ctx, to, choice.Key)
+		if hasNewKey || Status(err) == http.StatusBadRequest { // One such error is too little to decide for a bucket.
 			err = to.tryEncryption(ctx, p.to, key, choice)
 		}
 		if err == nil {
@@ -113,9 +114,8 @@ func (r *run) encryptionFor(ctx context.Context, p *pair, key string, want Encry
 			found.refusal = err
 		}
 	}
-	// If the target also denies an unencrypted upload, the refusal says nothing about other keys.
-	denied := found.Algorithm == "" && Status(found.refusal) == http.StatusForbidden
-	if denied && Status(to.tryEncryption(ctx, p.to, key, Encryption{})) == http.StatusForbidden {
+	// If the target also refuses an unencrypted upload, the refusal says nothing about other keys.
+	if found.Algorithm == "" && isRefusal(to.tryEncryption(ctx, p.to, key, Encryption{})) {
 		return found, nil
 	}
 	if p.encryptions == nil {
@@ -147,7 +147,7 @@ func (s *S3) tryEncryption(ctx context.Context, bucket, key string, e Encryption
 	}
 	id := aws.ToString(out.UploadId)
 	defer s.abandon(ctx, bucket, key, &pendingUpload{Upload: id})
-	if out.ServerSideEncryption != "" {
+	if out.ServerSideEncryption != "" || e.Algorithm == "" {
 		return nil
 	}
 	// Some servers confirm the encryption only for a part.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+
+	"minikv/internal/s3client"
 )
 
 const mib = 1 << 20
@@ -17,15 +19,6 @@ var commonPartSizes = []int64{8, 5, 16, 15, 64, 10, 128, 32, 100, 50, 25, 20, 12
 // guessesMax limits the number of guessed layouts for an object whose part sizes the source does
 // not report. Each guess reads the object again.
 const guessesMax = 4
-
-// evenLayout splits size into parts of the given length. The last part may be shorter.
-func evenLayout(size, length int64) []int64 {
-	var parts []int64
-	for ; size > length; size -= length {
-		parts = append(parts, length)
-	}
-	return append(parts, size)
-}
 
 // givesPartCount reports whether splitting size into parts of the given length results in that
 // number of parts.
@@ -43,7 +36,7 @@ func guessLayouts(size int64, parts int) iter.Seq[[]int64] {
 				return len(tried) < guessesMax
 			}
 			tried = append(tried, length)
-			return yield(evenLayout(size, length))
+			return yield(s3client.EvenLayout(size, length))
 		}
 		if parts == 1 {
 			try(size)
@@ -70,21 +63,4 @@ func multipartETag(parts []string) string {
 		h.Write(sum)
 	}
 	return fmt.Sprintf("%x-%d", h.Sum(nil), len(parts))
-}
-
-// partsMax is S3's limit on the number of parts of an upload. defaultPartSize is the smallest part
-// size of defaultLayout.
-const (
-	partsMax        = 10_000
-	defaultPartSize = 64 * mib
-)
-
-// defaultLayout returns the part sizes for an object whose ETag cannot be preserved. It returns nil
-// if the object is small enough for a single request.
-func defaultLayout(size int64) []int64 {
-	if size <= defaultPartSize {
-		return nil
-	}
-	length := max(defaultPartSize, (size/partsMax+mib)/mib*mib)
-	return evenLayout(size, length)
 }

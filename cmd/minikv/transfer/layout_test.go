@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"minikv/internal/s3client"
 )
 
 func requireCovers(t *testing.T, size int64, parts []int64) {
@@ -19,7 +21,7 @@ func requireCovers(t *testing.T, size int64, parts []int64) {
 func TestGuessedPartSizes(t *testing.T) {
 	const size = 100*mib + 1
 	for _, length := range []int64{5 * mib, 8 * mib, 16 * mib, 15 * mib, 64 * mib, 9 * mib} {
-		actual := evenLayout(size, length)
+		actual := s3client.EvenLayout(size, length)
 		all := slices.Collect(guessLayouts(size, len(actual)))
 		require.Contains(t, all, actual, "parts of %d bytes", length)
 		require.LessOrEqual(t, len(all), guessesMax)
@@ -27,14 +29,5 @@ func TestGuessedPartSizes(t *testing.T) {
 			require.Len(t, guess, len(actual))
 			requireCovers(t, size, guess)
 		}
-	}
-}
-
-func TestDefaultLayoutStaysWithinS3Limits(t *testing.T) {
-	require.Empty(t, defaultLayout(defaultPartSize), "one PutObject is enough")
-	for _, size := range []int64{defaultPartSize + 1, defaultPartSize * partsMax, defaultPartSize*partsMax + 1, 5 << 40} {
-		parts := defaultLayout(size)
-		require.LessOrEqual(t, len(parts), partsMax)
-		requireCovers(t, size, parts)
 	}
 }

@@ -93,6 +93,8 @@ const (
 	propertyMetadata          = "metadata"
 	propertyEncryption        = "encryption"
 	propertyKMSKey            = "kms-key"
+	propertyRetention         = "retention"
+	propertyLegalHold         = "legal-hold"
 	propertyTags              = "tags"
 	propertyACL               = "acl"
 	propertyVersioning        = "versioning"
@@ -154,12 +156,12 @@ func init() {
 			assign:   func(to, from *Object) { to.ACL = from.ACL },
 			obstacle: func(r *run, _ context.Context, p *pair, o *Object) string { return r.aclObstacle(p, o.ACL) },
 		}},
-		{name: "retention", title: "the object lock retention", object: &objectProperty{
+		{name: propertyRetention, title: "the object lock retention", object: &objectProperty{
 			code: "r", value: retentionOf, read: (*S3).readRetention, write: (*S3).writeRetention,
 			assign:   func(to, from *Object) { to.Lock.Mode, to.Lock.Until = from.Lock.Mode, from.Lock.Until },
 			obstacle: (*run).lockObstacle, stricter: retainsLonger, optional: true, lock: true,
 		}},
-		{name: "legal-hold", title: "the object lock legal hold", object: &objectProperty{
+		{name: propertyLegalHold, title: "the object lock legal hold", object: &objectProperty{
 			code: "l", value: func(o *Object) string { return holdStatus(o.Lock.Hold) }, read: (*S3).readHold, write: (*S3).writeHold,
 			assign:   func(to, from *Object) { to.Lock.Hold = from.Lock.Hold },
 			obstacle: (*run).lockObstacle, lock: true,

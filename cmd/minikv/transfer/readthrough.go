@@ -27,6 +27,9 @@ func (t *Transfer) Prepare(ctx context.Context) error {
 		if err := r.prepare(ctx, p); err != nil {
 			return fmt.Errorf("bucket %s: %w", p.to, err)
 		}
+		if err := r.checkKeepsLocks(ctx, p); err != nil {
+			return fmt.Errorf("bucket %s: %w", p.to, err)
+		}
 		p.prepared = true
 	}
 	for _, p := range r.buckets() {
@@ -35,6 +38,20 @@ func (t *Transfer) Prepare(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkKeepsLocks refuses a target bucket in which the copies of locked objects could be deleted.
+func (r *run) checkKeepsLocks(ctx context.Context, p *pair) error {
+	from, server := r.from.(*S3)
+	accepted := r.accepts(propertyRetention) && r.accepts(propertyLegalHold)
+	if !server || p.absent || p.targetLocks || accepted {
+		return nil
+	}
+	if lock, _ := from.setting(ctx, p.from, propertyNamed(propertyLock)); lock == "" { // prepare has reported an error.
+		return nil
+	}
+	return fmt.Errorf("the source has object lock, and this bucket does not: import into a new bucket with --bucket %s=NEWNAME, "+
+		"or pass --accept-loss %s,%s", p.from, propertyRetention, propertyLegalHold)
 }
 
 // Losses returns the losses that are known so far. After Prepare, the server copies the objects,

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"minikv/internal/s3client"
 )
 
 // statTarget returns an object version of the target. If the object's mark did not fit into its
@@ -269,8 +271,8 @@ func (r *run) lockObstacle(_ context.Context, p *pair, _ *Object) string {
 	return ""
 }
 
-func (r *run) classObstacle(_ context.Context, _ *pair, o *Object) string {
-	if to, ok := r.to.(*S3); ok && to.class(o) == "" {
+func (r *run) classObstacle(_ context.Context, p *pair, o *Object) string {
+	if to, ok := r.to.(*S3); ok && (copiedClass(o) == "" || to.bucket(p.to).Refused(s3client.Class, copiedClass(o))) {
 		return "the target does not have the storage class " + o.Headers.StorageClass
 	}
 	return ""

@@ -256,6 +256,7 @@ const failuresMax = 1000
 // recordOutcome counts and reports the error of one key. It returns an error, which ends the pass,
 // only if the other keys would fail too.
 func (r *run) recordOutcome(ctx context.Context, p *pair, key string, err error) error {
+	r.noteLacks(p)
 	switch {
 	case err == nil:
 		return nil
@@ -274,6 +275,15 @@ func (r *run) recordOutcome(ctx context.Context, p *pair, key string, err error)
 	}
 	r.emit(Event{Kind: "failed", Bucket: p.to, Key: key, Text: Plain(err)})
 	return nil
+}
+
+// noteLacks tells the user what the target bucket has been found to lack.
+func (r *run) noteLacks(p *pair) {
+	if to, ok := r.to.(*S3); ok {
+		for _, lack := range to.bucket(p.to).Lacks() {
+			r.note("%s %s", p.to, lack)
+		}
+	}
 }
 
 // countDifference counts the result of comparing a key. It emits an event for a difference only in

@@ -122,7 +122,7 @@ func (s *S3) Read(ctx context.Context, bucket string, e Entry, from, length int6
 func (s *S3) Layouts(ctx context.Context, bucket string, o *Object) iter.Seq[[]int64] {
 	parts := o.parts()
 	return func(yield func([]int64) bool) {
-		if (o.First < o.Size || parts == 1) && givesPartCount(o.Size, o.First, parts) && !yield(evenLayout(o.Size, o.First)) {
+		if (o.First < o.Size || parts == 1) && givesPartCount(o.Size, o.First, parts) && !yield(s3client.EvenLayout(o.Size, o.First)) {
 			return
 		}
 		if each, err := s.partSizes(ctx, bucket, o, parts); err == nil && !yield(each) {
@@ -140,7 +140,7 @@ func (s *S3) partSizes(ctx context.Context, bucket string, o *Object, parts int)
 	for n := 1; len(lengths) < parts && sum <= o.Size; n++ {
 		part, err := s.bucket(bucket).Stat(ctx, o.Key, o.Version, n)
 		switch status := Status(err); {
-		case (status == 416 || status == 400) && n < partsMax: // An upload may skip part numbers.
+		case (status == 416 || status == 400) && n < s3client.PartsMax: // An upload may skip part numbers.
 			continue
 		case err != nil:
 			return nil, err

@@ -5,10 +5,12 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -23,8 +25,8 @@ import (
 // the target.
 var copiedClasses = []string{"STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "REDUCED_REDUNDANCY"}
 
-// Write uploads an object with a single request, or in parts if o.Parts is set. If the server
-// rejects an optional feature, Write retries without it.
+// Write uploads an object with a single request, or in parts if o.Parts is set. If the server lacks
+// an optional feature, Write leaves that out, and changes o to what it has written.
 func (s *S3) Write(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (etag string, err error) {
 	if object.HasLeadingSlash(o.Key) && s.product() == productMinIO {
 		return "", errMinIORenames
@@ -32,46 +34,33 @@ func (s *S3) Write(ctx context.Context, bucket string, o *Object, old *Entry, re
 	if o.Lock.Until.Before(time.Now()) {
 		o.Lock.Mode, o.Lock.Until = "", time.Time{}
 	}
-	for {
-		sent := writeFeatures{!s.noConditions.Load(), !s.noChecksums.Load(), s.class(o)}
-		if len(o.Parts) > 0 {
-			etag, err = s.writeParts(ctx, bucket, o, old, read)
-		} else {
-			etag, err = s.writeWhole(ctx, bucket, o, old, read)
+	whole := *o
+	done, err := s.bucket(bucket).Negotiate(s.upload(o, old, read), func(u *s3client.Upload) (s3client.Uploaded, error) {
+		*o = whole.without(u)
+		if len(u.Parts) > 0 {
+			return s.writeParts(ctx, bucket, o, u)
 		}
-		if err == nil || !s.dropUnsupported(err, o, sent) {
-			return etag, wrapWriteConflict(err)
-		}
+		return s.writeWhole(ctx, bucket, o, u)
+	})
+	if errors.Is(err, errLayout) { // The caller tries again.
+		*o = whole
 	}
+	return done.ETag, wrapWriteConflict(err)
 }
 
-// writeFeatures records which optional features a write request used.
-type writeFeatures struct {
-	conditions, checksums bool
-	class                 string
-}
-
-// dropUnsupported disables the optional feature that err rejects, and reports whether the write
-// should be retried. It checks sent instead of the flags in s, because a concurrent write may
-// already have disabled the feature.
-func (s *S3) dropUnsupported(err error, o *Object, sent writeFeatures) bool {
-	code := s3client.Code(err)
-	sentChecksums := sent.checksums && o.Checksums != Checksums{}
-	invalidMultipart := code == "InvalidRequest" && len(o.Parts) > 0
-	switch {
-	case code == "InvalidStorageClass" && sent.class != "":
-		s.noClasses.Store(sent.class, true)
-	case cannedACLs[o.ACL] != "" && isRefusal(err):
-		// A later pass sets the ACL with a separate request, and reports the reason if that fails too.
+// without returns the object without what an attempt to upload it omits, so that its mark names
+// only what is written.
+func (o Object) without(u *s3client.Upload) Object {
+	if u.Omitted&s3client.Tags != 0 {
+		o.Tags = ""
+	}
+	if u.Omitted&s3client.ACL != 0 {
 		o.ACL = ""
-	case Status(err) == 501 && sent.conditions:
-		s.noConditions.Store(true)
-	case sentChecksums && (Status(err) == 501 || invalidMultipart):
-		s.noChecksums.Store(true)
-	default:
-		return false
 	}
-	return true
+	if u.Omitted&s3client.UnevenParts != 0 {
+		o.Odd, o.Parts = true, s3client.DefaultLayout(o.Size)
+	}
+	return o
 }
 
 // wrapWriteConflict adds errChanged to a 409 or 412 error, which means that another client wrote
@@ -84,21 +73,25 @@ func wrapWriteConflict(err error) error {
 }
 
 // condition returns the precondition that lets a write replace only old, or only create the key if
-// old is nil or a delete marker. It is empty if the server does not support conditional writes.
+// old is nil or a delete marker. The listing that has shown old may be hours old, so the condition
+// is also verified, unless the server is known to obey it.
 func (s *S3) condition(old *Entry) s3client.Condition {
-	switch {
-	case s.noConditions.Load():
-		return s3client.Condition{}
-	case old == nil || old.Marker:
-		return s3client.Condition{Absent: true}
+	c := s3client.Condition{Absent: old == nil || old.Marker, Verify: !s.isComplete()}
+	if !c.Absent {
+		c.ETag = old.ETag
 	}
-	return s3client.Condition{ETag: old.ETag}
+	return c
 }
 
-// upload describes the write of an object, without its digests and parts.
+// isComplete reports whether the server is known to implement conditions and checksums as AWS does.
+func (s *S3) isComplete() bool { return s.product() == productMinikv || s.client.IsAWS() }
+
+// upload describes the write of an object, without its user metadata.
 func (s *S3) upload(o *Object, old *Entry, read Reader) *s3client.Upload {
-	return &s3client.Upload{
+	u := &s3client.Upload{
 		Key: o.Key, Header: s.headerOf(o), Condition: s.condition(old), Size: o.Size, Tries: s3client.AttemptsMax,
+		Parts:    s3client.PartsOf(o.Parts),
+		Optional: s3client.Checksum | s3client.Class | s3client.Tags | s3client.ACL | s3client.Redirect | s3client.UnevenParts,
 		Data: func(ctx context.Context, offset, size int64, send func(io.Reader) error) error {
 			if len(o.Parts) > 0 {
 				select {
@@ -113,18 +106,52 @@ func (s *S3) upload(o *Object, old *Entry, read Reader) *s3client.Upload {
 			return body.cause(send(body))
 		},
 	}
+	if len(o.Parts) == 0 {
+		u.Digests = o.digests()
+		return u
+	}
+	// Only some servers accept a full-object checksum although the parts have none. The others cannot
+	// be asked by trying it: MinIO refuses such a part, but Garage 2.2 crashes.
+	if sums := o.Checksums; s.isComplete() && sums.isFullObject() && sums.algorithm() != "" {
+		u.ChecksumAlgorithm, u.ChecksumType = string(sums.algorithm()), string(sums.Type)
+		u.Digests = sums.header()
+	}
+	u.Check = func(etags []string) error {
+		if !o.Odd && multipartETag(etags) != o.ETag {
+			return errLayout
+		}
+		return nil
+	}
+	return u
 }
 
-// headerOf returns the headers that give a new object its properties.
-func (s *S3) headerOf(o *Object) http.Header {
+// digests returns the headers with which a server verifies the object in a single request.
+func (o *Object) digests() http.Header {
 	h := http.Header{}
+	if o.parts() == 0 {
+		h = o.fullObjectChecksums()
+	}
+	if sum, err := hex.DecodeString(o.ETag); err == nil && len(sum) == md5.Size && !o.Odd {
+		h.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
+	}
+	return h
+}
+
+// addMetadata adds the object's user metadata and its mark to h.
+func addMetadata(h http.Header, o *Object) {
 	for name, value := range markedMetadata(o) {
 		h.Set("X-Amz-Meta-"+name, value)
 	}
+}
+
+// headerOf returns the headers that give a new object its other properties.
+func (s *S3) headerOf(o *Object) http.Header {
+	h := http.Header{}
 	values := map[string]string{
 		"Content-Type": o.Headers.ContentType, "Content-Encoding": o.Headers.ContentEncoding, "Content-Language": o.Headers.ContentLanguage,
 		"Content-Disposition": o.Headers.ContentDisposition, "Cache-Control": o.Headers.CacheControl, "Expires": o.Headers.ExpiresText,
-		"X-Amz-Website-Redirect-Location": o.Headers.Redirect, "X-Amz-Storage-Class": s.class(o), "X-Amz-Tagging": o.Tags,
+		"X-Amz-Website-Redirect-Location": o.Headers.Redirect, "X-Amz-Storage-Class": copiedClass(o),
+		"X-Amz-Tagging":          strings.ReplaceAll(o.Tags, "+", "%20"), // Ceph would store a plus sign.
 		"X-Amz-Object-Lock-Mode": o.Lock.Mode, "X-Amz-Object-Lock-Legal-Hold": holdStatus(o.Lock.Hold), "X-Amz-Acl": string(cannedACLs[o.ACL]),
 		"X-Amz-Server-Side-Encryption":                o.Encryption.Algorithm,
 		"X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": aws.ToString(s.keyID(o.Encryption)),
@@ -143,61 +170,35 @@ func (s *S3) headerOf(o *Object) http.Header {
 	return h
 }
 
-func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
-	u := s.upload(o, old, read)
-	u.Digests = http.Header{}
-	if !s.noChecksums.Load() && o.parts() == 0 {
-		u.Digests = o.fullObjectChecksums()
-	}
-	if sum, err := hex.DecodeString(o.ETag); err == nil && len(sum) == md5.Size && !o.Odd {
-		u.Digests.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
-	}
-	done, err := s.bucket(bucket).Upload(ctx, u)
+func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, u *s3client.Upload) (s3client.Uploaded, error) {
+	addMetadata(u.Header, o)
+	done, err := s.bucket(bucket).Attempt(ctx, u)
 	if s3client.Code(err) == "BadDigest" {
 		err = errLayout
-		if o.Odd { // The request had no Content-MD5, so a checksum failed.
+		if o.Odd { // The ETag was not sent as Content-MD5, so a checksum failed.
 			err = errChecksum
 		}
 	}
-	return done.ETag, err
-}
-
-// acceptsMultipartChecksum reports whether a multipart upload may have a full-object checksum
-// although its parts have none. Other servers cannot be asked by trying it: MinIO refuses such a
-// part, but Garage 2.2 crashes.
-func (s *S3) acceptsMultipartChecksum() bool {
-	return !s.noChecksums.Load() && (s.product() == productMinikv || s.client.IsAWS())
+	return done, err
 }
 
 // writeParts uploads an object in the parts o.Parts. If they do not reproduce the object's ETag, it
 // aborts the upload before the object becomes visible, and returns errLayout.
-func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
+func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, u *s3client.Upload) (s3client.Uploaded, error) {
 	begun, have := s.resume(ctx, bucket, o) // This may give o the mark of an earlier run's upload.
-	u := s.upload(o, old, read)
-	if sums := o.Checksums; s.acceptsMultipartChecksum() && sums.isFullObject() && sums.algorithm() != "" {
-		u.ChecksumAlgorithm, u.ChecksumType = string(sums.algorithm()), string(sums.Type)
-		u.Digests = sums.header()
-	}
-	var offset int64
-	for i, size := range o.Parts {
-		u.Parts = append(u.Parts, s3client.Part{Offset: offset, Size: size, ETag: have[i]})
-		offset += size
-	}
-	u.Check = func(etags []string) error {
-		if !o.Odd && multipartETag(etags) != o.ETag {
-			return errLayout
-		}
-		return nil
+	addMetadata(u.Header, o)
+	for i := range u.Parts {
+		u.Parts[i].ETag = have[i]
 	}
 	if begun == nil {
 		id, err := s.bucket(bucket).Begin(ctx, u)
 		if err != nil {
-			return "", err
+			return s3client.Uploaded{}, err
 		}
 		begun = s.remember(bucket, o, id)
 	}
 	u.ID = begun.Upload
-	done, err := s.bucket(bucket).Upload(ctx, u)
+	done, err := s.bucket(bucket).Attempt(ctx, u)
 	switch {
 	case err == nil:
 		begun.forget()
@@ -208,7 +209,7 @@ func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entr
 	if s3client.Code(err) == "EntityTooSmall" {
 		err = errLayout
 	}
-	return done.ETag, err
+	return done, err
 }
 
 func optionalString(s string) *string {
@@ -225,8 +226,8 @@ func holdStatus(on bool) string {
 	return ""
 }
 
-func (s *S3) class(o *Object) string {
-	if _, refused := s.noClasses.Load(o.Headers.StorageClass); refused || !slices.Contains(copiedClasses, o.Headers.StorageClass) {
+func copiedClass(o *Object) string {
+	if !slices.Contains(copiedClasses, o.Headers.StorageClass) {
 		return ""
 	}
 	return o.Headers.StorageClass
@@ -246,10 +247,6 @@ func (s *S3) remove(ctx context.Context, bucket string, old Entry) (marker strin
 		c = s.condition(&old)
 	}
 	marker, err = s.bucket(bucket).Delete(ctx, old.Key, "", c, nil)
-	if Status(err) == 501 && c.ETag != "" {
-		s.noConditions.Store(true)
-		return s.remove(ctx, bucket, old)
-	}
 	return marker, wrapWriteConflict(err)
 }
 

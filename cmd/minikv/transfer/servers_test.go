@@ -122,11 +122,14 @@ func TestTargetWithoutConditionalWrites(t *testing.T) {
 	// The barrier ensures that every write is in flight before the first one is refused.
 	var all sync.WaitGroup
 	all.Add(len(from.objects))
+	var seen sync.Map
 	to := &mock{objects: map[string]string{}, intercept: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Header.Get("If-None-Match") == "" {
 			return false
 		}
-		all.Done()
+		if _, isRepeated := seen.LoadOrStore(r.URL.Path, true); !isRepeated {
+			all.Done()
+		}
 		all.Wait()
 		return refuse(w, http.StatusNotImplemented, "NotImplemented")
 	}}

@@ -445,12 +445,18 @@ func (s *settingSync) updatePair() {
 	case propertyAccessBlock:
 		p.lacksBlock = false
 		for _, name := range []string{"RestrictPublicBuckets", "IgnorePublicAcls"} {
-			if (s.wantUnread || parseXML(s.want).child(name).Text == "true") && parseXML(s.have).child(name).Text != "true" {
+			if (s.mayBeHidden() || parseXML(s.want).child(name).Text == "true") && parseXML(s.have).child(name).Text != "true" {
 				p.lacksBlock = true
 			}
 		}
 	case propertyPolicy:
 		denyNotCopied := hasDeny(s.want) && canonicalPolicy(s.want) != canonicalPolicy(s.have)
-		p.lacksDeny = s.wantUnread || denyNotCopied
+		p.lacksDeny = s.mayBeHidden() || denyNotCopied
 	}
+}
+
+// mayBeHidden reports whether the source may have the setting although none was read.
+func (s *settingSync) mayBeHidden() bool {
+	from, server := s.from.(*S3)
+	return s.wantUnread || (server && from.bucket(s.p.from).Refused(s3client.Setting, s.prop.setting.query))
 }

@@ -101,7 +101,7 @@ func checkETag(src, dst *Object) string {
 	case src.ETag == dst.ETag, src.ETag == "", dst.ETag == "", src.Encryption.Algorithm != "", m.source() == "":
 		return ""
 	case src.parts() > 0:
-		return "the copy has another ETag: the source does not report the part sizes, or the target computes ETags in another way"
+		return "the copy has another ETag: the source does not report the part sizes, or the target refuses them or computes other ETags"
 	case m.fields.Has(fieldETag):
 		return "the copy has another ETag: the target computes ETags in another way, as with a default of SSE-KMS"
 	}

@@ -263,7 +263,7 @@ func (d *Delivery) readPage(ctx context.Context, limit uint32) (*metapb.ChangesA
 		d.bucket.Store(b)
 	}
 	if was := d.row.Swap(a.Worker); was != nil && a.Worker.LostTotal > was.LostTotal {
-		d.log().Error("changes were dropped before they could be delivered", zap.Uint64("changes", a.Worker.LostTotal-was.LostTotal))
+		d.Log().Error("changes were dropped before they could be delivered", zap.Uint64("changes", a.Worker.LostTotal-was.LostTotal))
 	}
 	d.readAt, d.lastRead = time.Now(), max(d.lastRead, object.PositionNumber(a.Worker.Position))
 	d.skipTo(a.Worker.Position)
@@ -373,9 +373,9 @@ func (d *Delivery) checkpoint(ctx context.Context) (proposed bool, err error) {
 	}
 	switch {
 	case errorToggled && op.Error != "":
-		d.log().Warn("changes cannot be delivered; they will be retried", zap.String("error", op.Error))
+		d.Log().Warn("changes cannot be delivered; they will be retried", zap.String("error", op.Error))
 	case errorToggled:
-		d.log().Info("changes are delivered again")
+		d.Log().Info("changes are delivered again")
 	}
 	return true, nil
 }
@@ -414,6 +414,7 @@ func (d *Delivery) propose(ctx context.Context, op *metapb.AdvanceWorker) (err e
 	return nil
 }
 
-func (d *Delivery) log() *zap.Logger {
+// Log returns a logger that names the bucket and the worker.
+func (d *Delivery) Log() *zap.Logger {
 	return d.hub.cfg.Log.With(zap.String("bucket", d.Bucket().Row.Name), zap.String("worker", d.name))
 }

@@ -29,20 +29,20 @@ import (
 // link holds the settings, rules and S3 client of one remote at one revision of the local bucket.
 type link struct {
 	*Service
-	bucket          *metapb.BucketRow
-	source          string // the local bucket's sourceID
-	remote          *remote
-	rules           ruleSet
-	remoteBucket    *s3client.Bucket
-	limits          *limits
-	missingFeatures sync.Map // set of the features that the remote has refused
+	bucket       *metapb.BucketRow
+	source       string // the local bucket's sourceID
+	remote       *remote
+	rules        ruleSet
+	remoteBucket *s3client.Bucket
+	limits       *limits
 
 	keyNames sync.Map // cache of KMS key names, keyed by ARN
 
 	encrypts atomic.Bool // set once the remote has confirmed that it encrypts uploads
 	// keepsTags is set once the remote has stored the tags of an upload, or has denied reading them.
 	// Later uploads are then not checked.
-	keepsTags atomic.Bool
+	keepsTags  atomic.Bool
+	keepsLocks atomic.Bool // like keepsTags, for retention periods and legal holds
 
 	// The following fields are set only if a worker uses the link. Other links send no objects.
 	state  *progress
@@ -111,7 +111,7 @@ func (s *Service) linkWith(c *config, r *remote, secret string) (*link, error) {
 	}
 	cfg := s3client.Config{
 		URL: r.Endpoint, Region: r.Region, VirtualHost: r.VirtualHost, Credentials: s3client.Static(r.AccessKey, secret, ""),
-		HTTP: s3client.WithExactKeys(web.Do),
+		HTTP: s3client.WithExactKeys(web.Do), WaitMax: requestTimeout / 4,
 	}
 	if _, public := s3client.AWSHost(hostOf(r.Endpoint)); public {
 		cfg.URL = "https://s3." + r.Region + ".amazonaws.com"
@@ -220,11 +220,11 @@ const (
 	completeTimeout = 30 * time.Minute
 )
 
-// withDeadline is an s3client.Bucket.Around that sends a request once, with the timeout for its
-// kind.
+// withDeadline is an s3client.Bucket.Around that gives a request the timeout for its kind. It
+// repeats the request only briefly, because the worker handles outages.
 func withDeadline(ctx context.Context, q *s3client.Request, send func(context.Context) error) error {
 	if _, limited := ctx.Deadline(); limited || q.Size > smallMax {
-		return send(ctx)
+		return s3client.RetryBriefly(ctx, q, send)
 	}
 	wait := requestTimeout
 	if q.Method == http.MethodPost && q.Query.Has("uploadId") {
@@ -232,7 +232,7 @@ func withDeadline(ctx context.Context, q *s3client.Request, send func(context.Co
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	return send(ctx)
+	return s3client.RetryBriefly(ctx, q, send)
 }
 
 // errorMax limits the length of a stored error text, in bytes.

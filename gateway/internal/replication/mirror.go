@@ -85,12 +85,11 @@ func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) 
 	if err != nil {
 		return err
 	}
-	_, unconditional := m.missingFeatures.Load(featureConditions)
 	// A small object that is probably new at the remote is sent conditionally, which saves the HEAD
 	// request. If the remote refuses that, its object is examined below.
 	probablyNew := !m.mayBeRepeat(c) && !m.overwrote[lane].Load()
 	ordinary := obj.Size <= smallMax && markText(obj.Row) == "" && !uncleanPath(c.Key)
-	if probablyNew && ordinary && !unconditional {
+	if probablyNew && ordinary {
 		if err := m.put(ctx, c.Key, obj, rule, ifAbsent); s3client.Status(err) == 0 {
 			m.overwrote[lane].Store(err != nil)
 			return err
@@ -139,15 +138,7 @@ func (m *mirror) write(ctx context.Context, key string, obj *objects.Object, rul
 	if there != nil {
 		return m.put(ctx, key, obj, rule, s3client.Condition{ETag: there.ETag})
 	}
-	err := m.put(ctx, key, obj, rule, ifAbsent)
-	// VersityGW fails If-None-Match on a delete marker. If HEAD finds no object, the write is repeated
-	// without the condition.
-	if s3client.Status(err) == http.StatusPreconditionFailed {
-		if there, failed := m.head(ctx, key, ""); failed == nil && there == nil {
-			return m.put(ctx, key, obj, rule, s3client.Condition{})
-		}
-	}
-	return err
+	return m.put(ctx, key, obj, rule, ifAbsent)
 }
 
 var ifAbsent = s3client.Condition{Absent: true}
@@ -179,6 +170,11 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 	if err := m.checkKeyStored(ctx, key, int64(obj.Size)); err != nil {
 		return err
 	}
+	m.checkLockStored(ctx, key, obj.Row.Lock, done.ETag)
+	if done.Omitted&s3client.Tags != 0 {
+		m.addTags(ctx, obj, s3client.Entry{Key: key, ETag: done.ETag})
+		return nil
+	}
 	if len(obj.Row.Tags) == 0 || m.keepsTags.Load() {
 		return nil
 	}
@@ -190,6 +186,14 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 	}
 	m.keepsTags.Store(same || s3client.Status(err) == http.StatusForbidden)
 	return nil
+}
+
+// addTags tries to set the tags of a replica that the remote has accepted only without them. A
+// failure does not block the key's later changes.
+func (m *mirror) addTags(ctx context.Context, obj *objects.Object, there s3client.Entry) {
+	if stored, _ := m.setTags(ctx, obj, there); !stored {
+		m.state.omit(there.Key, reasonTagsNotStored)
+	}
 }
 
 func (l *link) sourceHeader() http.Header { return http.Header{SourceHeader: {l.source}} }

@@ -127,7 +127,7 @@ func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, v
 	get := s3client.Request{Method: http.MethodGet, Bucket: l.remoteBucket.Name, Key: key, Query: s3client.VersionQuery("", version)}
 	resp, err := l.remoteBucket.Client.Send(ctx, get)
 	status := s3client.Status(err)
-	unavailable := status == http.StatusServiceUnavailable && s3client.Code(err) != "SlowDown"
+	unavailable := status == http.StatusServiceUnavailable && !s3client.Throttled(err)
 	if isAborted(err) || status == http.StatusInternalServerError || unavailable {
 		return false, damagedReplicaError{err}
 	}
@@ -249,8 +249,8 @@ func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Obj
 		return err
 	}
 	if !same {
-		stored, err := m.setTags(ctx, obj, there)
-		if err != nil && s3client.Status(err) != http.StatusNotImplemented {
+		stored, err := m.setTags(ctx, obj, there.Entry)
+		if err != nil && !errors.Is(err, s3client.ErrUnsupported) {
 			return err
 		}
 		// If the remote does not store tags, the object counts as omitted, so that the key's later
@@ -263,15 +263,15 @@ func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Obj
 }
 
 // setTags copies the tags of obj to its replica, and reports whether the replica then shows them.
-func (m *mirror) setTags(ctx context.Context, obj *objects.Object, there *remoteObject) (stored bool, err error) {
+func (m *mirror) setTags(ctx context.Context, obj *objects.Object, there s3client.Entry) (stored bool, err error) {
 	var tags []s3client.Tag
 	for _, t := range obj.Row.Tags {
 		tags = append(tags, s3client.Tag{Key: t.Name, Value: t.Value})
 	}
-	if err := m.remoteBucket.Properties(there.Entry, m.sourceHeader()).SetTags(ctx, tags); err != nil {
+	if err := m.remoteBucket.Properties(there, m.sourceHeader()).SetTags(ctx, tags); err != nil {
 		return false, err
 	}
-	return m.sameTags(ctx, obj, there.Entry)
+	return m.sameTags(ctx, obj, there)
 }
 
 // setLock gives a replica the retention and the legal hold of its source, and fails if the replica
@@ -300,4 +300,32 @@ func (m *mirror) setLock(ctx context.Context, key string, lock *metapb.Lock, the
 		return invalid("the remote does not show the retention or the legal hold that it has accepted; its credentials need s3:GetObjectRetention and s3:GetObjectLegalHold")
 	}
 	return nil
+}
+
+// checkLockStored counts a key as omitted if the remote has ignored the lock in its upload. If the
+// credentials may not read locks, the check is abandoned.
+func (m *mirror) checkLockStored(ctx context.Context, key string, lock *metapb.Lock, etag string) {
+	isLocked := retentionActive(lock) || lock.GetHold() == object.HoldOn
+	if !isLocked || m.keepsLocks.Load() {
+		return
+	}
+	there, err := m.head(ctx, key, "")
+	if err != nil || there == nil || there.ETag != etag {
+		return // The next locked object is checked instead.
+	}
+	properties := m.remoteBucket.Properties(there.Entry, nil)
+	switch {
+	case lacksRetention(lock, there):
+		_, err = properties.Retention(ctx)
+	case holdDiffers(lock, there) && lock.Hold == object.HoldOn:
+		_, err = properties.LegalHold(ctx)
+	default:
+		m.keepsLocks.Store(true)
+		return
+	}
+	if s3client.Status(err) == http.StatusForbidden {
+		m.keepsLocks.Store(true)
+		return
+	}
+	m.state.omit(key, "the remote has ignored its retention or legal hold; minikv replicate resync sets them again")
 }

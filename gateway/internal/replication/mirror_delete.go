@@ -84,17 +84,12 @@ func (m *mirror) remove(ctx context.Context, there *remoteObject, asks deletionP
 	if may, err := m.mayDelete(ctx, there, asks); !may {
 		return err
 	}
-	const feature = "conditional deletes"
 	var condition s3client.Condition
-	if _, unconditional := m.missingFeatures.Load(feature); !unconditional && there.Version == "" {
+	if there.Version == "" {
 		condition.ETag = there.ETag
 	}
 	_, err := m.remoteBucket.Delete(ctx, there.Key, there.Version, condition, m.sourceHeader())
-	switch {
-	case s3client.Status(err) == http.StatusNotImplemented && condition.ETag != "":
-		m.missingFeatures.Store(feature, true)
-		return m.remove(ctx, there, asks)
-	case s3client.Code(err) == "NoSuchKey", s3client.Code(err) == "NoSuchVersion":
+	if code := s3client.Code(err); code == "NoSuchKey" || code == "NoSuchVersion" {
 		return nil
 	}
 	return err
@@ -129,7 +124,7 @@ func (m *mirror) sendDeleteVersion(ctx context.Context, c *metapb.ChangeRow) err
 func (m *mirror) uncover(ctx context.Context, key string, obj *objects.Object) error {
 	err := m.removeMarkersAbove(ctx, key, obj)
 	// The remote has no versions, or gives no access to them.
-	if status := s3client.Status(err); status == http.StatusNotImplemented || status == http.StatusForbidden {
+	if errors.Is(err, s3client.ErrUnsupported) || s3client.Status(err) == http.StatusForbidden {
 		return nil
 	}
 	return err
@@ -196,7 +191,7 @@ func (m *mirror) trimMarkers(ctx context.Context, key string) error {
 		return nil
 	}
 	all, err := m.versionsOf(ctx, key)
-	if s3client.Status(err) == http.StatusNotImplemented {
+	if errors.Is(err, s3client.ErrUnsupported) {
 		return nil
 	}
 	markers := slices.DeleteFunc(slices.Clone(all), func(e s3client.Entry) bool { return !e.Marker })

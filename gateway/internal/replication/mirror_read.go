@@ -137,7 +137,7 @@ func (m *mirror) checkKeyStored(ctx context.Context, key string, size int64) err
 // version.
 func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, size uint64) (found []*remoteObject, err error) {
 	versions, err := m.versionsOf(ctx, key)
-	if s3client.Status(err) == http.StatusNotImplemented {
+	if errors.Is(err, s3client.ErrUnsupported) {
 		versions, err = []s3client.Entry{{Size: int64(size)}}, nil
 	}
 	for _, v := range versions {

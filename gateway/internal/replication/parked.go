@@ -130,6 +130,9 @@ func (w *worker) retryRound(ctx context.Context) error {
 				continue
 			}
 			q.After = p.Key
+			if w.costly.waits(p.Key) {
+				continue
+			}
 			group.Go(func() error {
 				return w.delivery.InLane(running, p.Key, func(ctx context.Context, lane int) error { return w.retryKey(ctx, lane, p.Key) })
 			})
@@ -158,7 +161,9 @@ func (w *worker) retryKey(ctx context.Context, lane int, key string) error {
 		}
 		for _, p := range rows {
 			op := &metapb.ParkChange{Row: &metapb.ParkedRow{Key: key, Number: p.Number}}
-			if err := w.sendParked(ctx, lane, p); err == nil || errors.Is(err, feed.Ignored) {
+			err := w.sendParked(ctx, lane, p)
+			w.costly.note(key, err)
+			if err == nil || errors.Is(err, feed.Ignored) {
 				op.Delivered = true
 				op.Held = w.state.snapshot().Held
 			} else {

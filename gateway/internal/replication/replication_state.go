@@ -160,6 +160,9 @@ func (v *remoteState) describe() ops.Replication {
 		SentObjects: state.GetSentObjects(), SentBytes: state.GetSentBytes(), Parked: state.GetParked(), Skipped: state.GetSkipped(),
 		Omitted: object.Omitted(w), OmittedKey: state.GetOmittedKey(), OmittedReason: state.GetOmittedReason(), Notes: slices.Clone(v.notes),
 	}
+	for _, lack := range state.GetLacks() {
+		d.Notes = append(d.Notes, "the remote "+errorText(errors.New(lack)))
+	}
 	if left := state.GetLeftOutHere(); left.GetCount() > 0 {
 		d.OmittedKey, d.OmittedReason = left.Key, "a deep scan could not repair it at this site"
 		if v.ofPrimary {

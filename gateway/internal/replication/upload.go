@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"minikv/gateway/documents"
@@ -32,15 +32,6 @@ const (
 	headerLockHold   = "X-Amz-Object-Lock-Legal-Hold"
 )
 
-// The optional features that an upload drops if the remote refuses them. featureClass is followed
-// by the storage class, and featureChecksum by the checksum's algorithm and type.
-const (
-	featureConditions = "conditions"
-	featureEncryption = "encryption"
-	featureClass      = "class "
-	featureChecksum   = "checksum "
-)
-
 // upload is the transfer of one version to a mirror.
 type upload struct {
 	*link
@@ -54,15 +45,11 @@ type upload struct {
 	position string
 
 	parts []*metapb.PartRow // empty if the object is sent in one request
-	// lacking has the features that the remote was known to lack at the start. Later findings of other
-	// uploads would hide what has caused a refusal.
-	lacking []string
-	dropped []string // features that this attempt leaves out in addition
+	sent  atomic.Int64      // the bytes of large requests that have left
 }
 
 // run sends the version with its headers, tags, lock and checksum, in the same parts as it has
-// locally. If the remote refuses an optional feature, run sends the version again without that
-// feature.
+// locally, as far as the remote supports them.
 func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 	encrypted := u.obj.Row.Seal != nil && !u.remote.AllowUnencrypted
 	if err := u.checkTransport(u.obj.Row); err != nil {
@@ -76,25 +63,13 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 	if u.parts, err = partsOf(ctx, u.obj); err != nil {
 		return done, err
 	}
-	for feature := range u.missingFeatures.Range {
-		u.lacking = append(u.lacking, feature.(string))
-	}
-	for {
-		done, err = u.remoteBucket.Upload(ctx, u.attempt())
-		feature := u.suspectFeature(err)
-		if feature == "" {
-			break
-		}
-		if feature == featureEncryption { // Nothing else was left, so the others get a new trial.
-			u.dropped = nil
-		}
-		u.dropped = append(u.dropped, feature)
+	began := time.Now()
+	done, err = u.remoteBucket.Upload(ctx, u.describe())
+	if s3client.Status(err) != 0 && u.sent.Load() >= costlyBytes {
+		err = costlyError{err, time.Since(began)}
 	}
 	if err != nil {
 		return done, err
-	}
-	if n := len(u.dropped); n > 0 {
-		u.missingFeatures.Store(u.dropped[n-1], true)
 	}
 	u.state.countSent(u.obj.Size)
 	if encrypted && !done.Encrypted {
@@ -109,7 +84,12 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 func (u *upload) checkEncryption(ctx context.Context) error {
 	// The test names no storage class, because the remote may not support the object's class.
 	test := &s3client.Upload{Key: u.key, Header: u.objectHeaders(""), Common: u.sourceHeader()}
-	id, err := u.remoteBucket.Begin(ctx, test)
+	test.Optional = s3client.Tags | s3client.Redirect
+	var id string
+	_, err := u.remoteBucket.Negotiate(test, func(attempt *s3client.Upload) (_ s3client.Uploaded, err error) {
+		id, err = u.remoteBucket.Begin(ctx, attempt)
+		return s3client.Uploaded{}, err
+	})
 	if err != nil {
 		return err
 	}
@@ -166,58 +146,10 @@ func allParts(ctx context.Context, obj *objects.Object) (parts []*metapb.PartRow
 	return parts, nil
 }
 
-// uses reports whether the next attempt includes an optional feature.
-func (u *upload) uses(feature string) bool {
-	return !slices.Contains(u.lacking, feature) && !slices.Contains(u.dropped, feature)
-}
-
-func (u *upload) classFeature() string {
-	return featureClass + u.obj.Row.GetAttributes().GetStorageClass()
-}
-
-func (u *upload) checksumFeature() string {
-	c := objects.DigestChecksum(u.obj.Row.Checksum)
-	return featureChecksum + c.Algorithm.String() + " " + c.Type.String() + " " + strconv.FormatBool(len(u.parts) > 0)
-}
-
-// The error codes with which servers refuse an option that they do not support. Other errors with
-// status 400, such as RequestTimeout and BadDigest, are no reason to drop a feature.
-var (
-	refusedOption   = []string{"InvalidArgument", "InvalidRequest", "NotImplemented", "InvalidEncryptionAlgorithmError", "InvalidEncryptionMethod"}
-	refusedChecksum = []string{"InvalidPart", "MalformedXML", "XAmzContentChecksumMismatch"} // from servers that lack a checksum algorithm or type
-)
-
-// suspectFeature returns the optional feature that may have caused err, or "" if no remaining
-// feature can explain it.
-func (u *upload) suspectFeature(err error) string {
-	status, code := s3client.Status(err), s3client.Code(err)
-	switch {
-	case status != http.StatusBadRequest && status != http.StatusNotImplemented:
-		// Servers refuse an unsupported option only with these two statuses.
-	case code == "InvalidStorageClass":
-		if u.uses(u.classFeature()) {
-			return u.classFeature()
-		}
-	case !u.checksum().IsZero() && slices.Contains(refusedChecksum, code):
-		return u.checksumFeature()
-	case status == http.StatusBadRequest && !slices.Contains(refusedOption, code):
-		// An error such as BadDigest is about this attempt, not about a feature.
-
-		// The remaining errors name no feature, so the features in use are suspected one by one.
-	case !u.checksum().IsZero():
-		return u.checksumFeature()
-	case status == http.StatusNotImplemented && u.condition != s3client.Condition{} && u.uses(featureConditions):
-		return featureConditions
-	case u.remote.AllowUnencrypted && u.obj.Row.Seal != nil && u.uses(featureEncryption):
-		return featureEncryption
-	}
-	return ""
-}
-
-// checksum returns the object's checksum if this attempt sends it, and the zero Checksum otherwise.
+// checksum returns the object's checksum if it can be sent, and the zero Checksum otherwise.
 func (u *upload) checksum() digest.Checksum {
 	c := objects.DigestChecksum(u.obj.Row.Checksum)
-	if c.IsZero() || !u.uses(u.checksumFeature()) {
+	if c.IsZero() {
 		return digest.Checksum{}
 	}
 	lacking := func(p *metapb.PartRow) bool { return partChecksum(p, c.Algorithm).IsZero() }
@@ -237,22 +169,23 @@ func partChecksum(p *metapb.PartRow, a digest.Algorithm) digest.Checksum {
 	return digest.Checksum{}
 }
 
-// attempt returns the s3client.Upload for the next attempt, without the dropped features.
-func (u *upload) attempt() *s3client.Upload {
+// describe returns the upload for the S3 client.
+func (u *upload) describe() *s3client.Upload {
 	row := u.obj.Row
 	sum := u.checksum()
-	class := u.rule.StorageClass
-	if class == "" && u.uses(u.classFeature()) {
-		class = row.GetAttributes().GetStorageClass()
-	}
 	a := &s3client.Upload{
-		Key: u.key, Header: u.objectHeaders(class), Common: u.sourceHeader(), Size: int64(u.obj.Size), Tries: 1,
-		Data: func(ctx context.Context, offset, size int64, send func(io.Reader) error) error {
-			return u.readRange(ctx, u.key, u.obj, uint64(offset), uint64(size), send)
-		},
+		Key: u.key, Header: u.objectHeaders(cmp.Or(u.rule.StorageClass, row.GetAttributes().GetStorageClass())), Common: u.sourceHeader(),
+		Size: int64(u.obj.Size), Condition: u.condition, Tries: 1, Data: u.sendRange, Unmetered: u.hashRange,
+		Optional: s3client.Checksum | s3client.Tags | s3client.Redirect | s3client.UnevenParts,
 	}
-	if u.uses(featureConditions) {
-		a.Condition = u.condition
+	// A large upload takes long enough for another client to write the key, and a remote may ignore
+	// the condition.
+	a.Condition.Verify = u.obj.Size > verifyAbove
+	if u.rule.StorageClass == "" {
+		a.Optional |= s3client.Class
+	}
+	if u.remote.AllowUnencrypted {
+		a.Optional |= s3client.Encryption
 	}
 	switch {
 	case len(u.parts) == 0 && row.EtagParts == 0 && !row.OpaqueEtag:
@@ -269,6 +202,39 @@ func (u *upload) attempt() *s3client.Upload {
 		a.ChecksumAlgorithm, a.ChecksumType = sum.Algorithm.String(), sum.Type.String()
 	}
 	return a
+}
+
+// verifyAbove is the size above which an upload's condition is also checked with HEAD.
+const verifyAbove = object.PartBytesMin
+
+func (u *upload) sendRange(ctx context.Context, offset, size int64, send func(io.Reader) error) error {
+	return u.readRange(ctx, u.key, u.obj, uint64(offset), uint64(size), func(data io.Reader) error {
+		if size > smallMax {
+			data = countingReader{data, &u.sent}
+		}
+		return send(data)
+	})
+}
+
+type countingReader struct {
+	source io.Reader
+	bytes  *atomic.Int64
+}
+
+func (r countingReader) Read(p []byte) (int, error) {
+	n, err := r.source.Read(p)
+	r.bytes.Add(int64(n))
+	return n, err
+}
+
+// hashRange is like sendRange, but is not subject to the remote's limits.
+func (u *upload) hashRange(ctx context.Context, offset, size int64, hash func(io.Reader) error) error {
+	r, err := u.open(ctx, u.key, u.obj, uint64(offset), uint64(size))
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return hash(r)
 }
 
 // partTries is the maximum number of attempts for each part, so that one broken connection does not
@@ -295,6 +261,13 @@ func (u *upload) objectHeaders(class string) http.Header {
 	m := objects.MetadataOf(row.Attributes)
 	m.StorageClass = class
 	m.SetHeader(h)
+	// SetHeader writes lower case, in which the S3 client would not find these optional headers.
+	for _, name := range []string{"x-amz-storage-class", "x-amz-website-redirect-location"} {
+		if values, isSet := h[name]; isSet {
+			delete(h, name)
+			h[http.CanonicalHeaderKey(name)] = values
+		}
+	}
 	if len(row.Tags) > 0 {
 		tags := url.Values{}
 		for _, t := range row.Tags {
@@ -310,7 +283,7 @@ func (u *upload) objectHeaders(class string) http.Header {
 		h.Set(headerLockHold, s3.LockHoldName(object.HoldOn))
 	}
 	switch {
-	case row.Seal == nil || !u.uses(featureEncryption):
+	case row.Seal == nil:
 	case row.Seal.Kind == object.SealedByMaster:
 		h.Set(headerEncryption, "aws:kms")
 		if u.rule.KMSKey != "" {

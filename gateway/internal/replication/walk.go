@@ -139,6 +139,7 @@ func (w *worker) repairOrPark(ctx context.Context, key string, walk *metapb.Repl
 			if err := w.blockingError(ctx, err, failures); err != nil {
 				return err
 			}
+			w.costly.note(key, err)
 			options := &metapb.ReplicationWalk{Id: walk.Id, Overwrite: walk.Overwrite, Delete: walk.Delete, Deep: walk.Deep}
 			return w.park(ctx, &metapb.ParkedRow{Key: key}, options, err)
 		})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -67,6 +68,9 @@ type worker struct {
 	parking    *semaphore.Weighted
 	someParked atomic.Bool // if false, no key has parked changes
 	retry      chan struct{}
+	costly     costlyKeys
+
+	loggedLacks sync.Map // the set of texts that lacksToStore has logged
 
 	cutDue chan struct{} // has a value if the bucket's cut may be running
 }
@@ -106,6 +110,7 @@ func (w *worker) configure(ctx context.Context, c *config) error {
 	l.turn = w.delivery.Turn()
 	l.worker = w.delivery.Worker
 	w.current.Store(&activeDestination{l.destination(), l})
+	w.costly.reset()
 	w.retryNow()
 	if object.Cutting(c.bucket) {
 		select {
@@ -135,6 +140,7 @@ func (w *worker) send(ctx context.Context, c feed.Change) error {
 	if err := w.blockingError(ctx, err, c.Failures); err != nil {
 		return err
 	}
+	w.costly.note(c.Key, err)
 	return w.parkChange(ctx, c.ChangeRow, err)
 }
 
@@ -156,17 +162,16 @@ func (w *worker) blockingError(ctx context.Context, err error, failures int) err
 	return errs.E("replication", errs.Unavailable, "cannot replicate to %s: %s", now.link.remote.url(), errorText(err))
 }
 
-// isTransient reports whether a request that failed with err may succeed if it is retried a little
-// later.
+// isTransient reports whether a change that failed with err may succeed if it is sent again a
+// little later. After a conflict, the next attempt examines the remote's object anew.
 func isTransient(err error) bool {
-	switch status := s3client.Status(err); status {
+	switch s3client.Status(err) {
 	case 0:
 		return !errs.Is(err, errs.InvalidRequest) && !errs.Is(err, errs.AccessDenied) && !errs.Is(err, errs.Corrupt)
-	case http.StatusRequestTimeout, http.StatusConflict, http.StatusPreconditionFailed, http.StatusTooManyRequests:
+	case http.StatusConflict, http.StatusPreconditionFailed:
 		return true
-	default:
-		return status >= http.StatusInternalServerError && status != http.StatusNotImplemented
 	}
+	return s3client.Temporary(err)
 }
 
 // run does the worker's background work: it retries parked changes, runs walks and, for a pair,
@@ -185,11 +190,32 @@ func (w *worker) run(ctx context.Context) error {
 // checkpoint stores the worker's position together with the progress since the last checkpoint.
 func (w *worker) checkpoint(ctx context.Context, op *metapb.AdvanceWorker) error {
 	op.Replication = w.state.snapshot()
+	op.Replication.Lacks = w.lacksToStore()
 	_, err := w.propose(ctx, &metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}})
 	if err == nil {
 		w.state.subtractStored(op.Replication)
 	}
 	return err
+}
+
+// lacksToStore logs what the remote has been found to lack, and returns what the worker's row does
+// not say yet.
+func (w *worker) lacksToStore() []string {
+	now := w.current.Load()
+	if now == nil {
+		return nil
+	}
+	lacks := now.link.remoteBucket.Lacks()
+	for _, lack := range lacks {
+		if _, logged := w.loggedLacks.LoadOrStore(lack, true); !logged {
+			w.delivery.Log().Warn("the remote " + lack)
+		}
+	}
+	if !w.objects.HasLevel(object.LevelRemoteLacks) {
+		return nil
+	}
+	stored := w.delivery.Worker().GetReplication().GetLacks()
+	return slices.DeleteFunc(lacks, func(lack string) bool { return slices.Contains(stored, lack) })
 }
 
 // progress holds a worker's counters since its last checkpoint, and the state of its remote that

@@ -77,7 +77,7 @@ func (b *bucket) explain(action, name string, err error) error {
 		kind = errs.Unsupported
 	case status == http.StatusForbidden:
 		kind, advice = errs.AccessDenied, "; check backup.access-key and backup.secret-key, and their permissions"
-	case status >= 300 && status < 500:
+	case status >= 300 && status < 500 && !s3client.Temporary(err):
 		kind = errs.InvalidRequest
 	}
 	return errs.E("", kind, "cannot %s %s: %v%s", action, strings.TrimSuffix(b.String()+"/"+name, "/"), err, advice)
@@ -143,23 +143,13 @@ func (b *bucket) List(ctx context.Context, folder string) (map[string]int64, err
 		if err == nil {
 			b.versioned.Store(true)
 		}
-		if b.versioned.Load() || !lacksVersions(err) {
+		if b.versioned.Load() || !errors.Is(err, s3client.ErrUnsupported) {
 			return files, b.explain("list the versions in", folder, err)
 		}
 		b.unversioned.Store(true)
 	}
 	files, err := b.collect(ctx, b.s3.List(o))
 	return files, b.explain("list", folder, err)
-}
-
-// lacksVersions reports whether err means that a server cannot list versions. Google Cloud Storage
-// answers with a document of its own.
-func lacksVersions(err error) bool {
-	switch s3client.Status(err) {
-	case http.StatusNotImplemented, http.StatusMethodNotAllowed:
-		return true
-	}
-	return errors.Is(err, s3client.ErrUnsupported) || errors.Is(err, s3client.ErrGarbled)
 }
 
 // collect reads a listing, in which the versions of a key are newest first, and remembers their

@@ -47,7 +47,7 @@ func (b *bucket) ReadAt(ctx context.Context, name string, dst []byte, offset int
 			return errs.E("", errs.Corrupt, "%s is truncated", name)
 		case !s3client.Temporary(err):
 			return b.explain("read", name, err)
-		case isThrottling(err) || !b.readsOtherThan(ctx, name):
+		case s3client.Throttled(err) || !b.readsOtherThan(ctx, name):
 			strikes = 0
 			b.noteUnsteady()
 		default:
@@ -64,10 +64,6 @@ func (b *bucket) ReadAt(ctx context.Context, name string, dst []byte, offset int
 			return ctx.Err()
 		}
 	}
-}
-
-func isThrottling(err error) bool {
-	return s3client.Code(err) == "SlowDown" || s3client.Status(err) == http.StatusTooManyRequests
 }
 
 func (b *bucket) noteUnsteady() { b.unsteadyAt.Store(time.Now().UnixNano()) }
