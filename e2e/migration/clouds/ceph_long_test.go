@@ -16,7 +16,7 @@ import (
 func TestFiveFeaturesWithCeph(t *testing.T) {
 	ceph := s3server.Ceph(t)
 	p := provider{
-		url: ceph.S3, direct: ceph.Node, versions: true, locks: true, singleWriter: true,
+		url: ceph.S3, direct: ceph.Node, versions: true, locks: true, singleWriter: true, hidesParts: true,
 		losses: "storage-class", lacks: []string{"is checked with HEAD first", "refuses the storage class STANDARD_IA"},
 	}
 	p.test(t)

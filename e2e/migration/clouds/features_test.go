@@ -37,6 +37,7 @@ type provider struct {
 	rules  []rule
 
 	versions, locks, singleWriter bool
+	hidesParts                    bool     // it does not report the sizes of an object's parts
 	losses                        string   // the losses of an export of the samples
 	lacks                         []string // parts of the notes about it
 }
@@ -159,7 +160,11 @@ func (p provider) testTransfers(s store) {
 		require.Contains(t, told, lack)
 	}
 
-	s.run(0, "import", "--from", p.url, "--bucket", "exported=imported", "--accept-loss", "versions")
+	accepted := "versions"
+	if p.hidesParts {
+		accepted += ",etag"
+	}
+	s.run(0, "import", "--from", p.url, "--bucket", "exported=imported", "--accept-loss", accepted)
 	require.Equal(t, want, contents(t, s.Node, "imported"))
 
 	s.run(0, "import", "--read-through", "--from", p.url, "--bucket", "exported=through", "--accept-loss", "versions,etag")
