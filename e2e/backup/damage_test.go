@@ -68,7 +68,7 @@ func checkDamage(t *testing.T, folder string, damage func(name string) error) {
 		require.Contains(t, run(t, n, 1, "repo", "backup").Err, "minikv repo adopt")
 		run(t, n, 0, "repo", "adopt")
 	}
-	out := run(t, n, 0, "repo", "backup", "--drop-damaged").Out
+	out := run(t, n, 0, "repo", "backup", "--drop-damaged", "--yes").Out
 	if folder == "packs" {
 		require.NotContains(t, out, "deleted")
 		require.Equal(t, want, objectsIn(t, r.serve(r.restore("--backup", first.ID)), "data"))

@@ -45,7 +45,7 @@ func testNoDeletes(t *testing.T, r *replicated.Bucket) {
 	r.Put(r.There, "stranger", "stranger")
 	r.Wait()
 	r.Remove(r.Here, "keep/gone")
-	r.Replicate(0, "resync", "--delete")
+	r.Replicate(0, "resync", "--delete", "--yes")
 	r.Wait()
 	require.Equal(t, []string{"keep/gone"}, harness.ListKeys(t, r.There, r.Bucket))
 }
@@ -130,5 +130,5 @@ func testKeysLikePaths(t *testing.T, from, to *harness.Node) {
 	}
 	r.AwaitStatus("the deletes", sent)
 	require.Equal(t, "plain", string(harness.Get(t, r.There, r.Bucket, "a/b")))
-	r.Replicate(0, "rm", "--all")
+	r.Replicate(0, "rm", "--all", "--yes") // The remote has refused some keys.
 }
