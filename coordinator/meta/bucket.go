@@ -114,7 +114,11 @@ func (t *txn) createBucket(op *metapb.CreateBucket, res *metapb.Result) error {
 	t.stats.buckets++
 	// The bucket is empty, so a new UsageRow is correct without a count.
 	if op.ObjectLock || t.follows(countsNewBuckets) {
-		if _, err := t.usage(bucketUsageKey(b.Id), true); err != nil {
+		u, err := t.usage(bucketUsageKey(b.Id), true)
+		if err != nil {
+			return err
+		}
+		if err := t.applyImposedQuota(b, u); err != nil {
 			return err
 		}
 	}

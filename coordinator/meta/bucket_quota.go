@@ -41,6 +41,11 @@ func (t *txn) setQuota(op *metapb.SetQuota, res *metapb.Result) error {
 		if err != nil {
 			return err
 		}
+		if op.Imposed {
+			if err := t.imposeQuota(b, op); err != nil {
+				return err
+			}
+		}
 		u, err := t.changeQuota(b, op.Bytes, op.Objects)
 		res.Value = &metapb.Result_Usage{Usage: u}
 		return err
@@ -59,6 +64,9 @@ func (t *txn) setQuota(op *metapb.SetQuota, res *metapb.Result) error {
 
 // changeQuota sets the quota of a bucket, and returns its UsageRow.
 func (t *txn) changeQuota(b *metapb.BucketRow, bytes, objects uint64) (*metapb.UsageRow, error) {
+	if err := t.refuseLifting(b, bytes, objects); err != nil {
+		return nil, err
+	}
 	u, err := t.startCount(b)
 	if err != nil {
 		return nil, err

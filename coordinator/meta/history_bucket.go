@@ -101,6 +101,9 @@ func (t *txn) recreateBucket(h *metapb.HistoryRow) error {
 		return err
 	}
 	u.QuotaBytes, u.QuotaObjects = h.Quota.GetQuotaBytes(), h.Quota.GetQuotaObjects()
+	if err := t.applyImposedQuota(b, u); err != nil {
+		return err
+	}
 	if err := t.noteDeleted(b, false); err != nil {
 		return err
 	}

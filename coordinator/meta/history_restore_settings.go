@@ -41,6 +41,13 @@ func (l *planner) planSettings(h *metapb.HistoryRow) error {
 		if err != nil || c == nil {
 			return err
 		}
+		if name == object.SettingQuota {
+			imposed, err := imposedQuota(l.r, l.b)
+			if err != nil {
+				return err
+			}
+			c.LiftsImposedQuota = lifts(imposed, c.Was.GetQuotaBytes(), c.Was.GetQuotaObjects())
+		}
 		if c.Same = proto.Equal(first.Was, now); !c.Same || name == ExpiresName {
 			l.answer.Settings = append(l.answer.Settings, c)
 		}

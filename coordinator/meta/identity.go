@@ -218,6 +218,9 @@ func (c *identityChange) endAccount(id string) error {
 	if err := c.t.disownDeleted(id); err != nil {
 		return err
 	}
+	if err := c.t.dropImposedQuotas(id); err != nil {
+		return err
+	}
 	return c.t.dropUsage(accountUsageKey(id))
 }
 
@@ -266,7 +269,7 @@ func (c *identityChange) removeKey(key string) error {
 	}
 	c.rulesChanged[row.Owner] = true
 	c.t.remove(accessKeyKey(key))
-	return nil
+	return c.t.forgetKeyUse(key)
 }
 
 // staleCaller reports whether a caller's permissions have changed since the state by which the

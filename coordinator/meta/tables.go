@@ -39,6 +39,7 @@ var tableSchemas = []tableSchema{
 	},
 	{[]byte{tableMembers}, "members", hexValue, keyLayout{{"of", escapedColumn}, {"member", textColumn}}},
 	{[]byte{tableAccessKeys}, "access-keys", messageValue[*metapb.AccessKeyRow], keyLayout{{"access_key", textColumn}}},
+	{[]byte{tableKeyUses}, "key-uses", messageValue[*metapb.KeyUseRow], keyLayout{{"access_key", textColumn}}},
 	{[]byte{tableChanged}, "changed", messageValue[*metapb.ChangedRow], keyLayout{{"id", textColumn}}},
 	{[]byte{tableRing}, "ring", messageValue[*metapb.RingRow], keyLayout{{"number", uint32Column}}},
 	{[]byte{tableDataKeys}, "data-keys", messageValue[*metapb.DataKeyRow], keyLayout{{"id", idColumn}}},
@@ -47,6 +48,10 @@ var tableSchemas = []tableSchema{
 	{[]byte{tableUsage, 'b'}, "bucket-usage", messageValue[*metapb.UsageRow], keyLayout{bucketColumn}},
 	{[]byte{tableUsage, 'a'}, "account-usage", messageValue[*metapb.UsageRow], keyLayout{{"account", textColumn}}},
 	{[]byte{tableUsage, 'h'}, "history-usage", messageValue[*metapb.UsageRow], keyLayout{bucketColumn}},
+	{
+		[]byte{tableImposedQuotas}, "imposed-quotas", messageValue[*metapb.UsageRow],
+		keyLayout{{"account", escapedColumn}, {"name", textColumn}},
+	},
 
 	{[]byte{tableBodies}, "bodies", messageValue[*metapb.BodyRow], keyLayout{{"body", idColumn}}},
 	{[]byte{tableParts}, "parts", messageValue[*metapb.PartRow], keyLayout{{"body", idColumn}, {"part", uint32Column}}},

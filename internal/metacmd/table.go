@@ -188,6 +188,8 @@ func Of(c *metapb.Command) Row {
 		return Row{FullDisk: Refused, Weight: 1}
 	case *metapb.Command_SetStoreDocument:
 		return Row{FullDisk: Metered, Weight: 1}
+	case *metapb.Command_RecordKeyUses:
+		return Row{FullDisk: Refused, Weight: 1}
 	case *metapb.Command_SetInventory:
 		return Row{FullDisk: Refused, Weight: 1}
 

@@ -7,6 +7,9 @@ import (
 	"minikv/proto/metapb"
 )
 
+// KeyUsesMax is the number of access keys whose last uses one command stores, or one query reads.
+const KeyUsesMax = 1000
+
 // Kinds of identities. The numbers are those of proto/meta_identity.proto.
 const (
 	KindAccount  = 1

@@ -261,6 +261,7 @@ type Command struct {
 	//	*Command_SetInventory
 	//	*Command_PackedBatch
 	//	*Command_SetLeadingSlashes
+	//	*Command_RecordKeyUses
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1098,6 +1099,15 @@ func (x *Command) GetSetLeadingSlashes() *SetLeadingSlashes {
 	return nil
 }
 
+func (x *Command) GetRecordKeyUses() *RecordKeyUses {
+	if x != nil {
+		if x, ok := x.Op.(*Command_RecordKeyUses); ok {
+			return x.RecordKeyUses
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -1418,6 +1428,10 @@ type Command_SetLeadingSlashes struct {
 	SetLeadingSlashes *SetLeadingSlashes `protobuf:"bytes,380,opt,name=set_leading_slashes,json=setLeadingSlashes,proto3,oneof"`
 }
 
+type Command_RecordKeyUses struct {
+	RecordKeyUses *RecordKeyUses `protobuf:"bytes,440,opt,name=record_key_uses,json=recordKeyUses,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Op() {}
 
 func (*Command_RenewSession) isCommand_Op() {}
@@ -1575,6 +1589,8 @@ func (*Command_SetInventory) isCommand_Op() {}
 func (*Command_PackedBatch) isCommand_Op() {}
 
 func (*Command_SetLeadingSlashes) isCommand_Op() {}
+
+func (*Command_RecordKeyUses) isCommand_Op() {}
 
 type OpenSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2111,6 +2127,7 @@ type Query struct {
 	//	*Query_Imports
 	//	*Query_StoreDocument
 	//	*Query_Inventory
+	//	*Query_KeyUses
 	Q     isQuery_Q `protobuf_oneof:"q"`
 	Asker *Asker    `protobuf:"bytes,100,opt,name=asker,proto3" json:"asker,omitempty"`
 	// The state of a follower that can answer the query itself; see Answer.same_state. Leaders that
@@ -2544,6 +2561,15 @@ func (x *Query) GetInventory() *InventoryQuery {
 	return nil
 }
 
+func (x *Query) GetKeyUses() *KeyUsesQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_KeyUses); ok {
+			return x.KeyUses
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetAsker() *Asker {
 	if x != nil {
 		return x.Asker
@@ -2735,6 +2761,10 @@ type Query_Inventory struct {
 	Inventory *InventoryQuery `protobuf:"bytes,367,opt,name=inventory,proto3,oneof"`
 }
 
+type Query_KeyUses struct {
+	KeyUses *KeyUsesQuery `protobuf:"bytes,440,opt,name=key_uses,json=keyUses,proto3,oneof"`
+}
+
 func (*Query_GetBucket) isQuery_Q() {}
 
 func (*Query_ListBuckets) isQuery_Q() {}
@@ -2820,6 +2850,8 @@ func (*Query_Imports) isQuery_Q() {}
 func (*Query_StoreDocument) isQuery_Q() {}
 
 func (*Query_Inventory) isQuery_Q() {}
+
+func (*Query_KeyUses) isQuery_Q() {}
 
 // ReplicaState identifies the rows of a coordinator by the last entry that it has applied.
 type ReplicaState struct {
@@ -3046,6 +3078,7 @@ type Answer struct {
 	//	*Answer_Imports
 	//	*Answer_StoreDocument
 	//	*Answer_Inventory
+	//	*Answer_KeyUses
 	A isAnswer_A `protobuf_oneof:"a"`
 	// True if the permissions of Asker.caller have changed since the gateway read them. The gateway
 	// must read them again before it authorizes the request.
@@ -3478,6 +3511,15 @@ func (x *Answer) GetInventory() *InventoryAnswer {
 	return nil
 }
 
+func (x *Answer) GetKeyUses() *KeyUsesAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_KeyUses); ok {
+			return x.KeyUses
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetStale() bool {
 	if x != nil {
 		return x.Stale
@@ -3664,6 +3706,10 @@ type Answer_Inventory struct {
 	Inventory *InventoryAnswer `protobuf:"bytes,367,opt,name=inventory,proto3,oneof"`
 }
 
+type Answer_KeyUses struct {
+	KeyUses *KeyUsesAnswer `protobuf:"bytes,440,opt,name=key_uses,json=keyUses,proto3,oneof"`
+}
+
 func (*Answer_Bucket) isAnswer_A() {}
 
 func (*Answer_ListBuckets) isAnswer_A() {}
@@ -3747,6 +3793,8 @@ func (*Answer_Imports) isAnswer_A() {}
 func (*Answer_StoreDocument) isAnswer_A() {}
 
 func (*Answer_Inventory) isAnswer_A() {}
+
+func (*Answer_KeyUses) isAnswer_A() {}
 
 // GetObjectsAnswer holds the results of a batch of only gets, all read from one state.
 type GetObjectsAnswer struct {
@@ -4231,7 +4279,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
 	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\x12\x1c\n" +
-	"\tundecided\x18\x03 \x01(\rR\tundecided\"\xf6.\n" +
+	"\tundecided\x18\x03 \x01(\rR\tundecided\"\xc6/\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -4339,7 +4387,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x12set_store_document\x18\xea\x02 \x01(\v2 .minikv.meta.v1.SetStoreDocumentB\x04\x88\xb5\x18\x13H\x00R\x10setStoreDocument\x12J\n" +
 	"\rset_inventory\x18\xef\x02 \x01(\v2\x1c.minikv.meta.v1.SetInventoryB\x04\x88\xb5\x18\x16H\x00R\fsetInventory\x12G\n" +
 	"\fpacked_batch\x18\xf2\x02 \x01(\v2\x1b.minikv.meta.v1.PackedBatchB\x04\x88\xb5\x18\x15H\x00R\vpackedBatch\x12Z\n" +
-	"\x13set_leading_slashes\x18\xfc\x02 \x01(\v2!.minikv.meta.v1.SetLeadingSlashesB\x04\x88\xb5\x18\x16H\x00R\x11setLeadingSlashesB\x04\n" +
+	"\x13set_leading_slashes\x18\xfc\x02 \x01(\v2!.minikv.meta.v1.SetLeadingSlashesB\x04\x88\xb5\x18\x16H\x00R\x11setLeadingSlashes\x12N\n" +
+	"\x0frecord_key_uses\x18\xb8\x03 \x01(\v2\x1d.minikv.meta.v1.RecordKeyUsesB\x04\x88\xb5\x18\x19H\x00R\rrecordKeyUsesB\x04\n" +
 	"\x02op\"\x1d\n" +
 	"\vOpenSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\"\x0e\n" +
@@ -4371,7 +4420,7 @@ const file_meta_proto_rawDesc = "" +
 	"\atrimmed\x18\x96\x01 \x01(\v2\x1a.minikv.meta.v1.TrimResultH\x00R\atrimmed\x12:\n" +
 	"\bsnapshot\x18\x97\x01 \x01(\v2\x1b.minikv.meta.v1.SnapshotRowH\x00R\bsnapshot\x127\n" +
 	"\arestore\x18\x98\x01 \x01(\v2\x1a.minikv.meta.v1.RestoreRowH\x00R\arestoreB\a\n" +
-	"\x05value\"\xc4\x15\n" +
+	"\x05value\"\x80\x16\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -4426,7 +4475,8 @@ const file_meta_proto_rawDesc = "" +
 	"\tsuccessor\x18\xdf\x02 \x01(\v2\x1e.minikv.meta.v1.SuccessorQueryH\x00R\tsuccessor\x129\n" +
 	"\aimports\x18\xe8\x02 \x01(\v2\x1c.minikv.meta.v1.ImportsQueryH\x00R\aimports\x12L\n" +
 	"\x0estore_document\x18\xe9\x02 \x01(\v2\".minikv.meta.v1.StoreDocumentQueryH\x00R\rstoreDocument\x12?\n" +
-	"\tinventory\x18\xef\x02 \x01(\v2\x1e.minikv.meta.v1.InventoryQueryH\x00R\tinventory\x12+\n" +
+	"\tinventory\x18\xef\x02 \x01(\v2\x1e.minikv.meta.v1.InventoryQueryH\x00R\tinventory\x12:\n" +
+	"\bkey_uses\x18\xb8\x03 \x01(\v2\x1c.minikv.meta.v1.KeyUsesQueryH\x00R\akeyUses\x12+\n" +
 	"\x05asker\x18d \x01(\v2\x15.minikv.meta.v1.AskerR\x05asker\x128\n" +
 	"\bfollower\x18e \x01(\v2\x1c.minikv.meta.v1.ReplicaStateR\bfollowerB\x03\n" +
 	"\x01q\"\x95\x01\n" +
@@ -4440,7 +4490,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"P\n" +
 	"\x05Asker\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\xf6\x14\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\xb3\x15\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12F\n" +
@@ -4494,7 +4544,8 @@ const file_meta_proto_rawDesc = "" +
 	"\vreplication\x18\xe6\x01 \x01(\v2!.minikv.meta.v1.ReplicationAnswerH\x00R\vreplication\x12:\n" +
 	"\aimports\x18\xe8\x02 \x01(\v2\x1d.minikv.meta.v1.ImportsAnswerH\x00R\aimports\x12C\n" +
 	"\x0estore_document\x18\xe9\x02 \x01(\v2\x19.minikv.meta.v1.ConfigRowH\x00R\rstoreDocument\x12@\n" +
-	"\tinventory\x18\xef\x02 \x01(\v2\x1f.minikv.meta.v1.InventoryAnswerH\x00R\tinventory\x12\x14\n" +
+	"\tinventory\x18\xef\x02 \x01(\v2\x1f.minikv.meta.v1.InventoryAnswerH\x00R\tinventory\x12;\n" +
+	"\bkey_uses\x18\xb8\x03 \x01(\v2\x1d.minikv.meta.v1.KeyUsesAnswerH\x00R\akeyUses\x12\x14\n" +
 	"\x05stale\x18d \x01(\bR\x05stale\x12\x1d\n" +
 	"\n" +
 	"same_state\x18e \x01(\bR\tsameStateB\x03\n" +
@@ -4658,109 +4709,112 @@ var file_meta_proto_goTypes = []any{
 	(*SetInventory)(nil),        // 93: minikv.meta.v1.SetInventory
 	(*PackedBatch)(nil),         // 94: minikv.meta.v1.PackedBatch
 	(*SetLeadingSlashes)(nil),   // 95: minikv.meta.v1.SetLeadingSlashes
-	(*BucketRow)(nil),           // 96: minikv.meta.v1.BucketRow
-	(*PutResult)(nil),           // 97: minikv.meta.v1.PutResult
-	(*DeleteResults)(nil),       // 98: minikv.meta.v1.DeleteResults
-	(*UploadRow)(nil),           // 99: minikv.meta.v1.UploadRow
-	(*BatchResult)(nil),         // 100: minikv.meta.v1.BatchResult
-	(*ReleaseResult)(nil),       // 101: minikv.meta.v1.ReleaseResult
-	(*ChangedRow)(nil),          // 102: minikv.meta.v1.ChangedRow
-	(*RingRow)(nil),             // 103: minikv.meta.v1.RingRow
-	(*UsageRow)(nil),            // 104: minikv.meta.v1.UsageRow
-	(*ClusterRow)(nil),          // 105: minikv.meta.v1.ClusterRow
-	(*VolumeRow)(nil),           // 106: minikv.meta.v1.VolumeRow
-	(*ShardRow)(nil),            // 107: minikv.meta.v1.ShardRow
-	(*RebalanceRow)(nil),        // 108: minikv.meta.v1.RebalanceRow
-	(*PoolRow)(nil),             // 109: minikv.meta.v1.PoolRow
-	(*WorkerRow)(nil),           // 110: minikv.meta.v1.WorkerRow
-	(*MoveResult)(nil),          // 111: minikv.meta.v1.MoveResult
-	(*TrimResult)(nil),          // 112: minikv.meta.v1.TrimResult
-	(*SnapshotRow)(nil),         // 113: minikv.meta.v1.SnapshotRow
-	(*RestoreRow)(nil),          // 114: minikv.meta.v1.RestoreRow
-	(*GetBucketQuery)(nil),      // 115: minikv.meta.v1.GetBucketQuery
-	(*ListBucketsQuery)(nil),    // 116: minikv.meta.v1.ListBucketsQuery
-	(*GetObjectQuery)(nil),      // 117: minikv.meta.v1.GetObjectQuery
-	(*ListObjectsQuery)(nil),    // 118: minikv.meta.v1.ListObjectsQuery
-	(*GetUploadQuery)(nil),      // 119: minikv.meta.v1.GetUploadQuery
-	(*ListPartsQuery)(nil),      // 120: minikv.meta.v1.ListPartsQuery
-	(*ListUploadsQuery)(nil),    // 121: minikv.meta.v1.ListUploadsQuery
-	(*BodyPartsQuery)(nil),      // 122: minikv.meta.v1.BodyPartsQuery
-	(*RunStatesQuery)(nil),      // 123: minikv.meta.v1.RunStatesQuery
-	(*LayoutQuery)(nil),         // 124: minikv.meta.v1.LayoutQuery
-	(*QueueQuery)(nil),          // 125: minikv.meta.v1.QueueQuery
-	(*MissingQuery)(nil),        // 126: minikv.meta.v1.MissingQuery
-	(*MissingCountsQuery)(nil),  // 127: minikv.meta.v1.MissingCountsQuery
-	(*RunsQuery)(nil),           // 128: minikv.meta.v1.RunsQuery
-	(*AuditQuery)(nil),          // 129: minikv.meta.v1.AuditQuery
-	(*InlineQuery)(nil),         // 130: minikv.meta.v1.InlineQuery
-	(*GetConfigQuery)(nil),      // 131: minikv.meta.v1.GetConfigQuery
-	(*CallerQuery)(nil),         // 132: minikv.meta.v1.CallerQuery
-	(*IdentitiesQuery)(nil),     // 133: minikv.meta.v1.IdentitiesQuery
-	(*RingQuery)(nil),           // 134: minikv.meta.v1.RingQuery
-	(*UsageQuery)(nil),          // 135: minikv.meta.v1.UsageQuery
-	(*ListVersionsQuery)(nil),   // 136: minikv.meta.v1.ListVersionsQuery
-	(*DataKeysQuery)(nil),       // 137: minikv.meta.v1.DataKeysQuery
-	(*WorkersQuery)(nil),        // 138: minikv.meta.v1.WorkersQuery
-	(*ChangesQuery)(nil),        // 139: minikv.meta.v1.ChangesQuery
-	(*FeedsQuery)(nil),          // 140: minikv.meta.v1.FeedsQuery
-	(*StagedQuery)(nil),         // 141: minikv.meta.v1.StagedQuery
-	(*InlinesQuery)(nil),        // 142: minikv.meta.v1.InlinesQuery
-	(*HistoryQuery)(nil),        // 143: minikv.meta.v1.HistoryQuery
-	(*MomentQuery)(nil),         // 144: minikv.meta.v1.MomentQuery
-	(*RestorePlanQuery)(nil),    // 145: minikv.meta.v1.RestorePlanQuery
-	(*RestoresQuery)(nil),       // 146: minikv.meta.v1.RestoresQuery
-	(*DiffQuery)(nil),           // 147: minikv.meta.v1.DiffQuery
-	(*ReplicationQuery)(nil),    // 148: minikv.meta.v1.ReplicationQuery
-	(*DeletedQuery)(nil),        // 149: minikv.meta.v1.DeletedQuery
-	(*LossesQuery)(nil),         // 150: minikv.meta.v1.LossesQuery
-	(*ConvertibleQuery)(nil),    // 151: minikv.meta.v1.ConvertibleQuery
-	(*SuccessorQuery)(nil),      // 152: minikv.meta.v1.SuccessorQuery
-	(*ImportsQuery)(nil),        // 153: minikv.meta.v1.ImportsQuery
-	(*StoreDocumentQuery)(nil),  // 154: minikv.meta.v1.StoreDocumentQuery
-	(*InventoryQuery)(nil),      // 155: minikv.meta.v1.InventoryQuery
-	(*ListBucketsAnswer)(nil),   // 156: minikv.meta.v1.ListBucketsAnswer
-	(*GetObjectAnswer)(nil),     // 157: minikv.meta.v1.GetObjectAnswer
-	(*ListObjectsAnswer)(nil),   // 158: minikv.meta.v1.ListObjectsAnswer
-	(*GetUploadAnswer)(nil),     // 159: minikv.meta.v1.GetUploadAnswer
-	(*ListPartsAnswer)(nil),     // 160: minikv.meta.v1.ListPartsAnswer
-	(*ListUploadsAnswer)(nil),   // 161: minikv.meta.v1.ListUploadsAnswer
-	(*BodyPartsAnswer)(nil),     // 162: minikv.meta.v1.BodyPartsAnswer
-	(*RunStatesAnswer)(nil),     // 163: minikv.meta.v1.RunStatesAnswer
-	(*Layout)(nil),              // 164: minikv.meta.v1.Layout
-	(*QueueAnswer)(nil),         // 165: minikv.meta.v1.QueueAnswer
-	(*MissingAnswer)(nil),       // 166: minikv.meta.v1.MissingAnswer
-	(*MissingCountsAnswer)(nil), // 167: minikv.meta.v1.MissingCountsAnswer
-	(*RunsAnswer)(nil),          // 168: minikv.meta.v1.RunsAnswer
-	(*AuditAnswer)(nil),         // 169: minikv.meta.v1.AuditAnswer
-	(*InlineRow)(nil),           // 170: minikv.meta.v1.InlineRow
-	(*GetConfigAnswer)(nil),     // 171: minikv.meta.v1.GetConfigAnswer
-	(*CallerAnswer)(nil),        // 172: minikv.meta.v1.CallerAnswer
-	(*IdentitiesAnswer)(nil),    // 173: minikv.meta.v1.IdentitiesAnswer
-	(*RingAnswer)(nil),          // 174: minikv.meta.v1.RingAnswer
-	(*UsageAnswer)(nil),         // 175: minikv.meta.v1.UsageAnswer
-	(*ListVersionsAnswer)(nil),  // 176: minikv.meta.v1.ListVersionsAnswer
-	(*DataKeysAnswer)(nil),      // 177: minikv.meta.v1.DataKeysAnswer
-	(*WorkersAnswer)(nil),       // 178: minikv.meta.v1.WorkersAnswer
-	(*ChangesAnswer)(nil),       // 179: minikv.meta.v1.ChangesAnswer
-	(*FeedsAnswer)(nil),         // 180: minikv.meta.v1.FeedsAnswer
-	(*StagedAnswer)(nil),        // 181: minikv.meta.v1.StagedAnswer
-	(*InlinesAnswer)(nil),       // 182: minikv.meta.v1.InlinesAnswer
-	(*HistoryAnswer)(nil),       // 183: minikv.meta.v1.HistoryAnswer
-	(*MomentAnswer)(nil),        // 184: minikv.meta.v1.MomentAnswer
-	(*RestorePlanAnswer)(nil),   // 185: minikv.meta.v1.RestorePlanAnswer
-	(*RestoresAnswer)(nil),      // 186: minikv.meta.v1.RestoresAnswer
-	(*DiffAnswer)(nil),          // 187: minikv.meta.v1.DiffAnswer
-	(*LossesAnswer)(nil),        // 188: minikv.meta.v1.LossesAnswer
-	(*ConvertibleAnswer)(nil),   // 189: minikv.meta.v1.ConvertibleAnswer
-	(*Run)(nil),                 // 190: minikv.meta.v1.Run
-	(*ReplicationAnswer)(nil),   // 191: minikv.meta.v1.ReplicationAnswer
-	(*ImportsAnswer)(nil),       // 192: minikv.meta.v1.ImportsAnswer
-	(*ConfigRow)(nil),           // 193: minikv.meta.v1.ConfigRow
-	(*InventoryAnswer)(nil),     // 194: minikv.meta.v1.InventoryAnswer
-	(*ObjectRow)(nil),           // 195: minikv.meta.v1.ObjectRow
-	(*WalkRow)(nil),             // 196: minikv.meta.v1.WalkRow
-	(*PoolStats)(nil),           // 197: minikv.meta.v1.PoolStats
-	(*Damage)(nil),              // 198: minikv.meta.v1.Damage
+	(*RecordKeyUses)(nil),       // 96: minikv.meta.v1.RecordKeyUses
+	(*BucketRow)(nil),           // 97: minikv.meta.v1.BucketRow
+	(*PutResult)(nil),           // 98: minikv.meta.v1.PutResult
+	(*DeleteResults)(nil),       // 99: minikv.meta.v1.DeleteResults
+	(*UploadRow)(nil),           // 100: minikv.meta.v1.UploadRow
+	(*BatchResult)(nil),         // 101: minikv.meta.v1.BatchResult
+	(*ReleaseResult)(nil),       // 102: minikv.meta.v1.ReleaseResult
+	(*ChangedRow)(nil),          // 103: minikv.meta.v1.ChangedRow
+	(*RingRow)(nil),             // 104: minikv.meta.v1.RingRow
+	(*UsageRow)(nil),            // 105: minikv.meta.v1.UsageRow
+	(*ClusterRow)(nil),          // 106: minikv.meta.v1.ClusterRow
+	(*VolumeRow)(nil),           // 107: minikv.meta.v1.VolumeRow
+	(*ShardRow)(nil),            // 108: minikv.meta.v1.ShardRow
+	(*RebalanceRow)(nil),        // 109: minikv.meta.v1.RebalanceRow
+	(*PoolRow)(nil),             // 110: minikv.meta.v1.PoolRow
+	(*WorkerRow)(nil),           // 111: minikv.meta.v1.WorkerRow
+	(*MoveResult)(nil),          // 112: minikv.meta.v1.MoveResult
+	(*TrimResult)(nil),          // 113: minikv.meta.v1.TrimResult
+	(*SnapshotRow)(nil),         // 114: minikv.meta.v1.SnapshotRow
+	(*RestoreRow)(nil),          // 115: minikv.meta.v1.RestoreRow
+	(*GetBucketQuery)(nil),      // 116: minikv.meta.v1.GetBucketQuery
+	(*ListBucketsQuery)(nil),    // 117: minikv.meta.v1.ListBucketsQuery
+	(*GetObjectQuery)(nil),      // 118: minikv.meta.v1.GetObjectQuery
+	(*ListObjectsQuery)(nil),    // 119: minikv.meta.v1.ListObjectsQuery
+	(*GetUploadQuery)(nil),      // 120: minikv.meta.v1.GetUploadQuery
+	(*ListPartsQuery)(nil),      // 121: minikv.meta.v1.ListPartsQuery
+	(*ListUploadsQuery)(nil),    // 122: minikv.meta.v1.ListUploadsQuery
+	(*BodyPartsQuery)(nil),      // 123: minikv.meta.v1.BodyPartsQuery
+	(*RunStatesQuery)(nil),      // 124: minikv.meta.v1.RunStatesQuery
+	(*LayoutQuery)(nil),         // 125: minikv.meta.v1.LayoutQuery
+	(*QueueQuery)(nil),          // 126: minikv.meta.v1.QueueQuery
+	(*MissingQuery)(nil),        // 127: minikv.meta.v1.MissingQuery
+	(*MissingCountsQuery)(nil),  // 128: minikv.meta.v1.MissingCountsQuery
+	(*RunsQuery)(nil),           // 129: minikv.meta.v1.RunsQuery
+	(*AuditQuery)(nil),          // 130: minikv.meta.v1.AuditQuery
+	(*InlineQuery)(nil),         // 131: minikv.meta.v1.InlineQuery
+	(*GetConfigQuery)(nil),      // 132: minikv.meta.v1.GetConfigQuery
+	(*CallerQuery)(nil),         // 133: minikv.meta.v1.CallerQuery
+	(*IdentitiesQuery)(nil),     // 134: minikv.meta.v1.IdentitiesQuery
+	(*RingQuery)(nil),           // 135: minikv.meta.v1.RingQuery
+	(*UsageQuery)(nil),          // 136: minikv.meta.v1.UsageQuery
+	(*ListVersionsQuery)(nil),   // 137: minikv.meta.v1.ListVersionsQuery
+	(*DataKeysQuery)(nil),       // 138: minikv.meta.v1.DataKeysQuery
+	(*WorkersQuery)(nil),        // 139: minikv.meta.v1.WorkersQuery
+	(*ChangesQuery)(nil),        // 140: minikv.meta.v1.ChangesQuery
+	(*FeedsQuery)(nil),          // 141: minikv.meta.v1.FeedsQuery
+	(*StagedQuery)(nil),         // 142: minikv.meta.v1.StagedQuery
+	(*InlinesQuery)(nil),        // 143: minikv.meta.v1.InlinesQuery
+	(*HistoryQuery)(nil),        // 144: minikv.meta.v1.HistoryQuery
+	(*MomentQuery)(nil),         // 145: minikv.meta.v1.MomentQuery
+	(*RestorePlanQuery)(nil),    // 146: minikv.meta.v1.RestorePlanQuery
+	(*RestoresQuery)(nil),       // 147: minikv.meta.v1.RestoresQuery
+	(*DiffQuery)(nil),           // 148: minikv.meta.v1.DiffQuery
+	(*ReplicationQuery)(nil),    // 149: minikv.meta.v1.ReplicationQuery
+	(*DeletedQuery)(nil),        // 150: minikv.meta.v1.DeletedQuery
+	(*LossesQuery)(nil),         // 151: minikv.meta.v1.LossesQuery
+	(*ConvertibleQuery)(nil),    // 152: minikv.meta.v1.ConvertibleQuery
+	(*SuccessorQuery)(nil),      // 153: minikv.meta.v1.SuccessorQuery
+	(*ImportsQuery)(nil),        // 154: minikv.meta.v1.ImportsQuery
+	(*StoreDocumentQuery)(nil),  // 155: minikv.meta.v1.StoreDocumentQuery
+	(*InventoryQuery)(nil),      // 156: minikv.meta.v1.InventoryQuery
+	(*KeyUsesQuery)(nil),        // 157: minikv.meta.v1.KeyUsesQuery
+	(*ListBucketsAnswer)(nil),   // 158: minikv.meta.v1.ListBucketsAnswer
+	(*GetObjectAnswer)(nil),     // 159: minikv.meta.v1.GetObjectAnswer
+	(*ListObjectsAnswer)(nil),   // 160: minikv.meta.v1.ListObjectsAnswer
+	(*GetUploadAnswer)(nil),     // 161: minikv.meta.v1.GetUploadAnswer
+	(*ListPartsAnswer)(nil),     // 162: minikv.meta.v1.ListPartsAnswer
+	(*ListUploadsAnswer)(nil),   // 163: minikv.meta.v1.ListUploadsAnswer
+	(*BodyPartsAnswer)(nil),     // 164: minikv.meta.v1.BodyPartsAnswer
+	(*RunStatesAnswer)(nil),     // 165: minikv.meta.v1.RunStatesAnswer
+	(*Layout)(nil),              // 166: minikv.meta.v1.Layout
+	(*QueueAnswer)(nil),         // 167: minikv.meta.v1.QueueAnswer
+	(*MissingAnswer)(nil),       // 168: minikv.meta.v1.MissingAnswer
+	(*MissingCountsAnswer)(nil), // 169: minikv.meta.v1.MissingCountsAnswer
+	(*RunsAnswer)(nil),          // 170: minikv.meta.v1.RunsAnswer
+	(*AuditAnswer)(nil),         // 171: minikv.meta.v1.AuditAnswer
+	(*InlineRow)(nil),           // 172: minikv.meta.v1.InlineRow
+	(*GetConfigAnswer)(nil),     // 173: minikv.meta.v1.GetConfigAnswer
+	(*CallerAnswer)(nil),        // 174: minikv.meta.v1.CallerAnswer
+	(*IdentitiesAnswer)(nil),    // 175: minikv.meta.v1.IdentitiesAnswer
+	(*RingAnswer)(nil),          // 176: minikv.meta.v1.RingAnswer
+	(*UsageAnswer)(nil),         // 177: minikv.meta.v1.UsageAnswer
+	(*ListVersionsAnswer)(nil),  // 178: minikv.meta.v1.ListVersionsAnswer
+	(*DataKeysAnswer)(nil),      // 179: minikv.meta.v1.DataKeysAnswer
+	(*WorkersAnswer)(nil),       // 180: minikv.meta.v1.WorkersAnswer
+	(*ChangesAnswer)(nil),       // 181: minikv.meta.v1.ChangesAnswer
+	(*FeedsAnswer)(nil),         // 182: minikv.meta.v1.FeedsAnswer
+	(*StagedAnswer)(nil),        // 183: minikv.meta.v1.StagedAnswer
+	(*InlinesAnswer)(nil),       // 184: minikv.meta.v1.InlinesAnswer
+	(*HistoryAnswer)(nil),       // 185: minikv.meta.v1.HistoryAnswer
+	(*MomentAnswer)(nil),        // 186: minikv.meta.v1.MomentAnswer
+	(*RestorePlanAnswer)(nil),   // 187: minikv.meta.v1.RestorePlanAnswer
+	(*RestoresAnswer)(nil),      // 188: minikv.meta.v1.RestoresAnswer
+	(*DiffAnswer)(nil),          // 189: minikv.meta.v1.DiffAnswer
+	(*LossesAnswer)(nil),        // 190: minikv.meta.v1.LossesAnswer
+	(*ConvertibleAnswer)(nil),   // 191: minikv.meta.v1.ConvertibleAnswer
+	(*Run)(nil),                 // 192: minikv.meta.v1.Run
+	(*ReplicationAnswer)(nil),   // 193: minikv.meta.v1.ReplicationAnswer
+	(*ImportsAnswer)(nil),       // 194: minikv.meta.v1.ImportsAnswer
+	(*ConfigRow)(nil),           // 195: minikv.meta.v1.ConfigRow
+	(*InventoryAnswer)(nil),     // 196: minikv.meta.v1.InventoryAnswer
+	(*KeyUsesAnswer)(nil),       // 197: minikv.meta.v1.KeyUsesAnswer
+	(*ObjectRow)(nil),           // 198: minikv.meta.v1.ObjectRow
+	(*WalkRow)(nil),             // 199: minikv.meta.v1.WalkRow
+	(*PoolStats)(nil),           // 200: minikv.meta.v1.PoolStats
+	(*Damage)(nil),              // 201: minikv.meta.v1.Damage
 }
 var file_meta_proto_depIdxs = []int32{
 	2,   // 0: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
@@ -4847,130 +4901,133 @@ var file_meta_proto_depIdxs = []int32{
 	93,  // 81: minikv.meta.v1.Command.set_inventory:type_name -> minikv.meta.v1.SetInventory
 	94,  // 82: minikv.meta.v1.Command.packed_batch:type_name -> minikv.meta.v1.PackedBatch
 	95,  // 83: minikv.meta.v1.Command.set_leading_slashes:type_name -> minikv.meta.v1.SetLeadingSlashes
-	96,  // 84: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	97,  // 85: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	98,  // 86: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	99,  // 87: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	100, // 88: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	101, // 89: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	102, // 90: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	103, // 91: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	104, // 92: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	105, // 93: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	106, // 94: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	107, // 95: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	108, // 96: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	109, // 97: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	110, // 98: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	111, // 99: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	112, // 100: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	113, // 101: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	114, // 102: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	115, // 103: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	116, // 104: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	117, // 105: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	118, // 106: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	119, // 107: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	120, // 108: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	121, // 109: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	122, // 110: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	123, // 111: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	124, // 112: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	125, // 113: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	13,  // 114: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	126, // 115: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	127, // 116: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	128, // 117: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	129, // 118: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	130, // 119: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	131, // 120: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	132, // 121: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	133, // 122: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	134, // 123: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	135, // 124: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	136, // 125: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	137, // 126: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	138, // 127: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	139, // 128: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	140, // 129: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	141, // 130: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	142, // 131: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	32,  // 132: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	143, // 133: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	144, // 134: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	145, // 135: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	146, // 136: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	147, // 137: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	148, // 138: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	149, // 139: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	150, // 140: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
-	151, // 141: minikv.meta.v1.Query.convertible:type_name -> minikv.meta.v1.ConvertibleQuery
-	152, // 142: minikv.meta.v1.Query.successor:type_name -> minikv.meta.v1.SuccessorQuery
-	153, // 143: minikv.meta.v1.Query.imports:type_name -> minikv.meta.v1.ImportsQuery
-	154, // 144: minikv.meta.v1.Query.store_document:type_name -> minikv.meta.v1.StoreDocumentQuery
-	155, // 145: minikv.meta.v1.Query.inventory:type_name -> minikv.meta.v1.InventoryQuery
-	9,   // 146: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	7,   // 147: minikv.meta.v1.Query.follower:type_name -> minikv.meta.v1.ReplicaState
-	8,   // 148: minikv.meta.v1.ReplicaState.digests:type_name -> minikv.meta.v1.ReplicaDigest
-	15,  // 149: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	96,  // 150: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	156, // 151: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	157, // 152: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	158, // 153: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	159, // 154: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	160, // 155: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	161, // 156: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	162, // 157: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	163, // 158: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	164, // 159: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	165, // 160: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	14,  // 161: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	166, // 162: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	167, // 163: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	168, // 164: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	169, // 165: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	170, // 166: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	171, // 167: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	172, // 168: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	173, // 169: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	174, // 170: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	175, // 171: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	176, // 172: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	177, // 173: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	178, // 174: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	179, // 175: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	180, // 176: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	181, // 177: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	182, // 178: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	11,  // 179: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	183, // 180: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	184, // 181: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	185, // 182: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	186, // 183: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	187, // 184: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	188, // 185: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
-	189, // 186: minikv.meta.v1.Answer.convertible:type_name -> minikv.meta.v1.ConvertibleAnswer
-	190, // 187: minikv.meta.v1.Answer.successor:type_name -> minikv.meta.v1.Run
-	191, // 188: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	192, // 189: minikv.meta.v1.Answer.imports:type_name -> minikv.meta.v1.ImportsAnswer
-	193, // 190: minikv.meta.v1.Answer.store_document:type_name -> minikv.meta.v1.ConfigRow
-	194, // 191: minikv.meta.v1.Answer.inventory:type_name -> minikv.meta.v1.InventoryAnswer
-	96,  // 192: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	12,  // 193: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	5,   // 194: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	195, // 195: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	170, // 196: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	196, // 197: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	110, // 198: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	110, // 199: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	197, // 200: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	198, // 201: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	96,  // 202: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
-	203, // [203:203] is the sub-list for method output_type
-	203, // [203:203] is the sub-list for method input_type
-	203, // [203:203] is the sub-list for extension type_name
-	203, // [203:203] is the sub-list for extension extendee
-	0,   // [0:203] is the sub-list for field type_name
+	96,  // 84: minikv.meta.v1.Command.record_key_uses:type_name -> minikv.meta.v1.RecordKeyUses
+	97,  // 85: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	98,  // 86: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	99,  // 87: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	100, // 88: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	101, // 89: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	102, // 90: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	103, // 91: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	104, // 92: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	105, // 93: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	106, // 94: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	107, // 95: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	108, // 96: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	109, // 97: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	110, // 98: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	111, // 99: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	112, // 100: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	113, // 101: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	114, // 102: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	115, // 103: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	116, // 104: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	117, // 105: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	118, // 106: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	119, // 107: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	120, // 108: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	121, // 109: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	122, // 110: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	123, // 111: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	124, // 112: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	125, // 113: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	126, // 114: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	13,  // 115: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	127, // 116: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	128, // 117: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	129, // 118: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	130, // 119: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	131, // 120: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	132, // 121: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	133, // 122: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	134, // 123: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	135, // 124: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	136, // 125: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	137, // 126: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	138, // 127: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	139, // 128: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	140, // 129: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	141, // 130: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	142, // 131: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	143, // 132: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	32,  // 133: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	144, // 134: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	145, // 135: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	146, // 136: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	147, // 137: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	148, // 138: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	149, // 139: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	150, // 140: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	151, // 141: minikv.meta.v1.Query.losses:type_name -> minikv.meta.v1.LossesQuery
+	152, // 142: minikv.meta.v1.Query.convertible:type_name -> minikv.meta.v1.ConvertibleQuery
+	153, // 143: minikv.meta.v1.Query.successor:type_name -> minikv.meta.v1.SuccessorQuery
+	154, // 144: minikv.meta.v1.Query.imports:type_name -> minikv.meta.v1.ImportsQuery
+	155, // 145: minikv.meta.v1.Query.store_document:type_name -> minikv.meta.v1.StoreDocumentQuery
+	156, // 146: minikv.meta.v1.Query.inventory:type_name -> minikv.meta.v1.InventoryQuery
+	157, // 147: minikv.meta.v1.Query.key_uses:type_name -> minikv.meta.v1.KeyUsesQuery
+	9,   // 148: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	7,   // 149: minikv.meta.v1.Query.follower:type_name -> minikv.meta.v1.ReplicaState
+	8,   // 150: minikv.meta.v1.ReplicaState.digests:type_name -> minikv.meta.v1.ReplicaDigest
+	15,  // 151: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	97,  // 152: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	158, // 153: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	159, // 154: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	160, // 155: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	161, // 156: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	162, // 157: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	163, // 158: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	164, // 159: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	165, // 160: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	166, // 161: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	167, // 162: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	14,  // 163: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	168, // 164: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	169, // 165: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	170, // 166: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	171, // 167: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	172, // 168: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	173, // 169: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	174, // 170: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	175, // 171: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	176, // 172: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	177, // 173: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	178, // 174: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	179, // 175: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	180, // 176: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	181, // 177: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	182, // 178: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	183, // 179: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	184, // 180: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	11,  // 181: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	185, // 182: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	186, // 183: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	187, // 184: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	188, // 185: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	189, // 186: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	190, // 187: minikv.meta.v1.Answer.losses:type_name -> minikv.meta.v1.LossesAnswer
+	191, // 188: minikv.meta.v1.Answer.convertible:type_name -> minikv.meta.v1.ConvertibleAnswer
+	192, // 189: minikv.meta.v1.Answer.successor:type_name -> minikv.meta.v1.Run
+	193, // 190: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	194, // 191: minikv.meta.v1.Answer.imports:type_name -> minikv.meta.v1.ImportsAnswer
+	195, // 192: minikv.meta.v1.Answer.store_document:type_name -> minikv.meta.v1.ConfigRow
+	196, // 193: minikv.meta.v1.Answer.inventory:type_name -> minikv.meta.v1.InventoryAnswer
+	197, // 194: minikv.meta.v1.Answer.key_uses:type_name -> minikv.meta.v1.KeyUsesAnswer
+	97,  // 195: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	12,  // 196: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	5,   // 197: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	198, // 198: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	172, // 199: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	199, // 200: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	111, // 201: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	111, // 202: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	200, // 203: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	201, // 204: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	97,  // 205: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
+	206, // [206:206] is the sub-list for method output_type
+	206, // [206:206] is the sub-list for method input_type
+	206, // [206:206] is the sub-list for extension type_name
+	206, // [206:206] is the sub-list for extension extendee
+	0,   // [0:206] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -5066,6 +5123,7 @@ func file_meta_proto_init() {
 		(*Command_SetInventory)(nil),
 		(*Command_PackedBatch)(nil),
 		(*Command_SetLeadingSlashes)(nil),
+		(*Command_RecordKeyUses)(nil),
 	}
 	file_meta_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_Bucket)(nil),
@@ -5132,6 +5190,7 @@ func file_meta_proto_init() {
 		(*Query_Imports)(nil),
 		(*Query_StoreDocument)(nil),
 		(*Query_Inventory)(nil),
+		(*Query_KeyUses)(nil),
 	}
 	file_meta_proto_msgTypes[10].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
@@ -5176,6 +5235,7 @@ func file_meta_proto_init() {
 		(*Answer_Imports)(nil),
 		(*Answer_StoreDocument)(nil),
 		(*Answer_Inventory)(nil),
+		(*Answer_KeyUses)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -578,11 +578,14 @@ func (x *CountUsage) GetLimit() uint32 {
 
 // SetQuota sets the quota of a bucket or an account. A limit of 0 means no limit.
 type SetQuota struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Account       string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // canonical ID of the account, if bucket is unset
-	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Objects       uint64                 `protobuf:"varint,4,opt,name=objects,proto3" json:"objects,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Bucket  *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Account string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // canonical ID of the account, if bucket is unset
+	Bytes   uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Objects uint64                 `protobuf:"varint,4,opt,name=objects,proto3" json:"objects,omitempty"`
+	// True if the store's root sets the quota of another account's bucket. The limits then also bound
+	// every later quota of that account for a bucket of this name.
+	Imposed       bool `protobuf:"varint,5,opt,name=imposed,proto3" json:"imposed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -643,6 +646,13 @@ func (x *SetQuota) GetObjects() uint64 {
 		return x.Objects
 	}
 	return 0
+}
+
+func (x *SetQuota) GetImposed() bool {
+	if x != nil {
+		return x.Imposed
+	}
+	return false
 }
 
 // SetVersioning enables or suspends versioning in a bucket. Its result is the bucket's row.
@@ -1792,12 +1802,13 @@ const file_meta_bucket_proto_rawDesc = "" +
 	"CountUsage\x12\x1c\n" +
 	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\x06bucket\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\fB\x04\x88\xb5\x18\bR\x02id\x12\x1a\n" +
-	"\x05limit\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05limit\"\x9f\x01\n" +
+	"\x05limit\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05limit\"\xbf\x01\n" +
 	"\bSetQuota\x127\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\bR\x06bucket\x12\x1e\n" +
 	"\aaccount\x18\x02 \x01(\tB\x04\x88\xb5\x18\bR\aaccount\x12\x1a\n" +
 	"\x05bytes\x18\x03 \x01(\x04B\x04\x88\xb5\x18\bR\x05bytes\x12\x1e\n" +
-	"\aobjects\x18\x04 \x01(\x04B\x04\x88\xb5\x18\bR\aobjects\"z\n" +
+	"\aobjects\x18\x04 \x01(\x04B\x04\x88\xb5\x18\bR\aobjects\x12\x1e\n" +
+	"\aimposed\x18\x05 \x01(\bB\x04\x88\xb5\x18\x19R\aimposed\"z\n" +
 	"\rSetVersioning\x127\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\bR\x06bucket\x120\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x1a.minikv.meta.v1.VersioningB\x04\x88\xb5\x18\bR\x02to\"\x85\x01\n" +

@@ -2717,9 +2717,10 @@ type SettingChange struct {
 	Same bool `protobuf:"varint,6,opt,name=same,proto3" json:"same,omitempty"`
 	// True if the value in was still includes an earlier selected change, because a change that the
 	// restore does not select has built on it.
-	Buried        bool `protobuf:"varint,7,opt,name=buried,proto3" json:"buried,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Buried            bool `protobuf:"varint,7,opt,name=buried,proto3" json:"buried,omitempty"`
+	LiftsImposedQuota bool `protobuf:"varint,8,opt,name=lifts_imposed_quota,json=liftsImposedQuota,proto3" json:"lifts_imposed_quota,omitempty"` // see SetQuota.imposed
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SettingChange) Reset() {
@@ -2797,6 +2798,13 @@ func (x *SettingChange) GetSame() bool {
 func (x *SettingChange) GetBuried() bool {
 	if x != nil {
 		return x.Buried
+	}
+	return false
+}
+
+func (x *SettingChange) GetLiftsImposedQuota() bool {
+	if x != nil {
+		return x.LiftsImposedQuota
 	}
 	return false
 }
@@ -3450,7 +3458,7 @@ const file_meta_history_proto_rawDesc = "" +
 	"\bsettings\x18\a \x03(\v2\x1d.minikv.meta.v1.SettingChangeR\bsettings\x1a9\n" +
 	"\vActorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xbb\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xeb\x01\n" +
 	"\rSettingChange\x12)\n" +
 	"\x03was\x18\x01 \x01(\v2\x17.minikv.meta.v1.SettingR\x03was\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\fR\x02at\x12\x0e\n" +
@@ -3458,7 +3466,8 @@ const file_meta_history_proto_rawDesc = "" +
 	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x1a\n" +
 	"\bconflict\x18\x05 \x01(\bR\bconflict\x12\x12\n" +
 	"\x04same\x18\x06 \x01(\bR\x04same\x12\x16\n" +
-	"\x06buried\x18\a \x01(\bR\x06buried\"\x83\x01\n" +
+	"\x06buried\x18\a \x01(\bR\x06buried\x12.\n" +
+	"\x13lifts_imposed_quota\x18\b \x01(\bR\x11liftsImposedQuota\"\x83\x01\n" +
 	"\x06Change\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x12\n" +

@@ -642,6 +642,166 @@ func (x *AccessKeyRow) GetImported() string {
 	return ""
 }
 
+// KeyUseRow records the last use of an access key. The row of the empty key records when recording
+// began. A row from before a restore counts as absent, because later uses were lost.
+type KeyUseRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeMs        int64                  `protobuf:"varint,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // of the log entry that stored the row
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyUseRow) Reset() {
+	*x = KeyUseRow{}
+	mi := &file_meta_identity_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyUseRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyUseRow) ProtoMessage() {}
+
+func (x *KeyUseRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_identity_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyUseRow.ProtoReflect.Descriptor instead.
+func (*KeyUseRow) Descriptor() ([]byte, []int) {
+	return file_meta_identity_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *KeyUseRow) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *KeyUseRow) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+// RecordKeyUses stores the last uses of access keys, unless later ones are stored. It skips keys
+// that do not exist.
+type RecordKeyUses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Uses          []*KeyUse              `protobuf:"bytes,1,rep,name=uses,proto3" json:"uses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordKeyUses) Reset() {
+	*x = RecordKeyUses{}
+	mi := &file_meta_identity_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordKeyUses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordKeyUses) ProtoMessage() {}
+
+func (x *RecordKeyUses) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_identity_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordKeyUses.ProtoReflect.Descriptor instead.
+func (*RecordKeyUses) Descriptor() ([]byte, []int) {
+	return file_meta_identity_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RecordKeyUses) GetUses() []*KeyUse {
+	if x != nil {
+		return x.Uses
+	}
+	return nil
+}
+
+type KeyUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AccessKey     string                 `protobuf:"bytes,1,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Configured    bool                   `protobuf:"varint,3,opt,name=configured,proto3" json:"configured,omitempty"` // the server's settings define the key, so it has no row
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyUse) Reset() {
+	*x = KeyUse{}
+	mi := &file_meta_identity_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyUse) ProtoMessage() {}
+
+func (x *KeyUse) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_identity_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
+func (*KeyUse) Descriptor() ([]byte, []int) {
+	return file_meta_identity_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *KeyUse) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *KeyUse) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *KeyUse) GetConfigured() bool {
+	if x != nil {
+		return x.Configured
+	}
+	return false
+}
+
 // ChangedRow records when an identity last changed, so that stale caches of gateways are detected.
 // It remains after the identity is deleted.
 type ChangedRow struct {
@@ -658,7 +818,7 @@ type ChangedRow struct {
 
 func (x *ChangedRow) Reset() {
 	*x = ChangedRow{}
-	mi := &file_meta_identity_proto_msgTypes[5]
+	mi := &file_meta_identity_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +830,7 @@ func (x *ChangedRow) String() string {
 func (*ChangedRow) ProtoMessage() {}
 
 func (x *ChangedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[5]
+	mi := &file_meta_identity_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +843,7 @@ func (x *ChangedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedRow.ProtoReflect.Descriptor instead.
 func (*ChangedRow) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{5}
+	return file_meta_identity_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ChangedRow) GetRules() uint64 {
@@ -714,7 +874,7 @@ type RingRow struct {
 
 func (x *RingRow) Reset() {
 	*x = RingRow{}
-	mi := &file_meta_identity_proto_msgTypes[6]
+	mi := &file_meta_identity_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +886,7 @@ func (x *RingRow) String() string {
 func (*RingRow) ProtoMessage() {}
 
 func (x *RingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[6]
+	mi := &file_meta_identity_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +899,7 @@ func (x *RingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingRow.ProtoReflect.Descriptor instead.
 func (*RingRow) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{6}
+	return file_meta_identity_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RingRow) GetNumber() uint32 {
@@ -782,7 +942,7 @@ type RingSlot struct {
 
 func (x *RingSlot) Reset() {
 	*x = RingSlot{}
-	mi := &file_meta_identity_proto_msgTypes[7]
+	mi := &file_meta_identity_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -794,7 +954,7 @@ func (x *RingSlot) String() string {
 func (*RingSlot) ProtoMessage() {}
 
 func (x *RingSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[7]
+	mi := &file_meta_identity_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -807,7 +967,7 @@ func (x *RingSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingSlot.ProtoReflect.Descriptor instead.
 func (*RingSlot) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{7}
+	return file_meta_identity_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RingSlot) GetKind() uint32 {
@@ -850,7 +1010,7 @@ type DataKeyRow struct {
 
 func (x *DataKeyRow) Reset() {
 	*x = DataKeyRow{}
-	mi := &file_meta_identity_proto_msgTypes[8]
+	mi := &file_meta_identity_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -862,7 +1022,7 @@ func (x *DataKeyRow) String() string {
 func (*DataKeyRow) ProtoMessage() {}
 
 func (x *DataKeyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[8]
+	mi := &file_meta_identity_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -875,7 +1035,7 @@ func (x *DataKeyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyRow.ProtoReflect.Descriptor instead.
 func (*DataKeyRow) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{8}
+	return file_meta_identity_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DataKeyRow) GetId() []byte {
@@ -930,7 +1090,7 @@ type ChangeIdentity struct {
 
 func (x *ChangeIdentity) Reset() {
 	*x = ChangeIdentity{}
-	mi := &file_meta_identity_proto_msgTypes[9]
+	mi := &file_meta_identity_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1102,7 @@ func (x *ChangeIdentity) String() string {
 func (*ChangeIdentity) ProtoMessage() {}
 
 func (x *ChangeIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[9]
+	mi := &file_meta_identity_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1115,7 @@ func (x *ChangeIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIdentity.ProtoReflect.Descriptor instead.
 func (*ChangeIdentity) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{9}
+	return file_meta_identity_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeIdentity) GetAccount() string {
@@ -1012,7 +1172,7 @@ type Reseal struct {
 
 func (x *Reseal) Reset() {
 	*x = Reseal{}
-	mi := &file_meta_identity_proto_msgTypes[10]
+	mi := &file_meta_identity_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1184,7 @@ func (x *Reseal) String() string {
 func (*Reseal) ProtoMessage() {}
 
 func (x *Reseal) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[10]
+	mi := &file_meta_identity_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1197,7 @@ func (x *Reseal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reseal.ProtoReflect.Descriptor instead.
 func (*Reseal) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{10}
+	return file_meta_identity_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Reseal) GetKeys() []*Resealed {
@@ -1069,7 +1229,7 @@ type ResealedDataKey struct {
 
 func (x *ResealedDataKey) Reset() {
 	*x = ResealedDataKey{}
-	mi := &file_meta_identity_proto_msgTypes[11]
+	mi := &file_meta_identity_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1081,7 +1241,7 @@ func (x *ResealedDataKey) String() string {
 func (*ResealedDataKey) ProtoMessage() {}
 
 func (x *ResealedDataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[11]
+	mi := &file_meta_identity_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1094,7 +1254,7 @@ func (x *ResealedDataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResealedDataKey.ProtoReflect.Descriptor instead.
 func (*ResealedDataKey) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{11}
+	return file_meta_identity_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResealedDataKey) GetId() []byte {
@@ -1142,7 +1302,7 @@ type PutDataKey struct {
 
 func (x *PutDataKey) Reset() {
 	*x = PutDataKey{}
-	mi := &file_meta_identity_proto_msgTypes[12]
+	mi := &file_meta_identity_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1314,7 @@ func (x *PutDataKey) String() string {
 func (*PutDataKey) ProtoMessage() {}
 
 func (x *PutDataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[12]
+	mi := &file_meta_identity_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1327,7 @@ func (x *PutDataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDataKey.ProtoReflect.Descriptor instead.
 func (*PutDataKey) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{12}
+	return file_meta_identity_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PutDataKey) GetId() []byte {
@@ -1219,7 +1379,7 @@ type Resealed struct {
 
 func (x *Resealed) Reset() {
 	*x = Resealed{}
-	mi := &file_meta_identity_proto_msgTypes[13]
+	mi := &file_meta_identity_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1391,7 @@ func (x *Resealed) String() string {
 func (*Resealed) ProtoMessage() {}
 
 func (x *Resealed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[13]
+	mi := &file_meta_identity_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1404,7 @@ func (x *Resealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resealed.ProtoReflect.Descriptor instead.
 func (*Resealed) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{13}
+	return file_meta_identity_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Resealed) GetAccessKey() string {
@@ -1285,7 +1445,7 @@ type SetRing struct {
 
 func (x *SetRing) Reset() {
 	*x = SetRing{}
-	mi := &file_meta_identity_proto_msgTypes[14]
+	mi := &file_meta_identity_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1297,7 +1457,7 @@ func (x *SetRing) String() string {
 func (*SetRing) ProtoMessage() {}
 
 func (x *SetRing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[14]
+	mi := &file_meta_identity_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1310,7 +1470,7 @@ func (x *SetRing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRing.ProtoReflect.Descriptor instead.
 func (*SetRing) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{14}
+	return file_meta_identity_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetRing) GetNumber() uint32 {
@@ -1352,7 +1512,7 @@ type CallerQuery struct {
 
 func (x *CallerQuery) Reset() {
 	*x = CallerQuery{}
-	mi := &file_meta_identity_proto_msgTypes[15]
+	mi := &file_meta_identity_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1364,7 +1524,7 @@ func (x *CallerQuery) String() string {
 func (*CallerQuery) ProtoMessage() {}
 
 func (x *CallerQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[15]
+	mi := &file_meta_identity_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1377,7 +1537,7 @@ func (x *CallerQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerQuery.ProtoReflect.Descriptor instead.
 func (*CallerQuery) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{15}
+	return file_meta_identity_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CallerQuery) GetAccessKey() string {
@@ -1412,7 +1572,7 @@ type CallerAnswer struct {
 
 func (x *CallerAnswer) Reset() {
 	*x = CallerAnswer{}
-	mi := &file_meta_identity_proto_msgTypes[16]
+	mi := &file_meta_identity_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1584,7 @@ func (x *CallerAnswer) String() string {
 func (*CallerAnswer) ProtoMessage() {}
 
 func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[16]
+	mi := &file_meta_identity_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1597,7 @@ func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerAnswer.ProtoReflect.Descriptor instead.
 func (*CallerAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{16}
+	return file_meta_identity_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CallerAnswer) GetKey() *AccessKeyRow {
@@ -1495,7 +1655,7 @@ type IdentitiesQuery struct {
 
 func (x *IdentitiesQuery) Reset() {
 	*x = IdentitiesQuery{}
-	mi := &file_meta_identity_proto_msgTypes[17]
+	mi := &file_meta_identity_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1667,7 @@ func (x *IdentitiesQuery) String() string {
 func (*IdentitiesQuery) ProtoMessage() {}
 
 func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[17]
+	mi := &file_meta_identity_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1680,7 @@ func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesQuery.ProtoReflect.Descriptor instead.
 func (*IdentitiesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{17}
+	return file_meta_identity_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *IdentitiesQuery) GetAccount() string {
@@ -1594,7 +1754,7 @@ type IdentitiesAnswer struct {
 
 func (x *IdentitiesAnswer) Reset() {
 	*x = IdentitiesAnswer{}
-	mi := &file_meta_identity_proto_msgTypes[18]
+	mi := &file_meta_identity_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1766,7 @@ func (x *IdentitiesAnswer) String() string {
 func (*IdentitiesAnswer) ProtoMessage() {}
 
 func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[18]
+	mi := &file_meta_identity_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1779,7 @@ func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesAnswer.ProtoReflect.Descriptor instead.
 func (*IdentitiesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{18}
+	return file_meta_identity_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *IdentitiesAnswer) GetAny() uint64 {
@@ -1657,6 +1817,102 @@ func (x *IdentitiesAnswer) GetMembersIndexed() bool {
 	return false
 }
 
+type KeyUsesQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AccessKeys    []string               `protobuf:"bytes,1,rep,name=access_keys,json=accessKeys,proto3" json:"access_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyUsesQuery) Reset() {
+	*x = KeyUsesQuery{}
+	mi := &file_meta_identity_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyUsesQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyUsesQuery) ProtoMessage() {}
+
+func (x *KeyUsesQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_identity_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyUsesQuery.ProtoReflect.Descriptor instead.
+func (*KeyUsesQuery) Descriptor() ([]byte, []int) {
+	return file_meta_identity_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *KeyUsesQuery) GetAccessKeys() []string {
+	if x != nil {
+		return x.AccessKeys
+	}
+	return nil
+}
+
+type KeyUsesAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimesMs       []int64                `protobuf:"varint,1,rep,packed,name=times_ms,json=timesMs,proto3" json:"times_ms,omitempty"` // for each key of the query, its last use, or 0
+	SinceMs       int64                  `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`        // when recording began, or 0 if nothing was recorded yet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyUsesAnswer) Reset() {
+	*x = KeyUsesAnswer{}
+	mi := &file_meta_identity_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyUsesAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyUsesAnswer) ProtoMessage() {}
+
+func (x *KeyUsesAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_identity_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyUsesAnswer.ProtoReflect.Descriptor instead.
+func (*KeyUsesAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_identity_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *KeyUsesAnswer) GetTimesMs() []int64 {
+	if x != nil {
+		return x.TimesMs
+	}
+	return nil
+}
+
+func (x *KeyUsesAnswer) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
 // RingQuery reads the key ring, and a page of the access keys, whose secrets it encrypts.
 type RingQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1668,7 +1924,7 @@ type RingQuery struct {
 
 func (x *RingQuery) Reset() {
 	*x = RingQuery{}
-	mi := &file_meta_identity_proto_msgTypes[19]
+	mi := &file_meta_identity_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1936,7 @@ func (x *RingQuery) String() string {
 func (*RingQuery) ProtoMessage() {}
 
 func (x *RingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[19]
+	mi := &file_meta_identity_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1949,7 @@ func (x *RingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingQuery.ProtoReflect.Descriptor instead.
 func (*RingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{19}
+	return file_meta_identity_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RingQuery) GetAfter() string {
@@ -1721,7 +1977,7 @@ type RingAnswer struct {
 
 func (x *RingAnswer) Reset() {
 	*x = RingAnswer{}
-	mi := &file_meta_identity_proto_msgTypes[20]
+	mi := &file_meta_identity_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1733,7 +1989,7 @@ func (x *RingAnswer) String() string {
 func (*RingAnswer) ProtoMessage() {}
 
 func (x *RingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[20]
+	mi := &file_meta_identity_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1746,7 +2002,7 @@ func (x *RingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingAnswer.ProtoReflect.Descriptor instead.
 func (*RingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{20}
+	return file_meta_identity_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RingAnswer) GetKeys() []*RingRow {
@@ -1785,7 +2041,7 @@ type DataKeysQuery struct {
 
 func (x *DataKeysQuery) Reset() {
 	*x = DataKeysQuery{}
-	mi := &file_meta_identity_proto_msgTypes[21]
+	mi := &file_meta_identity_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1797,7 +2053,7 @@ func (x *DataKeysQuery) String() string {
 func (*DataKeysQuery) ProtoMessage() {}
 
 func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[21]
+	mi := &file_meta_identity_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1810,7 +2066,7 @@ func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysQuery.ProtoReflect.Descriptor instead.
 func (*DataKeysQuery) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{21}
+	return file_meta_identity_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DataKeysQuery) GetIds() [][]byte {
@@ -1858,7 +2114,7 @@ type DataKeysAnswer struct {
 
 func (x *DataKeysAnswer) Reset() {
 	*x = DataKeysAnswer{}
-	mi := &file_meta_identity_proto_msgTypes[22]
+	mi := &file_meta_identity_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +2126,7 @@ func (x *DataKeysAnswer) String() string {
 func (*DataKeysAnswer) ProtoMessage() {}
 
 func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_identity_proto_msgTypes[22]
+	mi := &file_meta_identity_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +2139,7 @@ func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysAnswer.ProtoReflect.Descriptor instead.
 func (*DataKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_identity_proto_rawDescGZIP(), []int{22}
+	return file_meta_identity_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DataKeysAnswer) GetKeys() []*DataKeyRow {
@@ -1972,7 +2228,19 @@ const file_meta_identity_proto_rawDesc = "" +
 	" \x01(\tB\x04\x88\xb5\x18\bR\vdescription\x12\x1a\n" +
 	"\x05since\x18\v \x01(\x04B\x04\x88\xb5\x18\bR\x05since\x12 \n" +
 	"\bimported\x18\f \x01(\tB\x04\x88\xb5\x18\n" +
-	"R\bimported\"4\n" +
+	"R\bimported\":\n" +
+	"\tKeyUseRow\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"A\n" +
+	"\rRecordKeyUses\x120\n" +
+	"\x04uses\x18\x01 \x03(\v2\x16.minikv.meta.v1.KeyUseB\x04\x88\xb5\x18\x19R\x04uses\"r\n" +
+	"\x06KeyUse\x12#\n" +
+	"\n" +
+	"access_key\x18\x01 \x01(\tB\x04\x88\xb5\x18\x19R\taccessKey\x12\x1d\n" +
+	"\atime_ms\x18\x02 \x01(\x03B\x04\x88\xb5\x18\x19R\x06timeMs\x12$\n" +
+	"\n" +
+	"configured\x18\x03 \x01(\bB\x04\x88\xb5\x18\x19R\n" +
+	"configured\"4\n" +
 	"\n" +
 	"ChangedRow\x12\x14\n" +
 	"\x05rules\x18\x01 \x01(\x04R\x05rules\x12\x10\n" +
@@ -2055,7 +2323,13 @@ const file_meta_identity_proto_rawDesc = "" +
 	"\x04rows\x18\x02 \x03(\v2\x1b.minikv.meta.v1.IdentityRowR\x04rows\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x120\n" +
 	"\x04keys\x18\x04 \x03(\v2\x1c.minikv.meta.v1.AccessKeyRowR\x04keys\x12'\n" +
-	"\x0fmembers_indexed\x18\x05 \x01(\bR\x0emembersIndexed\"7\n" +
+	"\x0fmembers_indexed\x18\x05 \x01(\bR\x0emembersIndexed\"/\n" +
+	"\fKeyUsesQuery\x12\x1f\n" +
+	"\vaccess_keys\x18\x01 \x03(\tR\n" +
+	"accessKeys\"E\n" +
+	"\rKeyUsesAnswer\x12\x19\n" +
+	"\btimes_ms\x18\x01 \x03(\x03R\atimesMs\x12\x19\n" +
+	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\"7\n" +
 	"\tRingQuery\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x8d\x01\n" +
@@ -2086,62 +2360,68 @@ func file_meta_identity_proto_rawDescGZIP() []byte {
 	return file_meta_identity_proto_rawDescData
 }
 
-var file_meta_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_meta_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_meta_identity_proto_goTypes = []any{
 	(*IdentityRow)(nil),      // 0: minikv.meta.v1.IdentityRow
 	(*LoginProfile)(nil),     // 1: minikv.meta.v1.LoginProfile
 	(*LdapEntry)(nil),        // 2: minikv.meta.v1.LdapEntry
 	(*PolicyVersion)(nil),    // 3: minikv.meta.v1.PolicyVersion
 	(*AccessKeyRow)(nil),     // 4: minikv.meta.v1.AccessKeyRow
-	(*ChangedRow)(nil),       // 5: minikv.meta.v1.ChangedRow
-	(*RingRow)(nil),          // 6: minikv.meta.v1.RingRow
-	(*RingSlot)(nil),         // 7: minikv.meta.v1.RingSlot
-	(*DataKeyRow)(nil),       // 8: minikv.meta.v1.DataKeyRow
-	(*ChangeIdentity)(nil),   // 9: minikv.meta.v1.ChangeIdentity
-	(*Reseal)(nil),           // 10: minikv.meta.v1.Reseal
-	(*ResealedDataKey)(nil),  // 11: minikv.meta.v1.ResealedDataKey
-	(*PutDataKey)(nil),       // 12: minikv.meta.v1.PutDataKey
-	(*Resealed)(nil),         // 13: minikv.meta.v1.Resealed
-	(*SetRing)(nil),          // 14: minikv.meta.v1.SetRing
-	(*CallerQuery)(nil),      // 15: minikv.meta.v1.CallerQuery
-	(*CallerAnswer)(nil),     // 16: minikv.meta.v1.CallerAnswer
-	(*IdentitiesQuery)(nil),  // 17: minikv.meta.v1.IdentitiesQuery
-	(*IdentitiesAnswer)(nil), // 18: minikv.meta.v1.IdentitiesAnswer
-	(*RingQuery)(nil),        // 19: minikv.meta.v1.RingQuery
-	(*RingAnswer)(nil),       // 20: minikv.meta.v1.RingAnswer
-	(*DataKeysQuery)(nil),    // 21: minikv.meta.v1.DataKeysQuery
-	(*DataKeysAnswer)(nil),   // 22: minikv.meta.v1.DataKeysAnswer
-	(*Pair)(nil),             // 23: minikv.meta.v1.Pair
+	(*KeyUseRow)(nil),        // 5: minikv.meta.v1.KeyUseRow
+	(*RecordKeyUses)(nil),    // 6: minikv.meta.v1.RecordKeyUses
+	(*KeyUse)(nil),           // 7: minikv.meta.v1.KeyUse
+	(*ChangedRow)(nil),       // 8: minikv.meta.v1.ChangedRow
+	(*RingRow)(nil),          // 9: minikv.meta.v1.RingRow
+	(*RingSlot)(nil),         // 10: minikv.meta.v1.RingSlot
+	(*DataKeyRow)(nil),       // 11: minikv.meta.v1.DataKeyRow
+	(*ChangeIdentity)(nil),   // 12: minikv.meta.v1.ChangeIdentity
+	(*Reseal)(nil),           // 13: minikv.meta.v1.Reseal
+	(*ResealedDataKey)(nil),  // 14: minikv.meta.v1.ResealedDataKey
+	(*PutDataKey)(nil),       // 15: minikv.meta.v1.PutDataKey
+	(*Resealed)(nil),         // 16: minikv.meta.v1.Resealed
+	(*SetRing)(nil),          // 17: minikv.meta.v1.SetRing
+	(*CallerQuery)(nil),      // 18: minikv.meta.v1.CallerQuery
+	(*CallerAnswer)(nil),     // 19: minikv.meta.v1.CallerAnswer
+	(*IdentitiesQuery)(nil),  // 20: minikv.meta.v1.IdentitiesQuery
+	(*IdentitiesAnswer)(nil), // 21: minikv.meta.v1.IdentitiesAnswer
+	(*KeyUsesQuery)(nil),     // 22: minikv.meta.v1.KeyUsesQuery
+	(*KeyUsesAnswer)(nil),    // 23: minikv.meta.v1.KeyUsesAnswer
+	(*RingQuery)(nil),        // 24: minikv.meta.v1.RingQuery
+	(*RingAnswer)(nil),       // 25: minikv.meta.v1.RingAnswer
+	(*DataKeysQuery)(nil),    // 26: minikv.meta.v1.DataKeysQuery
+	(*DataKeysAnswer)(nil),   // 27: minikv.meta.v1.DataKeysAnswer
+	(*Pair)(nil),             // 28: minikv.meta.v1.Pair
 }
 var file_meta_identity_proto_depIdxs = []int32{
-	23, // 0: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
-	23, // 1: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
+	28, // 0: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
+	28, // 1: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
 	3,  // 2: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
-	23, // 3: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
+	28, // 3: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
 	1,  // 4: minikv.meta.v1.IdentityRow.login:type_name -> minikv.meta.v1.LoginProfile
 	2,  // 5: minikv.meta.v1.IdentityRow.ldap:type_name -> minikv.meta.v1.LdapEntry
-	23, // 6: minikv.meta.v1.LdapEntry.groups:type_name -> minikv.meta.v1.Pair
-	7,  // 7: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	0,  // 8: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	4,  // 9: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	13, // 10: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	11, // 11: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	7,  // 12: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	4,  // 13: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	0,  // 14: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	0,  // 15: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	0,  // 16: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	0,  // 17: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	0,  // 18: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	4,  // 19: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	6,  // 20: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	4,  // 21: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	8,  // 22: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	28, // 6: minikv.meta.v1.LdapEntry.groups:type_name -> minikv.meta.v1.Pair
+	7,  // 7: minikv.meta.v1.RecordKeyUses.uses:type_name -> minikv.meta.v1.KeyUse
+	10, // 8: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	0,  // 9: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	4,  // 10: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	16, // 11: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	14, // 12: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	10, // 13: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	4,  // 14: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	0,  // 15: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	0,  // 16: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	0,  // 17: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	0,  // 18: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	0,  // 19: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	4,  // 20: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	9,  // 21: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	4,  // 22: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	11, // 23: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_meta_identity_proto_init() }
@@ -2150,14 +2430,14 @@ func file_meta_identity_proto_init() {
 		return
 	}
 	file_meta_common_proto_init()
-	file_meta_identity_proto_msgTypes[17].OneofWrappers = []any{}
+	file_meta_identity_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_identity_proto_rawDesc), len(file_meta_identity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

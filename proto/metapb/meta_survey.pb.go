@@ -249,6 +249,9 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_SetLeadingSlashes:
 		s.needs(22)
 		s.inSetLeadingSlashes(o.SetLeadingSlashes)
+	case *Command_RecordKeyUses:
+		s.needs(25)
+		s.inRecordKeyUses(o.RecordKeyUses)
 	}
 }
 
@@ -883,6 +886,9 @@ func (s *Survey) inSetQuota(x *SetQuota) {
 	}
 	if x.Objects != 0 {
 		s.needs(8)
+	}
+	if x.Imposed {
+		s.needs(25)
 	}
 }
 
@@ -1802,6 +1808,19 @@ func (s *Survey) inSetLeadingSlashes(x *SetLeadingSlashes) {
 	}
 	if x.Drop {
 		s.needs(22)
+	}
+}
+
+func (s *Survey) inRecordKeyUses(x *RecordKeyUses) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Uses) > 0 {
+		s.needs(25)
+		for _, e := range x.Uses {
+			s.inKeyUse(e)
+		}
 	}
 }
 
@@ -2870,6 +2889,22 @@ func (s *Survey) inInventoryEntry(x *InventoryEntry) {
 	}
 	if len(x.Value) > 0 {
 		s.needs(22)
+	}
+}
+
+func (s *Survey) inKeyUse(x *KeyUse) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.AccessKey) > 0 {
+		s.needs(25)
+	}
+	if x.TimeMs != 0 {
+		s.needs(25)
+	}
+	if x.Configured {
+		s.needs(25)
 	}
 }
 

@@ -1402,6 +1402,9 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 3042:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_SetLeadingSlashes{SetLeadingSlashes: decodeOther(d, r.bytes(), new(metapb.SetLeadingSlashes))}
+		case 3522:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_RecordKeyUses{RecordKeyUses: decodeOther(d, r.bytes(), new(metapb.RecordKeyUses))}
 		default:
 			d.failed = true
 		}
