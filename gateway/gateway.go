@@ -131,6 +131,7 @@ func (g *Gateway) open(ctx context.Context) error {
 	// Start the background workers. Close stops them in reverse order, before it closes the
 	// components.
 	g.startWorker(g.maintainKeyRing)
+	g.startWorker(func(ctx context.Context) { g.Callers.RecordUses(ctx, g.opt.Alone) })
 	g.startWorker(g.feed.Run)
 	g.startWorker(g.runWorkers)
 	g.onClose(g.deliverAuditLog())

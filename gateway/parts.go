@@ -69,6 +69,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.issuers = oidc.New(issuers)
 	g.Identities = identity.New(meta, g.Ring, directory, identity.Options{
 		Region: opt.Region, Issuers: g.issuers, DataKeys: g.Keys, Objects: g.Objects, ShortenSessions: opt.AsMinIO,
+		Callers: g.Callers,
 		Decider: &identity.Decider{Principal: g.Callers.Principal, Bucket: g.Objects.Ruled},
 		SignIn:  &identity.SignInOptions{Root: opt.Accounts.Root, LDAP: opt.LDAP, Log: g.log.Named("identity")},
 	})

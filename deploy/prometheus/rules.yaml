@@ -292,6 +292,15 @@ groups:
         annotations:
           summary: The clock of a node is wrong.
           remedy: Synchronize the clock with NTP.
+      - alert: MinikvQuotaAlmostFull
+        expr: >-
+          minikv_bucket_quota_used_ratio{job=~".*minikv.*"} > 0.9
+          or minikv_account_quota_used_ratio{job=~".*minikv.*"} > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A bucket or an account has used more than 90 % of its quota.
+          remedy: Run "minikv usage --all". Raise the quota, or have data or incomplete uploads deleted.
       - alert: MinikvOldMultipartUploads
         expr: minikv_meta_upload_oldest_seconds{job=~".*minikv.*"} > 3 * 86400
         labels: {severity: info}

@@ -730,3 +730,18 @@ tests:
             exp_annotations:
               summary: Trace spans do not reach the collector.
               remedy: Check the collector, or lower OTEL_TRACES_SAMPLER_ARG.
+  - name: MinikvQuotaAlmostFull
+    interval: 1m
+    input_series:
+      - series: 'minikv_account_quota_used_ratio{job="minikv",instance="n1",account="acme",account_id="1"}'
+        values: 0.95x200
+      - series: 'minikv_bucket_quota_used_ratio{job="minikv-healthy",instance="n1",bucket="photos"}'
+        values: 0.5x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvQuotaAlmostFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1, account: acme, account_id: "1"}
+            exp_annotations:
+              summary: A bucket or an account has used more than 90 % of its quota.
+              remedy: Run "minikv usage --all". Raise the quota, or have data or incomplete uploads deleted.

@@ -33,10 +33,10 @@ func TestHelpFitsOneScreenAndLeadsToTheRest(t *testing.T) {
 		require.Less(t, len(lines), 24)
 		require.NotRegexp(t, `.{81}`, short)
 
-		complete := harness.Command(t, nil, args...).Out
-		require.Greater(t, strings.Count(complete, "\n"), 100)
+		require.Equal(t, short, harness.Command(t, nil, args...).Out)
 		_, rest, _ := strings.Cut(lines[len(lines)-1], "run minikv ")
-		require.Equal(t, complete, outputOnTerminal(t, strings.Fields(strings.TrimSuffix(rest, "."))...))
+		complete := harness.Command(t, nil, strings.Fields(strings.TrimSuffix(rest, "."))...).Out
+		require.Greater(t, strings.Count(complete, "\n"), 100)
 
 		for _, entry := range regexp.MustCompile(`(?m)^  (\S+) `).FindAllStringSubmatch(strings.ReplaceAll(short, ", ", ","), -1) {
 			for name := range strings.SplitSeq(entry[1], ",") {

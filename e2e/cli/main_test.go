@@ -42,15 +42,19 @@ func startWith(t *testing.T, o harness.Options, keys ...string) shell {
 
 // startSerial is like startWith, for a test that must not run beside the others.
 func startSerial(t *testing.T, o harness.Options, keys ...string) shell {
-	n := harness.Start(t, o)
-	s := shell{n, t, map[string]string{
-		"MINIKV_ENDPOINT": n.REST, "MINIKV_S3_ENDPOINT": n.S3, "TZ": "Asia/Tokyo",
-		"MINIKV_ACCESS_KEY": harness.RootUser, "MINIKV_SECRET_KEY": harness.RootPassword,
-	}}
-	_, err := n.AWS().CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("photos")})
+	s := shellAt(t, harness.Start(t, o))
+	_, err := s.AWS().CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("photos")})
 	require.NoError(t, err)
 	s.put("photos", keys...)
 	return s
+}
+
+// shellAt returns the shell of the store's root at a node.
+func shellAt(t *testing.T, n *harness.Node) shell {
+	return shell{n, t, map[string]string{
+		"MINIKV_ENDPOINT": n.REST, "MINIKV_S3_ENDPOINT": n.S3, "TZ": "Asia/Tokyo",
+		"MINIKV_ACCESS_KEY": harness.RootUser, "MINIKV_SECRET_KEY": harness.RootPassword,
+	}}
 }
 
 // with returns a shell that has another value of a variable.

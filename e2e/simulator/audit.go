@@ -82,6 +82,7 @@ func (s *sim) recoverAndAudit(faultsEnded time.Time) {
 	}
 	if s.plan.has(signIn) {
 		s.auditPeople()
+		s.auditTeam()
 	}
 	s.auditReports()
 	s.noteStages(false)

@@ -53,6 +53,7 @@ var chores = []chore{
 	{"request a backup", repoBackups, nil, func(s *sim, _ *rand.Rand) { s.home.repository.request() }},
 	{"hold or release a backup", repoBackups, nil, func(s *sim, rng *rand.Rand) { s.home.repository.changeHold(rng) }},
 	{"change the LDAP directory", signIn, nil, (*sim).changeDirectory},
+	{"suspend or enable an account", signIn, nil, (*sim).changeSuspension},
 	{"interrupt the LDAP directory", signIn, nil, (*sim).interruptDirectory},
 	{"set a password", signIn, nil, func(s *sim, _ *rand.Rand) { _ = s.setPassword() }},
 }

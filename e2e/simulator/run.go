@@ -33,6 +33,7 @@ type sim struct {
 	// thief is the access key that simulateKeyTheft treats as stolen.
 	thief  credentials
 	people people
+	team   team
 	folder *foldertest.WritableDrive // MinIO's folder at the home site, or nil
 
 	// The following fields record the state between storms, for use by later faults.
@@ -83,6 +84,7 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 	s.startSites()
 	if s.plan.has(signIn) {
 		s.createPeople()
+		s.createTeam()
 	}
 	s.createBuckets()
 	if s.plan.has(churn) {

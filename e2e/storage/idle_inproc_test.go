@@ -19,6 +19,7 @@ import (
 	"minikv/internal/node"
 	"minikv/internal/ops"
 	"minikv/internal/vfs"
+	"minikv/proto/metapb"
 )
 
 var threeDisks = append([]string{"--data=/d3"}, site.TwoDisks...)
@@ -111,6 +112,27 @@ func TestIdleServerUsesItsDisksOnceInAnEpoch(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRecordingTheUseOfKeysWakesNoDisk(t *testing.T) {
+	const epoch = 27 * time.Minute
+	withIdleServer(t, []string{"--epoch.interval=27m"}, func(t *testing.T, s *idleServer) {
+		lastUse := func() time.Time {
+			a, err := s.Node.Gateway().Origins.Read(t.Context(), &metapb.Query{
+				Q: &metapb.Query_KeyUses{KeyUses: &metapb.KeyUsesQuery{AccessKeys: []string{inproc.RootKey}}},
+			})
+			require.NoError(t, err)
+			return time.UnixMilli(a.GetKeyUses().TimesMs[0])
+		}
+		for range 3 {
+			used := time.Now().Truncate(time.Millisecond)
+			_, err := s.S3.ListBuckets(t.Context(), nil)
+			require.NoError(t, err)
+			accesses := site.Filter(s.rest(epoch), func(a diskAccess) bool { return strings.Contains(a.path, "/coordinator/") })
+			require.Less(t, accesses[len(accesses)-1].at.Sub(accesses[0].at), 10*time.Second, "the disk woke up twice")
+			require.False(t, lastUse().Before(used))
+		}
+	})
 }
 
 func TestScrubsRestAcrossRestarts(t *testing.T) {

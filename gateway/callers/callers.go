@@ -54,6 +54,9 @@ type Callers struct {
 	cache    map[string]*cacheEntry // by cacheEntry.cacheKey
 	bytes    int                    // the size of all rows added since the cache was last cleared
 	policies policyCache
+
+	unrecorded unrecorded
+	began      time.Time // since when uses are noted
 }
 
 type store struct {
@@ -63,7 +66,10 @@ type store struct {
 
 // New returns a Callers that finds only configured users until Open is called.
 func New(settings *iam.Directory) *Callers {
-	return &Callers{settings: settings, now: time.Now, cache: make(map[string]*cacheEntry)}
+	return &Callers{
+		settings: settings, now: time.Now, cache: make(map[string]*cacheEntry),
+		unrecorded: unrecorded{times: map[string]*int64{}}, began: time.Now(),
+	}
 }
 
 // Open enables the lookup of callers that are stored in the metadata.

@@ -191,7 +191,7 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cache
 	}
 	k.configured = c.settings.Configured(key.Account)
 	account := c.accountOf(key, row.Account)
-	if account == nil || row.Caller.GetSessionsFrom() > x.Began {
+	if account == nil || max(row.Caller.GetSessionsFrom(), row.Account.GetSessionsFrom()) > x.Began {
 		return nil, nil
 	}
 	var rights *iam.Rights

@@ -7,6 +7,8 @@
 package iam
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 )
@@ -129,6 +131,9 @@ func (d *Directory) AccountIDs() (ids []string) {
 	}
 	return ids
 }
+
+// AccessKeys returns the configured access keys, in no order.
+func (d *Directory) AccessKeys() []string { return slices.Collect(maps.Keys(d.current.Load().byKey)) }
 
 // ByEmail returns the configured account with an email address, or nil if there is none.
 func (d *Directory) ByEmail(address string) *Account {

@@ -4,9 +4,9 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"slices"
+	"strings"
 
 	"minikv/gateway/callers"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -18,11 +18,16 @@ type AccessKey struct {
 	UserName        string `json:",omitempty"` // absent for the account's root user
 	AccessKeyId     string
 	Status          string
-	SecretAccessKey string `json:",omitempty"` // returned only when the key is created
-	CreateDate      Time
+	SecretAccessKey string   `json:",omitempty"` // returned only when the key is created
+	CreateDate      Time     `json:",omitempty"`
 	Expiration      Time     `json:",omitempty"` // absent if the key never expires
 	PolicyDocument  Document `json:",omitempty"` // the policy that restricts the key
 	Description     string   `json:",omitempty"`
+	// The last use, which can lag by an hour; only in listings.
+	LastUsedDate Time `json:",omitempty"`
+	// In listings, for a key without LastUsedDate, the time since which uses would have been recorded.
+	// It is absent below format level 25.
+	NotUsedSince Time `json:",omitempty"`
 }
 
 func keyOf(user string, row *metapb.AccessKeyRow) *AccessKey {
@@ -34,11 +39,19 @@ func keyOf(user string, row *metapb.AccessKeyRow) *AccessKey {
 		Expiration: Time(row.ExpiresMs), PolicyDocument: Document(row.Policy), Description: row.Description}
 }
 
-type keyRequest struct{ UserName, AccessKeyId, Status string }
+type keyRequest struct {
+	UserName, AccessKeyId, Status string
+	AccountName                   string // a minikv extension, with which the store's root names another account
+}
 
 // findAccessKey finds the user and the access key that a request names, and authorizes the action
 // on the user.
 func (d *Draft) findAccessKey(q *keyRequest) (user *metapb.IdentityRow, key *metapb.AccessKeyRow, err error) {
+	if q.AccountName != "" {
+		if _, err := d.switchToAnyAccount(q.AccountName); err != nil {
+			return nil, nil, err
+		}
+	}
 	if user, err = d.findOrSelf(q.UserName); err != nil {
 		return nil, nil, err
 	}
@@ -51,7 +64,7 @@ func (d *Draft) findAccessKey(q *keyRequest) (user *metapb.IdentityRow, key *met
 			return user, keys[0], nil
 		}
 	}
-	return nil, nil, fail(NoSuchEntity, "The Access Key with id %s cannot be found.", q.AccessKeyId)
+	return nil, nil, d.missingKey(q.AccessKeyId)
 }
 
 // newKey adds an access key to a user or an account's root. The key ring encrypts the secret.
@@ -120,11 +133,15 @@ var accessKeyActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		keys, err := d.Keys(names...)
+		rows, err := d.Keys(names...)
+		if err != nil {
+			return nil, err
+		}
+		keys := each(rows, func(k *metapb.AccessKeyRow) *AccessKey { return keyOf(user.Name, k) })
 		return struct {
 			AccessKeyMetadata []*AccessKey
 			Page
-		}{each(keys, func(k *metapb.AccessKeyRow) *AccessKey { return keyOf(user.Name, k) }), page}, err
+		}{keys, page}, d.addLastUses(keys...)
 	}),
 	newAction("UpdateAccessKey", func(d *Draft, q *keyRequest) (any, error) {
 		if q.Status != "Active" && q.Status != "Inactive" {
@@ -148,37 +165,21 @@ var accessKeyActions = []Verb{
 		d.DeleteKey(key.AccessKey)
 		return nil, nil
 	}),
-	// minikv does not record when keys are used, so the response is always that of a key that was
-	// never used.
-	newAction("GetAccessKeyLastUsed", func(d *Draft, q *struct{ AccessKeyId string }) (any, error) {
-		keys, err := d.Keys(q.AccessKeyId)
-		if err != nil {
-			return nil, err
-		}
-		name := ""
-		if len(keys) == 1 {
-			owners, err := d.ByID(keys[0].Owner)
-			if err != nil {
-				return nil, err
-			}
-			for _, o := range owners {
-				if o.Kind == object.KindUser { // otherwise the owner is the account's root, which has no user name
-					name = o.Name
-				}
-			}
-		}
-		if err := d.May(d.ARN("user", "", name)); err != nil {
-			return nil, err
-		}
-		if len(keys) == 0 {
-			return nil, fail(NoSuchEntity, "The Access Key with id %s cannot be found.", q.AccessKeyId)
-		}
-		type used struct{ Region, ServiceName string }
-		return struct {
-			UserName          string
-			AccessKeyLastUsed used
-		}{name, used{"N/A", "N/A"}}, nil
-	}),
+	newAction("GetAccessKeyLastUsed", getAccessKeyLastUsed),
+}
+
+// missingKey returns the error for an access key without a row. Such a key may still work, and the
+// message then must not suggest that it is gone.
+func (d *Draft) missingKey(accessKey string) error {
+	const missing = "The Access Key with id %s cannot be found"
+	configured := d.dir.settings.ByKey(accessKey)
+	switch {
+	case configured != nil && (d.ask.Who.Operator() || configured.CanonicalID == d.ask.Who.CanonicalID):
+		return fail(NoSuchEntity, "The Access Key with id %s is defined in the server's settings, and works until you replace it there.", accessKey)
+	case strings.HasPrefix(accessKey, "ASIA"):
+		return fail(NoSuchEntity, missing+". If it belongs to a session, it works until that ends, or until its key, user or account is disabled.", accessKey)
+	}
+	return fail(NoSuchEntity, missing+".", accessKey)
 }
 
 const idAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // 32 characters, so random bytes map to them uniformly

@@ -7,6 +7,7 @@ import (
 	"math/big"
 
 	"minikv/gateway/iam"
+	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -18,10 +19,17 @@ type Account struct {
 	AccountId   string
 	CanonicalId string
 	CreateDate  Time
+	Status      string `json:",omitempty"` // Inactive if the account is suspended
 }
 
 func (d *Draft) accountOf(row *metapb.IdentityRow) *Account {
-	return &Account{row.Name, d.dir.settings.ByID(row.Id).AccountID, row.Id, Time(row.CreatedMs)}
+	a := &Account{
+		AccountName: row.Name, AccountId: d.dir.settings.ByID(row.Id).AccountID, CanonicalId: row.Id, CreateDate: Time(row.CreatedMs),
+	}
+	if row.Disabled {
+		a.Status = "Inactive"
+	}
+	return a
 }
 
 // requireRoot returns an AccessDenied error unless the caller is the store's root and no policy
@@ -82,10 +90,37 @@ func (d *Draft) switchToAccount(name string) (*metapb.IdentityRow, error) {
 	d.hasRead, d.change.Account = false, row.Id
 	// Read the row again through d, so that the commit detects concurrent changes to the account.
 	rows, err := d.ByID(row.Id)
-	if err != nil || len(rows) == 0 {
+	if err != nil {
 		return nil, err
 	}
+	if len(rows) == 0 {
+		return nil, errs.E("identity", errs.Conflict, "the account was removed by a concurrent request")
+	}
 	return rows[0], nil
+}
+
+// switchToAnyAccount is like switchToAccount, but also finds an account of the server's settings by
+// its ID. It returns the canonical ID.
+func (d *Draft) switchToAnyAccount(name string) (string, error) {
+	if err := d.refreshAndRequireRoot(); err != nil {
+		return "", err
+	}
+	if a := d.dir.settings.ByDigits(name); len(name) == 12 && d.dir.settings.Configured(a.CanonicalID) != nil {
+		d.auditAccount(a.CanonicalID)
+		d.hasRead, d.change.Account = false, a.CanonicalID
+		return a.CanonicalID, nil
+	}
+	row, err := d.switchToAccount(name)
+	return row.GetId(), err
+}
+
+// refuseSuspended fails if the account with a canonical ID is suspended.
+func (d *Draft) refuseSuspended(id string) error {
+	rows, err := d.accountsDraft().ByID(id)
+	if len(rows) == 1 && rows[0].Disabled {
+		return fail(AccessDenied, "The account is suspended.")
+	}
+	return err
 }
 
 var accountActions = []Verb{
@@ -139,6 +174,22 @@ var accountActions = []Verb{
 		}
 		key, err := d.newRootKey(row)
 		return struct{ AccessKey *AccessKey }{key}, err
+	}),
+	// UpdateAccountStatus suspends an account, or ends its suspension.
+	newAction("UpdateAccountStatus", func(d *Draft, q *struct{ AccountName, Status string }) (any, error) {
+		row, err := d.switchToAccount(q.AccountName)
+		if err != nil {
+			return nil, err
+		}
+		if q.Status != "Active" && q.Status != "Inactive" {
+			return nil, fail(ValidationError, "Value %q at 'status' must be Active or Inactive.", q.Status)
+		}
+		if row.Disabled {
+			row.SessionsFrom = d.index // The sessions from before the suspension do not return.
+		}
+		row.Disabled = q.Status == "Inactive"
+		d.Put(row)
+		return nil, nil
 	}),
 	newAction("DeleteAccount", func(d *Draft, q *struct{ AccountName string }) (any, error) {
 		row, err := d.switchToAccount(q.AccountName)

@@ -45,6 +45,7 @@ type Directory struct {
 	decider      *Decider         // if nil, policy simulation is unavailable
 	keys         *kms.Keys        // if nil, RotateKeyring does not re-encrypt Vault's data keys
 	objects      *objects.Objects // if nil, the actions that inspect buckets are unavailable
+	callers      *callers.Callers // if nil, the last use of access keys is unknown
 	region       string           // used in the ARNs of KMS keys and in presigned URLs
 	retrySlot    chan struct{}    // a lock that serializes actions that retry after a conflict
 	fullyCounted sync.Map         // set of accounts whose initial usage count is complete
@@ -68,6 +69,7 @@ type Options struct {
 	DataKeys *kms.Keys        // lets RotateKeyring re-encrypt Vault's data keys; may be nil
 	Objects  *objects.Objects // enables ListAccessibleBuckets, CheckPermissions and Presign; may be nil
 	SignIn   *SignInOptions   // enables sign-in with a password or LDAP; may be nil
+	Callers  *callers.Callers // knows when access keys were last used; may be nil
 
 	// ShortenSessions grants the longest possible session without a role to a client that asks for a
 	// longer one, which MinIO would grant.
@@ -86,11 +88,15 @@ func New(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory, opt O
 	signIn := cmp.Or(opt.SignIn, new(SignInOptions))
 	return &Directory{
 		meta: meta, ring: ring, settings: settings, retrySlot: make(chan struct{}, 1), shortenSessions: opt.ShortenSessions,
-		region: opt.Region, issuers: opt.Issuers, decider: opt.Decider, keys: opt.DataKeys, objects: opt.Objects,
+		region: opt.Region, issuers: opt.Issuers, decider: opt.Decider, keys: opt.DataKeys, objects: opt.Objects, callers: opt.Callers,
 		root: signIn.Root, hasher: password.NewHasher(),
 		ldap: signIn.LDAP, ldapConns: make(chan struct{}, ldapConnsMax),
 		log: cmp.Or(signIn.Log, zap.NewNop()),
 	}
+}
+
+func (x *Directory) hasLevel(level uint32) bool {
+	return x.meta.Layout().GetCluster().GetLevel() >= level
 }
 
 // Ask is a request to execute an action: the caller, its credentials and the action's parameters.

@@ -21,7 +21,7 @@ func Offers(service, name string) bool {
 func iamActions() []Verb {
 	all := slices.Concat(userActions, loginProfileActions, groupActions, roleActions, accessKeyActions, accountActions,
 		policyActions, policyListActions, providerActions, summaryActions, simulateActions, unsupportedFeatureActions,
-		[]Verb{listAccessibleBucketsAction, checkPermissionsAction, checkPolicyAction})
+		[]Verb{listAllAccessKeysAction, listAccessibleBucketsAction, checkPermissionsAction, checkPolicyAction})
 	for _, k := range holders {
 		all = slices.Concat(all, inlinePolicyActions(k), attachActions(k))
 	}

@@ -78,6 +78,7 @@ var (
 		"iam:DeleteUserPolicy iam:DeleteGroupPolicy iam:DeleteRolePolicy", "", "")
 	_ = newOperation("admin:GetPolicy", "iam:ListPolicyVersions iam:GetUserPolicy iam:GetGroupPolicy iam:GetRolePolicy", "", "")
 	_ = newOperation("admin:ListServiceAccounts", "iam:GetAccessKeyLastUsed", "", "")
+	_ = newOperation("admin:ListServiceAccounts", "iam:ListAllAccessKeys", "", "")
 	_ = newOperation("admin:CreateUser", "iam:CreateLoginProfile iam:UpdateLoginProfile", "", "")
 	_ = newOperation("admin:KMSCreateKey", "kms:CreateKey", "", "")
 )

@@ -387,6 +387,9 @@ func (d *Draft) checkSessionPolicy(text string, ofRole bool) (_ string, err erro
 // issueCredentials completes the session s and encrypts it into a session token. The inline policy
 // limit and the managed policies arns restrict the session.
 func (d *Draft) issueCredentials(s *callers.Session, digits string, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
+	if err := d.refuseSuspended(s.Account); err != nil {
+		return nil, err
+	}
 	for _, p := range arns {
 		text, err := d.managedPolicyText(p.Arn, digits)
 		if err != nil {

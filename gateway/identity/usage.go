@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"slices"
 
 	"minikv/internal/errs"
@@ -16,19 +17,30 @@ type BucketUsage struct {
 	Holds
 }
 
+// AccountUsage reports the usage and the quotas of one account.
+type AccountUsage struct {
+	AccountName string
+	AccountId   string
+	Holds
+}
+
 // Holds reports the usage and the quotas of a bucket or an account.
 type Holds struct {
-	Objects      uint64 // number of objects, including all versions
-	Bytes        uint64 // total size of all objects and versions
-	UploadBytes  uint64 `json:",omitempty"` // total size of the parts of incomplete uploads
-	QuotaBytes   uint64 `json:",omitempty"` // size quota; absent if there is none
-	QuotaObjects uint64 `json:",omitempty"` // object quota; absent if there is none
+	Objects       uint64 // number of objects, including all versions
+	Bytes         uint64 // total size of all objects and versions
+	UploadBytes   uint64 `json:",omitempty"` // total size of the parts of incomplete uploads
+	SnapshotBytes uint64 `json:",omitempty"` // total size of what only snapshots keep
+	QuotaBytes    uint64 `json:",omitempty"` // size quota; absent if there is none
+	QuotaObjects  uint64 `json:",omitempty"` // object quota; absent if there is none
 	// Whether the initial count is still running. If so, the numbers are lower bounds.
 	Counting bool `json:",omitempty"`
 }
 
 func holdsOf(u *metapb.UsageRow) Holds {
-	return Holds{u.GetObjects(), u.GetBytes(), u.GetUploadBytes(), u.GetQuotaBytes(), u.GetQuotaObjects(), u == nil || len(u.Since) > 0}
+	return Holds{
+		Objects: u.GetObjects(), Bytes: u.GetBytes(), UploadBytes: u.GetUploadBytes(), SnapshotBytes: u.GetSnapshotBytes(),
+		QuotaBytes: u.GetQuotaBytes(), QuotaObjects: u.GetQuotaObjects(), Counting: u == nil || len(u.Since) > 0,
+	}
 }
 
 var usageActions = []Verb{
@@ -56,8 +68,9 @@ var usageActions = []Verb{
 			return nil, err
 		}
 		answer := struct {
-			Buckets []*BucketUsage
-			Account *Holds `json:",omitempty"`
+			Buckets  []*BucketUsage
+			Account  *Holds          `json:",omitempty"`
+			Accounts []*AccountUsage `json:",omitempty"` // with All, on the last page
 			Page
 		}{Buckets: []*BucketUsage{}}
 		for _, b := range a.GetUsage().GetBuckets() {
@@ -79,8 +92,10 @@ var usageActions = []Verb{
 		}
 		if a.GetUsage().GetTruncated() {
 			answer.Page = Page{true, marker(answer.Buckets[len(answer.Buckets)-1].BucketName)}
+		} else if q.All {
+			answer.Accounts, err = d.usageOfAccounts()
 		}
-		return answer, nil
+		return answer, err
 	}),
 	// An account sets the quotas of its buckets, and only the store's root sets the quota of an
 	// account. Zero removes a quota.
@@ -105,6 +120,42 @@ var usageActions = []Verb{
 		}
 		return nil, d.setBucketQuota(q.BucketName, cmd)
 	}),
+}
+
+// usageOfAccounts returns the usage of all accounts, sorted by name.
+func (d *Draft) usageOfAccounts() ([]*AccountUsage, error) {
+	stored, err := d.accountsDraft().listAll(object.KindAccount)
+	if err != nil {
+		return nil, err
+	}
+	names := map[string]string{} // by canonical ID
+	for _, digits := range d.dir.settings.AccountIDs() {
+		account := d.dir.settings.ByDigits(digits)
+		names[account.CanonicalID] = account.DisplayName
+	}
+	for _, row := range stored {
+		names[row.Id] = row.Name
+	}
+	var all []*AccountUsage
+	for id, name := range names {
+		account := d.dir.settings.ByID(id)
+		if account == nil { // A reload of the settings has removed it.
+			continue
+		}
+		a, err := d.readUsage(&metapb.UsageQuery{Account: id, Limit: 1})
+		if err != nil {
+			return nil, err
+		}
+		u := &AccountUsage{name, account.AccountID, holdsOf(a.GetUsage().GetAccount())}
+		if u.Counting, err = d.isCounting(id); err != nil {
+			return nil, err
+		}
+		all = append(all, u)
+	}
+	slices.SortFunc(all, func(a, b *AccountUsage) int {
+		return cmp.Or(cmp.Compare(a.AccountName, b.AccountName), cmp.Compare(a.AccountId, b.AccountId))
+	})
+	return all, nil
 }
 
 // isCounting reports whether the initial usage count of any of the account's buckets is still
@@ -140,17 +191,23 @@ func (d *Draft) readUsage(q *metapb.UsageQuery) (*metapb.Answer, error) {
 }
 
 // setBucketQuota authorizes the caller and sets a bucket's quota. Only the store's root may set it
-// for a bucket of another account.
+// for a bucket of another account, and that account then cannot lift it.
 func (d *Draft) setBucketQuota(name string, cmd *metapb.SetQuota) error {
 	b, err := metaquery.GetBucket(d.ctx, d.dir.meta.Read, name)
 	if err != nil {
 		return err
 	}
-	if b.GetOwner() != d.ask.Who.CanonicalID && d.requireRoot() != nil {
+	foreign := b.GetOwner() != d.ask.Who.CanonicalID
+	if foreign && d.requireRoot() != nil {
 		return fail(AccessDenied, "The bucket %s belongs to another account.", name)
 	}
 	if err := d.May("arn:aws:s3:::" + name); err != nil {
 		return err
+	}
+	cmd.Imposed = foreign && d.dir.hasLevel(object.LevelImposedQuotas)
+	if removes := cmd.Bytes == 0 && cmd.Objects == 0; foreign && !cmd.Imposed && !removes {
+		return fail(ValidationError, "The bucket's account could lift this quota, because the store is below format level %d. "+
+			"Run minikv format raise first, or set the quota of the account.", object.LevelImposedQuotas)
 	}
 	cmd.Bucket = &metapb.BucketRef{Name: b.Name, Id: b.Id, Revision: b.Revision}
 	return d.setQuota(cmd)
@@ -160,6 +217,9 @@ func (d *Draft) setQuota(cmd *metapb.SetQuota) error {
 	_, err := d.dir.meta.Do(d.ctx, &metapb.Command{
 		Caller: d.rules.Ref(), By: object.ActorOf(d.ctx), Op: &metapb.Command_SetQuota{SetQuota: cmd},
 	})
+	if errs.Is(err, errs.AccessDenied) { // The protocols would hide the coordinator's reason.
+		return fail(AccessDenied, "%s", errs.Message(err))
+	}
 	return errs.Wrap("identity", err)
 }
 
@@ -169,12 +229,8 @@ func (d *Draft) usageAccount(name string, all bool) (string, error) {
 	if name == "" && !all {
 		return d.ask.Who.CanonicalID, nil
 	}
-	if err := d.refreshAndRequireRoot(); err != nil || all {
-		return "", err
+	if all {
+		return "", d.refreshAndRequireRoot()
 	}
-	if a := d.dir.settings.ByDigits(name); len(name) == 12 && d.dir.settings.Configured(a.CanonicalID) != nil {
-		return a.CanonicalID, nil
-	}
-	row, err := d.switchToAccount(name)
-	return row.GetId(), err
+	return d.switchToAnyAccount(name)
 }

@@ -205,6 +205,9 @@ func (o *Objects) propose(ctx context.Context, op string, build func() *metapb.C
 			o.staging.recordResult(res)
 			return res, false, nil
 		}
+		if errs.Is(err, errs.QuotaExceeded) {
+			err = o.explainQuota(ctx, err, cmd, permits)
+		}
 		stale := errs.Is(err, errs.StaleBucket) || errs.Is(err, errs.StaleIAM)
 		if !stale || len(permits) == 0 || try == reauthorizeMax {
 			return res, Refused(err), errs.Wrap(op, err)

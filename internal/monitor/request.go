@@ -55,6 +55,9 @@ type Ended struct {
 	In, Out   int64
 	TraceID   string // empty without tracing
 	Denial    Denial
+
+	BucketExists           bool
+	AccountID, AccountName string // of the caller's account; empty if it has none
 }
 
 // Denial is the authorization decision that refused a request, or the zero value.

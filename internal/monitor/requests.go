@@ -27,6 +27,8 @@ type Requests struct {
 	latency  [classCount][latencyBuckets]atomic.Uint64
 	idle     idleMeter
 
+	buckets, accounts traffic
+
 	runningMu sync.Mutex
 	running   Running // sentinel of the circular list of running requests, oldest first
 
@@ -83,6 +85,7 @@ func (r *Requests) End(request *Running, e *Ended) {
 
 	if e.Storage && !e.Probe && !e.Stream {
 		r.count(e)
+		r.countTraffic(e)
 	}
 	var watchers []*watcher
 	slow := e.Took >= slowThreshold && !e.Stream

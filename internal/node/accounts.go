@@ -68,6 +68,16 @@ func (n *Node) loadUsers(cfg *config.Config) ([]iam.User, error) {
 	return users, nil
 }
 
+// accountsWithoutKeys returns the IDs and names of the configured accounts. Unlike their secrets,
+// these are also known to a node that is no gateway.
+func accountsWithoutKeys(cfg *config.Config) *iam.Directory {
+	users := []iam.User{{Account: RootAccount()}}
+	for _, u := range cfg.Users {
+		users = append(users, iam.User{Account: iam.Account{CanonicalID: u.CanonicalID, AccountID: u.AccountID, DisplayName: u.DisplayName}})
+	}
+	return iam.NewDirectory(users)
+}
+
 // printCredentials prints newly generated root credentials, with commands that the user can paste.
 // The commands create a separate AWS profile, because the default profile may belong to a real AWS
 // account. If out is the systemd journal, which other users can read, only the name of the

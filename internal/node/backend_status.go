@@ -188,6 +188,7 @@ func (b *backend) samples() []telemetry.Sample {
 	}
 	if b.coord != nil {
 		out = append(append(out, collectors.Coordinator(b.coord)...), b.backups.Samples()...)
+		out = append(out, collectors.Usage(b.coord, accountsWithoutKeys(b.cfg))...)
 		out = append(out, collectors.Redundancy(b.ctx, b.coord, b.onlyNode())...)
 	}
 	// These metrics come from heartbeats, which a single process with one disk does not send.

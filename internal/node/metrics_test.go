@@ -19,7 +19,15 @@ func TestMetricsAreDeclared(t *testing.T) {
 	require.Equal(t, 200, status, answer)
 	r.s3Do("PUT", "/counted", "")
 	r.s3Do("PUT", "/counted/k", "value")
+	r.s3Do("GET", "/no-such-bucket/k", "")
+	status, answer = r.do("POST", "/admin/v1/usage/PutQuota", `{"AccountName": "`+RootAccount().AccountID+`", "Objects": 4}`)
+	require.Equal(t, 200, status, answer)
 	_, text := r.do("GET", "/metrics", "")
+	require.Contains(t, text, `minikv_bucket_traffic_bytes_total{bucket="counted",direction="in"} 5`)
+	require.NotContains(t, text, "no-such-bucket")
+	root := `{account="root",account_id="` + RootAccount().AccountID + `"} `
+	require.Contains(t, text, "minikv_account_requests_total"+root)
+	require.Contains(t, text, "minikv_account_quota_used_ratio"+root+"0.75")
 	require.Contains(t, text, `minikv_bucket_bytes{bucket="counted"} 5`)
 	require.NoError(t, r.shutdown())
 

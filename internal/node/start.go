@@ -128,6 +128,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *node
 	n.onClose("the jobs", n.monitor.Jobs.Close) // also registered here in case the gateway fails to open
 	sources := []func() []telemetry.Sample{
 		store.samples, n.disks.samples, n.certs.samples, n.audit.Samples, n.rates.Samples, n.spans.Samples, n.listenerSamples,
+		n.monitor.Requests.Samples,
 	}
 	for _, samples := range sources {
 		if err := registry.Register(&telemetry.Gauges{Samples: samples}); err != nil {

@@ -34,6 +34,22 @@ var (
 		"Requests in progress.")
 )
 
+// Metrics of the load that buckets and accounts cause.
+var (
+	trafficMetrics = newGroup("Requests by bucket and account",
+		"Exported by gateways, for all APIs. Each gateway names up to 500 buckets and 500 accounts, and counts the rest as "+
+			"`(other)`. An account is the caller's, so anonymous requests count only for their bucket.")
+
+	BucketRequests = trafficMetrics.add(Counter, "minikv_bucket_requests_total",
+		"Requests for a bucket that exists.", "bucket")
+	BucketTraffic = trafficMetrics.add(Counter, "minikv_bucket_traffic_bytes_total",
+		"Bytes of their request bodies (in) and response bodies (out).", "bucket", "direction")
+	AccountRequests = trafficMetrics.add(Counter, "minikv_account_requests_total",
+		"Requests of an account's callers to the S3 port, or for a bucket.", "account", "account_id")
+	AccountTraffic = trafficMetrics.add(Counter, "minikv_account_traffic_bytes_total",
+		"Bytes of their request bodies (in) and response bodies (out).", "account", "account_id", "direction")
+)
+
 // Metrics of the gateway's limits and failures.
 var (
 	gatewayMetrics = newGroup("Gateway limits and failures",
@@ -256,6 +272,17 @@ var (
 		"Total size in bytes of the objects in a bucket, including all versions."+leaderOnly, "bucket")
 	BucketQuotaBytes = metaMetrics.add(Gauge, "minikv_bucket_quota_bytes",
 		"Size quota of a bucket in bytes, if it has one."+leaderOnly, "bucket")
+	BucketQuotaRatio = metaMetrics.add(Gauge, "minikv_bucket_quota_used_ratio",
+		"Used share of a bucket's quota of bytes or of objects, whichever is higher. Incomplete uploads and snapshots count."+
+			leaderOnly, "bucket")
+	AccountObjects = metaMetrics.add(Gauge, "minikv_account_objects",
+		"Number of objects in an account's buckets, including all versions."+leaderOnly, "account", "account_id")
+	AccountBytes = metaMetrics.add(Gauge, "minikv_account_bytes",
+		"Total size in bytes of the objects in an account's buckets, including all versions."+leaderOnly, "account", "account_id")
+	AccountQuotaBytes = metaMetrics.add(Gauge, "minikv_account_quota_bytes",
+		"Size quota of an account in bytes, if it has one."+leaderOnly, "account", "account_id")
+	AccountQuotaRatio = metaMetrics.add(Gauge, "minikv_account_quota_used_ratio",
+		"Used share of an account's quota, as for a bucket."+leaderOnly, "account", "account_id")
 )
 
 // Metrics of lifecycle expiration.

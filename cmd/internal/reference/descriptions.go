@@ -30,9 +30,12 @@ var verbSections = []struct {
 		{"iam/CreateAccessKey", "Creates an access key. The secret is returned only once. As extensions, `PolicyDocument` " +
 			"restricts the key and `DurationSeconds` makes it expire."},
 		{"iam/ListAccessKeys", "Lists the access keys of a user."},
-		{"iam/UpdateAccessKey", "Enables (`Active`) or disables (`Inactive`) an access key."},
-		{"iam/DeleteAccessKey", "Deletes an access key."},
-		{"iam/GetAccessKeyLastUsed", "Returns the user of an access key. Use is not recorded, so the key appears as never used."},
+		{"iam/UpdateAccessKey", "Enables (`Active`) or disables (`Inactive`) an access key. The store's root can name another account in `AccountName`."},
+		{"iam/DeleteAccessKey", "Deletes an access key. The store's root can name another account in `AccountName`."},
+		{"iam/GetAccessKeyLastUsed", "Returns the user of an access key and its last use, which can lag by an hour. " +
+			"The store's root also finds the keys of other accounts."},
+		{"iam/ListAllAccessKeys", "Lists the access keys of the account with their owners and last uses, or for the store's root " +
+			"those of all accounts." + extension},
 	}},
 	{"Groups", "", []verb{
 		{"iam/CreateGroup", "Creates a group."},
@@ -130,6 +133,7 @@ var verbSections = []struct {
 		{"iam/CreateAccount", "Creates an account (tenant) and an access key for its root user." + extension},
 		{"iam/ListAccounts", "Lists the accounts." + extension},
 		{"iam/CreateAccountAccessKey", "Creates another access key for an account's root user." + extension},
+		{"iam/UpdateAccountStatus", "Suspends an account (`Inactive`), or ends its suspension (`Active`)." + extension},
 		{"iam/DeleteAccount", "Deletes an account that has no buckets, users, groups, roles, policies or OIDC providers." + extension},
 		{"iam/GetAccountSummary", "Returns the number of users, groups, roles, policies and providers in the caller's account, and " +
 			"their limits."},

@@ -12,20 +12,24 @@ import (
 
 // resultLine is the JSON form of an objects.Result.
 type resultLine struct {
-	Source  string          `json:"source"`
-	Version string          `json:"version_id,omitempty"`
-	Target  string          `json:"target,omitempty"`
-	Size    *int64          `json:"size,omitempty"`
-	Outcome objects.Outcome `json:"outcome,omitempty"`
-	DryRun  bool            `json:"dry_run,omitempty"`
-	Error   string          `json:"error,omitempty"`
+	Source   string          `json:"source"`
+	Version  string          `json:"version_id,omitempty"`
+	UploadID string          `json:"upload_id,omitempty"`
+	Target   string          `json:"target,omitempty"`
+	Size     *int64          `json:"size,omitempty"`
+	Outcome  objects.Outcome `json:"outcome,omitempty"`
+	DryRun   bool            `json:"dry_run,omitempty"`
+	Error    string          `json:"error,omitempty"`
 }
 
 func (p *bulkCommand) print(e *env, line *progress.Line, r objects.Result) error {
-	out := resultLine{Source: r.Source.String(), Version: r.Source.Version, Target: r.Target.String(), DryRun: p.dryRun}
+	out := resultLine{Source: r.Source.String(), Version: r.Source.Version, UploadID: r.UploadID, Target: r.Target.String(), DryRun: p.dryRun}
 	what := printable(out.Source)
 	if out.Version != "" {
 		what += " (version " + out.Version + ")"
+	}
+	if out.UploadID != "" {
+		what = "an incomplete upload of " + what
 	}
 	if r.Err != nil {
 		out.Error = transfer.Plain(r.Err)

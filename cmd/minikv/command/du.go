@@ -16,12 +16,13 @@ func newDu(e *env) *cobra.Command {
 		Long: "Print the total size, the number of objects and the name of each folder, separated by tabs. Without an " +
 			"argument, do so for each of your account's buckets. On a terminal, sizes have units.\n\n" +
 			"The command lists every object, so minikv usage is faster for whole buckets.\n\n" + filterHelp,
-		Example: "  minikv du\n  minikv du photos/2026 --exclude '*' --include '*.jpg'",
+		Example: "  minikv du\n  minikv du photos --depth 1\n  minikv du photos/2026 --exclude '*' --include '*.jpg'",
 	}
-	var filter objects.Filter
-	addFilterFlags(c, &filter)
+	var o objects.UsageOptions
+	addFilterFlags(c, &o.Filter)
 	readable := addReadableFlag(c)
-	versions := c.Flags().Bool("versions", false, "count all versions, not only the current ones")
+	c.Flags().BoolVar(&o.Versions, "versions", false, "count all versions, not only the current ones")
+	depth := c.Flags().Uint8P("depth", "d", 0, "also print the subfolders, down to this `number` of levels")
 	paths := pathArgs(c, 0, math.MaxInt)
 	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
 		if !c.Flag("human-readable").Changed {
@@ -33,17 +34,19 @@ func newDu(e *env) *cobra.Command {
 		}
 		for _, p := range folders {
 			line := e.progress()
-			show := func(listed int64) {
+			o.Depth, o.Progress = int(*depth), func(listed int64) {
 				line.Show(progress.State{What: "listing " + p.String(), Done: listed, Unit: "objects"})
 			}
-			show(0)
-			u, err := store.Usage(ctx, p, filter, *versions, show)
+			o.Progress(0)
+			all, err := store.Usage(ctx, p, o)
 			line.End()
 			if err != nil {
 				return about(p, err)
 			}
-			if err := printLine(e, u, "%s\t%d\t%s\n", listedSize(u.Size, *readable), u.Objects, printable(u.Path)); err != nil {
-				return err
+			for _, u := range all {
+				if err := printLine(e, u, "%s\t%d\t%s\n", listedSize(u.Size, *readable), u.Objects, printable(u.Path)); err != nil {
+					return err
+				}
 			}
 		}
 		return nil

@@ -17,6 +17,7 @@ const helpWidth = 80
 // setWrappedHelp sets the help function of root and all its subcommands. The help is wrapped to
 // helpWidth, except for indented lines such as examples.
 func setWrappedHelp(root *cobra.Command) {
+	addHelpAll(root)
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
 		if text, ok := shortHelp(c); ok {
 			fmt.Fprint(c.OutOrStdout(), text)

@@ -1,12 +1,29 @@
 package command
 
-import "github.com/spf13/cobra"
+import (
+	"slices"
 
-// shortHelp returns the help of one screen for the two commands whose complete help takes many. It
-// is only for a terminal, and minikv help always prints everything.
+	"github.com/spf13/cobra"
+)
+
+const helpAllFlag = "help-all"
+
+// addHelpAll gives each command with a short help the flag that prints the complete one.
+func addHelpAll(root *cobra.Command) {
+	for _, c := range append(slices.Clone(root.Commands()), root) {
+		if shortHelps[c.CommandPath()] == "" {
+			continue
+		}
+		c.Flags().BoolFunc(helpAllFlag, "show the complete help", func(value string) error { return c.Flags().Set("help", value) })
+		c.Flag(helpAllFlag).Hidden = true // The complete help need not lead to itself.
+	}
+}
+
+// shortHelp returns the help of one screen for the two commands whose complete help takes many.
+// --help-all and minikv help print everything.
 func shortHelp(c *cobra.Command) (text string, ok bool) {
 	viaHelpCommand := c.CalledAs() == ""
-	if viaHelpCommand || !isTerminal(c.OutOrStdout()) {
+	if viaHelpCommand || c.Flags().Changed(helpAllFlag) {
 		return "", false
 	}
 	text, ok = shortHelps[c.CommandPath()]
@@ -22,20 +39,20 @@ Usage: minikv COMMAND [flags]
   serve         Run a store that keeps its data
   run           Run a throwaway store, alone or around a test command
   status        Show the health and usable space, and what to do
-
   mb, rb        Create or delete a bucket
   bucket        Show or set versioning, expiry and public access
   ls, du        List buckets and objects, or add up their sizes
   cp, mv, sync  Copy, move or synchronize files and objects
   cat, presign  Print an object, or create a link to it
   rm, undelete  Delete objects, or bring them back
-
-  user          Manage users and their access
+  user, key     Give an application a bucket, or disable a leaked key
+  account       Manage the accounts of teams
+  usage, quota  Show who fills the store, and limit it
   repo          Back up the whole store
   import        Copy buckets from MinIO, another S3 server or a directory
 
 For one command, run minikv COMMAND --help.
-For all commands and the exit codes, run minikv help.
+For all commands and the exit codes, run minikv --help-all.
 `,
 	"minikv serve": `Run the server, with the S3 API, the REST API and the web console.
 
@@ -47,7 +64,10 @@ Usage: minikv serve [flags]
   --default-buckets NAMES  buckets to create at the start
   --acme.domain NAME       get a certificate for HTTPS automatically
   --tls-cert, --tls-key    use your own certificate for HTTPS
+  --backup.to TARGET       make daily backups in a directory or at an S3 URL
+  --backup.password-file   file with the passphrase of the backups
   --node, --cluster        run as a node of a cluster
+  --log-level LEVEL        how much to log
   --config PATH            read the settings from a YAML file
   --dev                    use fixed credentials, on loopback only
 
@@ -56,6 +76,6 @@ the first start generates them, and stores them in the data directory.
 
 Each flag is also a variable: --default-buckets is MINIKV_DEFAULT_BUCKETS.
 
-For all settings, run minikv help serve.
+For all settings, run minikv serve --help-all.
 `,
 }

@@ -23,7 +23,7 @@ func TestCommandsAreGrouped(t *testing.T) {
 }
 
 func TestServeHelpGroupsFlags(t *testing.T) {
-	code, text := runCommand("serve", "--help")
+	code, text := runCommand("serve", "--help-all")
 	require.Equal(t, ExitOK, code)
 	require.Regexp(t, `(?s)\nCommon Flags:\n +--config path .*\nCluster Flags:\n.*\nAdvanced Flags:\n`, text)
 	require.NotContains(t, text, "\nFlags:", "every flag belongs to a group")

@@ -1,7 +1,9 @@
 package command
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,39 +13,12 @@ import (
 )
 
 func newKeys(e *env) *cobra.Command {
-	list := &cobra.Command{Use: "list [USER]", Short: "List the access keys of a user, or your own", Args: optionalArg("user")}
-	runCall(e, list, func(ctx context.Context, cl *client.Client, args []string) ([]identity.AccessKey, error) {
-		return listIAM[identity.AccessKey](ctx, cl, "ListAccessKeys", "AccessKeyMetadata", request{"UserName": firstOf(args)})
-	}, func(all []identity.AccessKey) error {
-		var rows [][]string
-		for _, k := range all {
-			ends := "-"
-			if k.Expiration != 0 {
-				ends = k.Expiration.String()
-			}
-			limited := yesNo(k.PolicyDocument != "")
-			rows = append(rows, []string{k.AccessKeyId, keyStatusText(&k), k.CreateDate.String(), ends, limited, orDash(printable(k.Description))})
-		}
-		return table(e.out, "KEY STATUS CREATED ENDS LIMITED DESCRIPTION", rows)
-	})
 	return parentCommand("key", "Manage access keys",
 		"Manage the access keys of a user, or your own. To rotate a key without failed requests, "+
 			"create a second key, switch the clients to it, and remove the first one.",
-		newKeyAdd(e), list, newKeyChange(e, "remove", "Remove an access key", "DeleteAccessKey", ""),
+		newKeyAdd(e), newKeyList(e), newKeyChange(e, "remove", "Remove an access key", "DeleteAccessKey", ""),
 		newKeyChange(e, "disable", "Disable an access key", "UpdateAccessKey", "Inactive"),
 		newKeyChange(e, "enable", "Enable a disabled access key", "UpdateAccessKey", "Active"))
-}
-
-// keyStatusText returns the status of an access key as "active", "disabled" or "ended" (expired).
-// It writes IAM's "Inactive" as "disabled" to match minikv key disable.
-func keyStatusText(k *identity.AccessKey) string {
-	switch {
-	case k.Status == "Inactive":
-		return "disabled"
-	case k.Expiration != 0 && time.UnixMilli(int64(k.Expiration)).Before(time.Now()):
-		return "ended"
-	}
-	return "active"
 }
 
 func newKeyAdd(e *env) *cobra.Command {
@@ -76,16 +51,23 @@ func newKeyAdd(e *env) *cobra.Command {
 }
 
 // newKeyChange returns a command that calls the IAM action verb on one access key. The command
-// looks up the user of the key first, so the user need not be named.
+// looks up the owner of the key first, so that need not be named.
 func newKeyChange(e *env, use, short, verb, status string) *cobra.Command {
-	c := &cobra.Command{Use: use + " KEY", Short: short, Args: oneArg("access key")}
+	c := &cobra.Command{
+		Use: use + " KEY", Short: short, Args: oneArg("access key"),
+		Long: short + ". The store's root can name a key of any account.",
+	}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
-		type owner struct{ UserName string }
-		of, err := callIAM[owner](ctx, cl, "GetAccessKeyLastUsed", request{"AccessKeyId": args[0]})
+		of, err := callIAM[identity.KeyOwner](ctx, cl, "GetAccessKeyLastUsed", request{"AccessKeyId": args[0]})
 		if err != nil {
 			return noResult{}, err
 		}
-		return callIAM[noResult](ctx, cl, verb, request{"UserName": of.UserName, "AccessKeyId": args[0], "Status": status})
+		q := request{"UserName": of.UserName, "AccessKeyId": args[0], "Status": status}
+		if of.AccountId != "" {
+			q["AccountName"] = of.AccountId
+			fmt.Fprintf(e.err, "minikv: the key belongs to %s in the account %s\n", printable(cmp.Or(of.UserName, "root")), printable(of.AccountName))
+		}
+		return callIAM[noResult](ctx, cl, verb, q)
 	}, printNothing)
 	return c
 }

@@ -21,15 +21,24 @@ func newLs(e *env) *cobra.Command {
 		Long: "List your account's buckets, or the keys that begin with a prefix. End a folder's name with a slash " +
 			"to list its contents. Each line has the time in UTC, the size in bytes and the name, separated by " +
 			"tabs. With --json, each line is a JSON object with the whole key.\n\n" +
+			"With --incomplete, list the multipart uploads that were begun and not completed, below the prefix or in all " +
+			"your buckets. Their parts count toward quotas, and minikv rm --incomplete aborts them.\n\n" +
 			"Exits with 3 if no key has the prefix. minikv buckets also shows the buckets that others share with you.",
-		Example: "  minikv ls\n  minikv ls photos/2026/\n  minikv ls --recursive s3://photos",
+		Example: "  minikv ls\n  minikv ls photos/2026/\n  minikv ls --recursive s3://photos\n  minikv ls --incomplete -H",
 	}
 	var in objects.Scope
 	c.Flags().BoolVarP(&in.Recursive, "recursive", "r", false, "list all objects below the prefix, with their whole keys")
 	c.Flags().BoolVar(&in.Versions, "versions", false, "list all versions and delete markers, newest first, with their IDs")
+	incomplete := c.Flags().Bool("incomplete", false, "list incomplete multipart uploads instead of objects")
 	readable := addReadableFlag(c)
 	paths := pathArgs(c, 0, 1)
 	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+		if *incomplete && in.Versions {
+			return usagef("an incomplete upload has no versions; leave out --versions")
+		}
+		if *incomplete {
+			return listUnfinished(ctx, e, store, *paths, *readable)
+		}
 		if len(*paths) > 0 {
 			p := (*paths)[0]
 			err := store.List(ctx, p, in, func(entry s3client.Entry) error { return printEntry(e, p, in, entry, *readable) })
@@ -57,6 +66,22 @@ func newLs(e *env) *cobra.Command {
 		return nil
 	})
 	return c
+}
+
+func listUnfinished(ctx context.Context, e *env, store *objects.Store, paths []objects.Path, readable bool) error {
+	paths, err := orAllBuckets(ctx, store, paths)
+	if err != nil {
+		return err
+	}
+	for _, p := range paths {
+		err := store.ListUnfinished(ctx, p, func(u objects.Unfinished) error {
+			return printLine(e, u, "%s\t%s\t%s\n", timeText(u.Began), listedSize(u.Size, readable), printable(u.Path().String()))
+		})
+		if err != nil {
+			return about(p, err)
+		}
+	}
+	return nil
 }
 
 func printEntry(e *env, p objects.Path, in objects.Scope, entry s3client.Entry, readable bool) error {

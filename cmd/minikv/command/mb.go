@@ -12,11 +12,15 @@ import (
 func newMb(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "mb BUCKET", Short: "Create a bucket",
-		Example: "  minikv mb photos\n  minikv mb s3://contracts --object-lock",
+		Example: "  minikv mb photos\n  minikv mb logs --quota 100GiB\n  minikv mb s3://contracts --object-lock",
 	}
 	var o objects.BucketOptions
 	c.Flags().BoolVar(&o.Versioning, "versioning", false, "keep all versions of objects")
 	c.Flags().BoolVar(&o.ObjectLock, "object-lock", false, "allow retention periods and legal holds, which turns versioning on")
+	c.Flags().Func("quota", "limit the bucket to this `size`, such as 100GiB", func(text string) (err error) {
+		o.Quota, err = parseQuota(text)
+		return err
+	})
 	ignore := c.Flags().BoolP("ignore-existing", "p", false, "succeed without a change if the bucket exists and has the requested settings")
 	paths := pathArgs(c, 1, 1)
 	runStore(e, c, func(ctx context.Context, store *objects.Store) error {

@@ -125,6 +125,6 @@ func TestMetadataIsInterruptedWhileItsOutputIsBlocked(t *testing.T) {
 
 func TestHelpNamesTheExitCodeOfMetadataDiff(t *testing.T) {
 	var out strings.Builder
-	require.Equal(t, ExitOK, Run(t.Context(), Machine{Out: &out, Err: io.Discard}, []string{"--help"}))
+	require.Equal(t, ExitOK, Run(t.Context(), Machine{Out: &out, Err: io.Discard}, []string{"--help-all"}))
 	require.Contains(t, out.String(), "metadata diff exit with 8")
 }

@@ -191,7 +191,11 @@ func weightText(v *ops.NodeVolume) string {
 // runCall adds the connection flags to c, and makes c call do with a REST API client. The command
 // prints the result as JSON if --json is set, and with show otherwise.
 func runCall[A any](e *env, c *cobra.Command, do func(ctx context.Context, cl *client.Client, args []string) (A, error), show func(A) error) {
-	var conn connection
+	runCallOn(e, c, new(connection), do, show)
+}
+
+// runCallOn is like runCall, for a command that uses its connection for more.
+func runCallOn[A any](e *env, c *cobra.Command, conn *connection, do func(context.Context, *client.Client, []string) (A, error), show func(A) error) {
 	conn.add(c, e)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		cl, err := conn.open()

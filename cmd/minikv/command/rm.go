@@ -17,14 +17,17 @@ func newRm(e *env) *cobra.Command {
 		Long: "Delete objects. With --recursive, delete all objects in a folder or a bucket: photos/2026 means " +
 			"photos/2026/, and leaves photos/2026-private/ alone. In a bucket with versioning, the versions stay " +
 			"behind a delete marker. An object that does not exist is a failure with the exit code 3.\n\n" +
+			"With --incomplete, abort the incomplete multipart uploads of those keys instead, and leave the objects alone. " +
+			"That cannot be undone, so with --recursive the command asks first.\n\n" +
 			maxDeleteHelp + "\n\n" + filterHelp + "\n\n" + partialHelp + "\n\n" + undeleteHelp,
-		Example: "  minikv rm photos/cat.jpg\n  minikv rm --recursive --dry-run s3://photos/2026/",
+		Example: "  minikv rm photos/cat.jpg\n  minikv rm --recursive --dry-run s3://photos/2026/\n  minikv rm --incomplete --recursive photos",
 	}
 	bulk := &bulkCommand{doing: "deleting", done: "deleted"}
 	bulk.addFlags(c)
 	bulk.addMaxDeleteFlag(c)
 	recursive := c.Flags().BoolP("recursive", "r", false, "delete all objects in the folder or bucket")
-	e.addYesFlag(c, "emptying a bucket; also spelled --force")
+	incomplete := c.Flags().Bool("incomplete", false, "abort incomplete multipart uploads instead of deleting objects")
+	e.addYesFlag(c, "emptying a bucket or aborting uploads; also spelled --force")
 	acceptFlagSpelling(c, "force", "yes")
 	var filter objects.Filter
 	addFilterFlags(c, &filter)
@@ -37,7 +40,13 @@ func newRm(e *env) *cobra.Command {
 		if err := filter.CheckDeletion(); err != nil {
 			return err
 		}
+		if *incomplete && c.Flags().Changed("version-id") {
+			return usagef("an incomplete upload has no version; leave out --version-id")
+		}
 		return bulk.run(ctx, e, store, func(ctx context.Context, r *objects.Run) error {
+			if *incomplete {
+				return r.AbortUnfinished(ctx, *paths, *recursive, filter)
+			}
 			return r.Remove(ctx, *paths, *recursive, filter)
 		})
 	})

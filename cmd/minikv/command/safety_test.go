@@ -13,9 +13,9 @@ import (
 // widensIfEmpty has the flags with a text that are not in harmlessIfEmpty.
 const widensIfEmpty emptyflags.Set = `
 	access-key account after against-access-key against-pid against-profile against-secret-key at backup bandwidth before bucket bytes
-	caller class code end exclude expire expire-noncurrent expires file folder from from-access-key from-profile from-secret-key grep
-	group if-match if-none-match include key kms-key leading-slashes level limit lost-volumes max-delete max-size metadata method
-	min-size minio-access mix name node operation output parallel part-size pid policy prefix profile public remote secret-key since
+	caller class code depth end exclude expire expire-noncurrent expires file folder from from-access-key from-profile from-secret-key grep
+	group help-all if-match if-none-match include key kms-key leading-slashes level limit lost-volumes max-delete max-size metadata method
+	min-size minio-access mix name node operation output parallel part-size pid policy prefix profile public quota remote secret-key since
 	size sort table to to-access-key to-profile to-secret-key trust until upload-expiry user version version-id versioning with
 
 	access-logs.interval acme.address acme.directory acme.domain audit.bucket audit.file backup.every backup.keep backup.limit
@@ -53,7 +53,8 @@ const (
 		node/remove node/replace notify/skip origin/copy origin/end policy/add policy/detach policy/remove pool/remove put quota/remove
 		quota/set raft/accept raft/remove rb remote/rm remote/set replicate/rejoin replicate/skip repo/hold role/remove snapshot/rm
 		storage/set undo/cancel user/password/change user/password/remove user/password/set user/remove worker/ack worker/skip zip`
-	losesNothing = `account/add account/key account/list bench buckets can cat cert/ca cert/node clock/show convert/pause convert/plan
+	losesNothing = `account/add account/disable account/enable account/key account/list bench buckets can cat cert/ca cert/node
+		clock/show convert/pause convert/plan
 		convert/resume convert/status diff disk/add disk/drain disk/list doctor/cas du find format/raise group/add group/can group/join
 		group/list group/show healthcheck job/list job/show job/start/compact job/start/origin-copy job/start/repair job/start/verify
 		job/start/verify-contents job/wait key/add key/disable key/enable key/list keyring/status keyring/unlock kms/add kms/disable

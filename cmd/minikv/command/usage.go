@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,13 +13,16 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/gateway/identity"
+	"minikv/internal/object"
 	"minikv/internal/units"
+	"minikv/proto/metapb"
 )
 
 // usageOutput is the output of minikv usage.
 type usageOutput struct {
-	Buckets []identity.BucketUsage
-	Account *identity.Holds `json:",omitempty"`
+	Buckets  []identity.BucketUsage
+	Account  *identity.Holds         `json:",omitempty"`
+	Accounts []identity.AccountUsage `json:",omitempty"`
 }
 
 func newUsage(e *env) *cobra.Command {
@@ -27,12 +31,13 @@ func newUsage(e *env) *cobra.Command {
 		Example: "  minikv usage\n  minikv usage logs- --json",
 		Long: "Show the size, object count and quota of your account's buckets, or of those whose names " +
 			"start with PREFIX.\n\n" +
+			"USED is the share of the quota that is taken, by objects, incomplete uploads and snapshots.\n\n" +
 			"The numbers are exact. A number marked with + is a lower bound, because the bucket is " +
 			"still being counted for the first time. Deleted and overwritten objects that soft delete keeps are not " +
 			"included: see minikv undo status.",
 	}
 	account := c.Flags().String("account", "", "show another account, by name or 12-digit ID (root only)")
-	all := c.Flags().Bool("all", false, "show all accounts (root only)")
+	all := c.Flags().Bool("all", false, "show the buckets of all accounts, and the total of each account (root only)")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*usageOutput, error) {
 		shown := &usageOutput{Buckets: []identity.BucketUsage{}}
 		q := request{"AccountName": *account, "All": *all, "Prefix": bucketPrefix(args), "MaxItems": 1000}
@@ -45,7 +50,7 @@ func newUsage(e *env) *cobra.Command {
 				return nil, err
 			}
 			shown.Buckets = append(shown.Buckets, a.Buckets...)
-			shown.Account = a.Account
+			shown.Account, shown.Accounts = a.Account, a.Accounts
 			if !a.IsTruncated {
 				return shown, nil
 			}
@@ -65,15 +70,23 @@ func newUsage(e *env) *cobra.Command {
 				bytesText(h.Bytes) + more,
 				bytesText(h.UploadBytes),
 				quotaText(h),
+				quotaUseText(h),
 			})
 		}
+		names := map[string]string{}
+		for _, a := range s.Accounts {
+			names[a.AccountId] = printable(a.AccountName)
+		}
 		for _, b := range s.Buckets {
-			add(b.BucketName, b.Account, b.Holds)
+			add(b.BucketName, cmp.Or(names[b.Account], b.Account), b.Holds)
+		}
+		for _, a := range s.Accounts {
+			add("(all)", names[a.AccountId], a.Holds)
 		}
 		if s.Account != nil {
 			add("(all)", "", *s.Account)
 		}
-		return table(e.out, "BUCKET ACCOUNT OBJECTS SIZE UPLOADS QUOTA", rows)
+		return table(e.out, "BUCKET ACCOUNT OBJECTS SIZE UPLOADS QUOTA USED", rows)
 	})
 	return c
 }
@@ -90,6 +103,17 @@ func quotaText(h identity.Holds) string {
 	return "-"
 }
 
+func quotaUseText(h identity.Holds) string {
+	if h.QuotaBytes == 0 && h.QuotaObjects == 0 {
+		return "-"
+	}
+	share := object.QuotaShare(&metapb.UsageRow{
+		Objects: h.Objects, Bytes: h.Bytes, UploadBytes: h.UploadBytes, SnapshotBytes: h.SnapshotBytes,
+		QuotaBytes: h.QuotaBytes, QuotaObjects: h.QuotaObjects,
+	})
+	return fmt.Sprintf("%d%%", int64(share*100))
+}
+
 // callAdmin posts q as JSON to a path below /admin/v1/, and decodes the response into into.
 func callAdmin(ctx context.Context, cl *client.Client, path string, q, into any) error {
 	text, err := json.Marshal(q)
@@ -99,11 +123,21 @@ func callAdmin(ctx context.Context, cl *client.Client, path string, q, into any)
 	return cl.JSON(ctx, http.MethodPost, "/admin/v1/"+path, nil, bytes.NewReader(text), int64(len(text)), into)
 }
 
+func parseQuota(text string) (int64, error) {
+	n, err := units.ParseSize(text)
+	if err == nil && n == 0 {
+		return 0, fmt.Errorf("a quota of %q is not allowed; allowed: a size above 0, such as 100GiB", text)
+	}
+	return n, err
+}
+
 func newQuota(e *env) *cobra.Command {
 	set := &cobra.Command{
 		Use: "set BUCKET [SIZE]", Short: "Set the quota of a bucket or an account",
 		Long: "Set the maximum size and number of objects of a bucket or an account. The new quota " +
-			"replaces the previous one, so a limit that is not given is removed.",
+			"replaces the previous one, so a limit that is not given is removed.\n\n" +
+			"If the store's root sets the quota of another account's bucket, that account can only lower it. " +
+			"It then also applies to the account's later buckets of that name.",
 		Example: "  minikv quota set photos 100GiB\n  minikv quota set photos 100GiB --objects 1000000\n  minikv quota set --account acme 1TiB",
 	}
 	objects := set.Flags().Uint64("objects", 0, "maximum number of objects; 0 means no limit")
@@ -125,12 +159,9 @@ func newQuota(e *env) *cobra.Command {
 			q["BucketName"], args = args[0], args[1:]
 		}
 		if len(args) > 0 {
-			n, err := units.ParseSize(args[0])
+			n, err := parseQuota(args[0])
 			if err != nil {
 				return noResult{}, usageError{err}
-			}
-			if n == 0 {
-				return noResult{}, usagef("a quota of %q is not allowed; allowed: a size above 0, such as 100GiB", args[0])
 			}
 			q["Bytes"] = n
 		}

@@ -23,15 +23,29 @@ func newUsers(e *env) *cobra.Command {
 func newUserAdd(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "add NAME", Short: "Create a user with an access key or a password", Args: oneArg("name"),
-		Example: "  minikv user add bob --policy readwrite\n  minikv user add backup --policy only-backups --group machines\n" +
+		Long: "Create a user with an access key or a password. With --bucket, the user may list, read, write and delete in that bucket " +
+			"or folder, or with :ro only list and read. That includes the KMS key of the bucket's current default encryption.",
+		Example: "  minikv user add app --bucket photos\n  minikv user add shop --bucket data/uploads --bucket assets:ro\n" +
+			"  minikv user add bob --policy readwrite\n  minikv user add backup --policy only-backups --group machines\n" +
 			"  minikv user add ann --policy readwrite --password",
 	}
 	policies := c.Flags().StringSlice("policy", nil, "policy to attach: readonly, readwrite or another from minikv policy list; may be repeated")
 	groups := c.Flags().StringSlice("group", nil, "group to add the user to; may be repeated")
 	withPassword := c.Flags().Bool("password", false, "give the user a password for the web console instead of an access key; it is read from a prompt or standard input")
 	temporary := c.Flags().Bool("temporary", false, "with --password, "+temporaryHelp)
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (result any, err error) {
+	var grants []grant
+	c.Flags().Func("bucket", "give access to `BUCKET[/FOLDER][:ro]`; may be repeated", func(text string) error {
+		g, err := parseGrant(text)
+		grants = append(grants, g)
+		return err
+	})
+	var conn connection
+	runCallOn(e, c, &conn, func(ctx context.Context, cl *client.Client, args []string) (result any, err error) {
 		user := args[0]
+		inline, err := grantPolicies(ctx, &conn, cl, grants)
+		if err != nil {
+			return nil, err
+		}
 		var passwords []string
 		if *withPassword {
 			passwords, err = e.readPasswords(ctx, "Password")
@@ -42,6 +56,12 @@ func newUserAdd(e *env) *cobra.Command {
 			return nil, err
 		}
 		err = createIdentity(ctx, e, cl, "User", request{"UserName": user}, *policies, func() error {
+			for name, text := range inline {
+				q := request{"UserName": user, "PolicyName": name, "PolicyDocument": text}
+				if _, err := callIAM[noResult](ctx, cl, "PutUserPolicy", q); err != nil {
+					return err
+				}
+			}
 			for _, g := range *groups {
 				if _, err := callIAM[noResult](ctx, cl, "AddUserToGroup", request{"UserName": user, "GroupName": g}); err != nil {
 					return err

@@ -25,7 +25,7 @@ var errHelp = errors.New("help")
 
 func help(fs *pflag.FlagSet) error {
 	fmt.Printf("minikv in the place of MinIO's server.\n\nUsage:\n  minio server [flags] FOLDER...\n\nFlags:\n%s\n"+
-		"Variables of MinIO such as MINIO_ROOT_USER are read, and all settings of minikv (minikv serve --help).\n", fs.FlagUsages())
+		"Variables of MinIO such as MINIO_ROOT_USER are read, and all settings of minikv (minikv serve --help-all).\n", fs.FlagUsages())
 	return errHelp
 }
 

@@ -104,6 +104,7 @@ func (p *Pipeline) Admit(r *Request, found *callers.Found) error {
 // metadata operations run on the caller's behalf.
 func (r *Request) setCaller(found *callers.Found) {
 	r.Found, r.Account = found, found.Account
+	r.pipeline.Callers.NoteUse(found, r.Began())
 	ctx, reads := found.Context(r.HTTP.Context()), !r.writes()
 	if !reads {
 		ctx = object.WithActing(ctx, r.actor())

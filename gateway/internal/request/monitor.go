@@ -72,6 +72,10 @@ func (r *Request) monitorEnd() {
 		Origin: r.running.Origin, Subject: r.subject(),
 		Status: r.Status, Code: r.Code, Aborted: r.Broken, Took: r.Took, FirstByte: r.FirstByte, In: r.In, Out: r.Out, TraceID: r.TraceID,
 	}
+	e.BucketExists = r.Terms.Owner != ""
+	if who := r.Account; who != nil {
+		e.AccountID, e.AccountName = who.AccountID, who.DisplayName
+	}
 	e.Probe = e.Probe || isConsoleLookup(&e)
 	action, d, refused := r.Trail.Refusal(r.Status == http.StatusForbidden)
 	if denied, ok := errors.AsType[*objects.Denied](r.Cause); ok {

@@ -170,6 +170,8 @@ func whyItRemains(q *ops.RestoreRequest, t target, c *metapb.SettingChange) stri
 	switch {
 	case c.Conflict:
 		return "somebody else has changed it later"
+	case c.LiftsImposedQuota:
+		return "the store's root has set it, and changes it with minikv quota"
 	case manualSettingCommands[was.Name] != "":
 		return "a restore does not revert it: correct it with " + manualSettingCommands[was.Name]
 	case q.Undelete && q.To == "" && !t.Deleted: // without --since, it would revert the whole period's changes

@@ -54,7 +54,7 @@ func Coordinator(c *coordinator.Coordinator) []telemetry.Sample {
 			telemetry.MetaQueuedBytes.Sample(float64(h.DeletedBytes)))
 	}
 	out = append(append(out, memberSamples(c)...), countSamples(c.Counts())...)
-	return append(append(out, repairSamples(c)...), usageSamples(c)...)
+	return append(out, repairSamples(c)...)
 }
 
 // Cluster returns the metrics of the cluster's nodes, volumes and moves. It returns none unless c

@@ -3,8 +3,11 @@ package objects
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -17,7 +20,10 @@ import (
 func (s *Store) Bucket(name string) *s3client.Bucket { return s.bucket(name) }
 
 // BucketOptions are the settings of a new bucket.
-type BucketOptions struct{ Versioning, ObjectLock bool }
+type BucketOptions struct {
+	Versioning, ObjectLock bool
+	Quota                  int64 // in bytes; 0 for none
+}
 
 // ErrBucketExists is returned by MakeBucket for a bucket that the caller can already use.
 var ErrBucketExists = errors.New("the bucket exists already; choose another name, or add --ignore-existing")
@@ -37,8 +43,16 @@ func (s *Store) MakeBucket(ctx context.Context, name string, o BucketOptions) er
 	if s3client.Code(err) == "BucketAlreadyOwnedByYou" {
 		return ErrBucketExists
 	}
-	if err != nil || !o.Versioning {
+	if err != nil {
 		return err
+	}
+	if o.Quota > 0 {
+		if err := s.callQuota(ctx, http.MethodPut, "set-bucket-quota", name, &bucketQuota{o.Quota}); err != nil {
+			return fmt.Errorf("the bucket was created, but without its quota and other settings: %w", err)
+		}
+	}
+	if !o.Versioning {
+		return nil
 	}
 	enabled := &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}
 	in := &s3.PutBucketVersioningInput{Bucket: &name, VersioningConfiguration: enabled}
@@ -80,6 +94,9 @@ func (s *Store) CheckBucket(ctx context.Context, name string, o BucketOptions) e
 	if o == (BucketOptions{}) {
 		return nil
 	}
+	if err := s.checkQuota(ctx, name, o.Quota); err != nil {
+		return err
+	}
 	b, err := s.StatBucket(ctx, name)
 	if err != nil {
 		return err
@@ -90,4 +107,40 @@ func (s *Store) CheckBucket(ctx context.Context, name string, o BucketOptions) e
 		return fmt.Errorf("the bucket exists with versioning %s and object lock %s; change that with minikv bucket or in the console", b.Versioning, b.ObjectLock)
 	}
 	return nil
+}
+
+// checkQuota returns an error unless a bucket has a size quota of want bytes, or want is 0.
+func (s *Store) checkQuota(ctx context.Context, name string, want int64) error {
+	if want == 0 {
+		return nil
+	}
+	var has bucketQuota
+	if err := s.callQuota(ctx, http.MethodGet, "get-bucket-quota", name, &has); err != nil || has.Size == want {
+		return err
+	}
+	return errors.New("the bucket exists with another quota, or none; change that with minikv quota set")
+}
+
+type bucketQuota struct {
+	Size int64 `json:"size"`
+}
+
+// callQuota writes or reads a quota through MinIO's admin API, which the S3 port serves.
+func (s *Store) callQuota(ctx context.Context, method, call, bucket string, quota *bucketQuota) error {
+	q := s3client.Request{Method: method, Bucket: "minio", Key: "admin/v3/" + call, Query: url.Values{"bucket": {bucket}}}
+	if method == http.MethodPut {
+		q.Body = fmt.Sprintf(`{"size":%d}`, quota.Size)
+	}
+	resp, err := s.client.Send(ctx, q)
+	if status := s3client.Status(err); status != 0 { // This API's errors are not S3's documents.
+		return statusError{status, call + " was answered with " + http.StatusText(status)}
+	}
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if method == http.MethodPut {
+		return nil
+	}
+	return json.NewDecoder(resp.Body).Decode(quota)
 }

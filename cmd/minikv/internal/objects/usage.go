@@ -3,7 +3,10 @@ package objects
 import (
 	"context"
 	"errors"
+	"maps"
 	"path"
+	"slices"
+	"strings"
 
 	"minikv/internal/s3client"
 )
@@ -18,26 +21,55 @@ type Usage struct {
 // errPastKey ends a listing that has passed the only key of interest.
 var errPastKey = errors.New("past the key")
 
-// Usage adds up the objects, or all versions, in a bucket or folder. If there is no such folder, p
-// may name one object. progress is called with the number of keys that have been listed.
-func (s *Store) Usage(ctx context.Context, p Path, filter Filter, versions bool, progress func(listed int64)) (Usage, error) {
-	u := Usage{Path: p.String()}
+// UsageOptions select what Usage counts and reports.
+type UsageOptions struct {
+	Filter   Filter
+	Versions bool // count all versions
+	Depth    int  // the number of levels of subfolders that get totals of their own
+	// Progress is called with the number of keys that have been listed.
+	Progress func(listed int64)
+}
+
+// Usage adds up the objects in a bucket or folder. If there is no such folder, p may name one
+// object. The total of p is the last result, after those of its subfolders in sorted order.
+func (s *Store) Usage(ctx context.Context, p Path, o UsageOptions) ([]Usage, error) {
+	total, subfolders := Usage{Path: p.String()}, map[string]Usage{}
 	var listed int64
-	count := func(e s3client.Entry, name string) {
+	err := s.listFolderOrKey(ctx, p, o.Versions, func(e s3client.Entry, name string) {
 		listed++
-		progress(listed)
-		if !e.Marker && !filter.excludes(name) {
-			u.Objects++
-			u.Size += e.Size
+		o.Progress(listed)
+		if e.Marker || o.Filter.excludes(name) {
+			return
 		}
-	}
+		total.add(e)
+		folder, names := p.folder(), strings.SplitAfter(name, "/")
+		for _, below := range names[:min(o.Depth, len(names)-1)] {
+			folder.Key += below
+			u := subfolders[folder.Key]
+			u.Path = folder.String()
+			u.add(e)
+			subfolders[folder.Key] = u
+		}
+	})
+	all := slices.SortedFunc(maps.Values(subfolders), func(a, b Usage) int { return strings.Compare(a.Path, b.Path) })
+	return append(all, total), err
+}
+
+func (u *Usage) add(e s3client.Entry) {
+	u.Objects++
+	u.Size += e.Size
+}
+
+// listFolderOrKey calls count with each entry in the folder p, or else of the key p, and with its
+// name inside the folder.
+func (s *Store) listFolderOrKey(ctx context.Context, p Path, versions bool, count func(e s3client.Entry, name string)) error {
 	folder, in := p.folder(), Scope{Recursive: true, Versions: versions}
 	missing := s.List(ctx, folder, in, func(e s3client.Entry) error {
 		count(e, e.Key[len(folder.Key):])
 		return nil
 	})
 	if !isEmptyListing(missing) {
-		return u, missing
+		return missing
 	}
 	err := s.List(ctx, p, in, func(e s3client.Entry) error {
 		if e.Key != p.Key {
@@ -48,7 +80,7 @@ func (s *Store) Usage(ctx context.Context, p Path, filter Filter, versions bool,
 		return nil
 	})
 	if errors.Is(err, errPastKey) {
-		return u, missing
+		return missing
 	}
-	return u, err
+	return err
 }
