@@ -167,8 +167,8 @@ staticcheck:
 	$(GO) tool staticcheck $(TAGS),e2e,long $(PKGS)
 	$(GO) tool staticcheck $(MIXED_PACKAGES)
 
-LINT_VERSION = v2.12.2
-LINTER ?= bin/tools/golangci-lint-$(LINT_VERSION)/golangci-lint
+LINT_VERSION = v2.16.0
+LINTER = bin/tools/golangci-lint-$(LINT_VERSION)/golangci-lint
 lint: $(LINTER)
 	$(LINTER) run --build-tags grpcnotrace,e2e,long $(PKGS)
 	$(LINTER) run $(MIXED_PACKAGES)
@@ -178,7 +178,7 @@ $(LINTER):
 
 # This reads Go's vulnerability database from the network, so it is no part of `make check`.
 vulncheck: ## check the binary's code, with this Go's standard library, for known vulnerabilities
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(TAGS) $(VULNFLAGS) ./cmd/minikv
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(TAGS) $(VULNFLAGS) ./cmd/minikv
 
 flow:
 	$(GO) run ./internal/tools/flowcheck $$($(GO) list $(PKGS) | grep -v ^minikv/e2e/)
@@ -221,10 +221,10 @@ docs: ## regenerate the reference pages in docs/reference from the code
 	$(GO) run ./cmd/internal/reference docs/reference
 
 CONSOLE = gateway/internal/console
-console: ## bundle the web console's source into its committed dist directory; needs Node.js
+console: ## bundle the web console's source into its committed dist directory; needs Node.js 26
 	cd $(CONSOLE)/src && npm ci --no-audit --no-fund --loglevel=error && npm run --silent check && npm run --silent build
 
-console-pictures: binary ## save screenshots of every console page in bin/pictures; needs Node.js and Chromium
+console-pictures: binary ## save screenshots of every console page in bin/pictures; needs Node.js 26 and Chromium
 	cd e2e/console && npm ci --no-audit --no-fund --loglevel=error && PICTURES=$(CURDIR)/bin/pictures npx playwright test views
 
 help: ## print this list

@@ -33,8 +33,11 @@ jobs:
           fetch-depth: 0 # the tests build earlier releases from their commits
       - uses: actions/setup-go@v7
         with: # the newest patch release; go.mod names only the oldest that works
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v3 # .ci/run then installs programs instead of compiling them
       - run: bash .ci/run ${SIZE:+"$SIZE"} ${{ matrix.name }}
   vulnerabilities:
@@ -43,7 +46,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with: # the newest patch release; go.mod names only the oldest that works
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: make vulncheck
   ci: # sums up all jobs, so that branch protection needs to require only this check

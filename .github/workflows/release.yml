@@ -19,7 +19,7 @@ jobs:
           fetch-depth: 0 # the tests build earlier releases from their commits
       - uses: actions/setup-go@v7
         with: # the newest patch release; go.mod names only the oldest that works
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - uses: mamba-org/setup-micromamba@v3 # .ci/run then installs programs instead of compiling them
       - run: make vulncheck

@@ -1,7 +1,7 @@
 // Only the program that makes deb and rpm, which the product does not need.
 module minikv/deploy/package
 
-go 1.26.4
+go 1.27.0
 
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 

@@ -91,7 +91,7 @@ func patchTimeSource(file string) (string, error) {
 	}
 	const plain = "func Now() Time {\n\tsec, nsec, mono := runtimeNow()\n"
 	if strings.Count(string(text), plain) != 1 {
-		return "", fmt.Errorf("%s: time.Now is not written as it was in Go 1.26: the fault suite has to learn how it is now", file)
+		return "", fmt.Errorf("%s: time.Now is not written as in Go 1.27: the fault suite has to learn how it is now", file)
 	}
 	return strings.Replace(string(text), plain, plain+"\tsec += faultOffset()\n", 1), nil
 }

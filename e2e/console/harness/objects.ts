@@ -49,7 +49,7 @@ export async function keysOf(store: Store, bucket: string): Promise<string[]> {
 /** The names in a zip file without ZIP64 records, from its central directory. */
 export function zipNames(zip: Buffer): string[] {
   const names: string[] = [];
-  for (let at = zip.readUInt32LE(zip.length - 6); zip.readUInt32LE(at) === 0x02014b50; ) {
+  for (let at = zip.readUInt32LE(zip.length - 6); zip.readUInt32LE(at) === 0x02014b50;) {
     const [name, extra, comment] = [zip.readUInt16LE(at + 28), zip.readUInt16LE(at + 30), zip.readUInt16LE(at + 32)];
     names.push(zip.toString("utf8", at + 46, at + 46 + name));
     at += 46 + name + extra + comment;

@@ -1,7 +1,7 @@
 // This module only builds Jaeger, for TestJaeger in e2e/observability/tracing.
 module minikv/e2e/tools/jaeger
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/jaegertracing/jaeger/cmd/all-in-one
 

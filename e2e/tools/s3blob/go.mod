@@ -1,7 +1,7 @@
 // No package: .ci/run builds the conformance suite of gocloud.dev's own S3 driver from here.
 module minikv/e2e/tools/s3blob
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/aws/aws-sdk-go-v2 v1.47.3 // indirect

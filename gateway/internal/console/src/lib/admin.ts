@@ -16,7 +16,7 @@ export const op = <N extends keyof Operations>(
 /** Collects the items of all pages of an IAM-style listing. */
 export async function allPages<T>(name: string, field: string, body: object = {}, signal?: AbortSignal): Promise<T[]> {
   const items: T[] = [];
-  for (let Marker: unknown; ; ) {
+  for (let Marker: unknown; ;) {
     const page = await admin<Record<string, unknown>>(name, { ...body, Marker }, signal);
     items.push(...((page[field] ?? []) as T[]));
     if (!page.IsTruncated) return items;
@@ -33,7 +33,7 @@ export async function stream<Event, Result = unknown>(
 ): Promise<Result> {
   const response = await request(`api/${name}`, jsonBody(body, signal));
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = ""; reader; ) {
+  for (let rest = ""; reader;) {
     const { value, done } = await reader.read().catch((error: unknown) => {
       throw isAborted(error) ? error : networkError();
     });

@@ -28,7 +28,7 @@ async function auditObjects(target: string, until: Date, signal: AbortSignal): P
   const prefix = `${rest.join("/")}${iso.slice(0, 10).replaceAll("-", "/")}/`;
   const end = `${prefix}${iso.slice(11, 19).replaceAll(":", "")}~`;
   const keys: string[] = [];
-  for (let token: string | undefined; ; ) {
+  for (let token: string | undefined; ;) {
     const page = await s3XML({ bucket, query: { "list-type": 2, prefix, "continuation-token": token }, signal });
     keys.push(...texts(page, "Contents", "Key"));
     token = text(page, "NextContinuationToken");

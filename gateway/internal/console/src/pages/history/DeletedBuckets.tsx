@@ -15,7 +15,7 @@ import { undoRight } from "./state";
 
 async function listDeleted(signal: AbortSignal): Promise<BucketState[]> {
   const all: BucketState[] = [];
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await op("undo/status", { deleted: true, after }, signal);
     all.push(...page.buckets);
     if (!page.next) return all;

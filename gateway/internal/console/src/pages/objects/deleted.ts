@@ -14,7 +14,7 @@ const byKey = (a: Entry, b: Entry) => compareKeys(a.key, b.key);
 export async function listKept({ bucket, prefix, delimiter, after = "", limit, signal }: ListRequest): Promise<Page> {
   // The token is the first key to examine. "0" follows "/", and so skips the rest of a folder.
   const slash = delimiter && after.startsWith(prefix) ? after.indexOf("/", prefix.length) : -1;
-  for (let token = slash < 0 ? after && `${after}\0` : `${after.slice(0, slash)}0`; ; ) {
+  for (let token = slash < 0 ? after && `${after}\0` : `${after.slice(0, slash)}0`; ;) {
     const { objects, prefixes, next } = await op("undo/deleted", { bucket, prefix, delimiter, token, limit }, signal);
     const entries = [
       ...prefixes.map((key): Entry => ({ kind: "folder", key, size: 0, modified: 0, emptied: true })),

@@ -84,7 +84,7 @@ export class Finder {
     const enough = found.entries.length + foundStep;
     this.found.value = { ...found, entries: this.found.peek().entries };
     try {
-      for (let request = this.requests[this.position.request]; request; ) {
+      for (let request = this.requests[this.position.request]; request;) {
         const step = await admin<Step>("objects/find", { ...request, cursor: this.position.cursor }, signal);
         if (signal.aborted) return;
         found = added(found, step, request.sort ?? "key");

@@ -33,7 +33,7 @@ export async function createMultipart(bucket: string, key: string, given: Record
 
 export async function listParts({ bucket, key, uploadId }: Multipart, signal: AbortSignal): Promise<Map<number, Part>> {
   const parts = new Map<number, Part>();
-  for (let marker = "0"; ; ) {
+  for (let marker = "0"; ;) {
     const result = await s3XML({ bucket, key, query: { uploadId, "part-number-marker": marker }, signal });
     for (const part of children(result, "Part")) {
       const number = Number(text(part, "PartNumber"));

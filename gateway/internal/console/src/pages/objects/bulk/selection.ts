@@ -35,7 +35,7 @@ export async function* walkObjects(selection: Selection, signal?: AbortSignal): 
   const objects = objectsOf(selection);
   for (let i = 0; i < objects.length; i += 1000) yield objects.slice(i, i + 1000);
   for (const prefix of selection.prefixes) {
-    for (let after = "", more = true; more; ) {
+    for (let after = "", more = true; more;) {
       const page = await listCurrent({ bucket: selection.bucket, prefix, after, signal });
       yield page.entries;
       [after, more] = [page.last, page.truncated];

@@ -42,7 +42,7 @@ export async function listBefore(list: Lister, prefix: string, from: string, end
     return last !== "" && inRange(last) ? last : undefined;
   };
   let previous: Run | undefined;
-  for (let after = from; ; ) {
+  for (let after = from; ;) {
     const page = await list(after, pageSize);
     const entries = page.entries.filter((entry) => inRange(entry.key));
     if (!page.truncated || page.last === end || !inRange(page.last)) {
@@ -64,7 +64,7 @@ async function lastBranch(next: (after: string) => Promise<string | undefined>, 
   const head = (length: number) => characters.slice(0, length).join("");
   let found: string | undefined;
   let position = [...prefix].length;
-  for (let limit = characters.length; position < limit; ) {
+  for (let limit = characters.length; position < limit;) {
     const middle = (position + limit) >> 1;
     const later = await next(head(middle + 1) + highest);
     if (later === undefined) position = middle + 1;
@@ -74,7 +74,7 @@ async function lastBranch(next: (after: string) => Promise<string | undefined>, 
 
   const codeIn = (text: string) => [...text][position]?.codePointAt(0) ?? 0;
   let low = codeIn(found);
-  for (let high = 0x10ffff; low < high; ) {
+  for (let high = 0x10ffff; low < high;) {
     // Most keys are ASCII, so the first probe separates it from the rest of Unicode.
     const middle = low < 0x7f && high > 0x7f ? 0x7f : (low + high) >> 1;
     const later = await next(past(head(position), middle));

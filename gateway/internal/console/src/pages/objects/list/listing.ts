@@ -94,7 +94,7 @@ export class Listing {
   /** Reads all rows without showing them. It returns undefined if there are more than a window holds. */
   async all(): Promise<Entry[] | undefined> {
     const entries: Entry[] = [];
-    for (let after = ""; entries.length < rowsMax; ) {
+    for (let after = ""; entries.length < rowsMax;) {
       const page = await this.lister()(after, pageSize);
       entries.push(...page.entries);
       if (!page.truncated) return entries;

@@ -33,7 +33,7 @@ import { useFinalWarning, writeWithUndo } from "./undoable";
 
 async function readVersions({ bucket, key }: ObjectRef, limit: number, signal: AbortSignal) {
   const entries: Entry[] = [];
-  for (let afterVersion = ""; ; ) {
+  for (let afterVersion = ""; ;) {
     const request = { bucket, prefix: key, after: afterVersion && key, limit: Math.min(1000, limit + 1), signal };
     const page = await listVersions(request, afterVersion);
     entries.push(...page.entries.filter((entry) => entry.key === key));

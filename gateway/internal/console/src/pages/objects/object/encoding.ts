@@ -62,7 +62,7 @@ export async function gunzip(input: Uint8Array, limit: number): Promise<{ bytes:
   });
   const reader = pieces.pipeThrough(new DecompressionStream("gzip")).getReader();
   const bytes = new Uint8Array(limit);
-  for (let length = 0; length <= limit; ) {
+  for (let length = 0; length <= limit;) {
     const next = await reader.read().catch(() => undefined);
     if (!next || next.done) return { bytes: bytes.subarray(0, length), whole: !!next };
     bytes.set(next.value.subarray(0, limit - length), length);

@@ -1,1 +1,0 @@
-import{a}from"./chunk-7BYSTPKV.js";import"./chunk-ZPWKIOUV.js";import"./chunk-5MC4FBAP.js";import"./chunk-CXSCR5PC.js";import"./chunk-ROITKNTO.js";import"./chunk-N5BHEOXZ.js";import"./chunk-5BDTZSEJ.js";import"./chunk-P3LUFF4M.js";import"./chunk-4MCJK3I7.js";import"./chunk-WHCKKTBZ.js";export{a as createBucket};

@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-6TMLQRD2.js";import"./chunk-5U4MOYFQ.js";import"./chunk-LWGVZJDO.js";import"./chunk-OHUUALHI.js";import"./chunk-UNIGXZ7W.js";import"./chunk-E4PWEQKR.js";import"./chunk-N5BHEOXZ.js";import"./chunk-JH6ZBYRL.js";import"./chunk-5BDTZSEJ.js";import"./chunk-P3LUFF4M.js";import"./chunk-WHCKKTBZ.js";export{a as HowToGrow,b as Nodes};

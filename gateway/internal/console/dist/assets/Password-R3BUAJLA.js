@@ -1,1 +1,0 @@
-import{a,b,c}from"./chunk-SX7FWTFB.js";import"./chunk-UIUBTXLX.js";import"./chunk-N5BHEOXZ.js";import"./chunk-AEKO4R2C.js";import"./chunk-JH6ZBYRL.js";import"./chunk-5BDTZSEJ.js";import"./chunk-P3LUFF4M.js";import"./chunk-WHCKKTBZ.js";export{c as PasswordCard,b as changePassword,a as useLoginProfile};
