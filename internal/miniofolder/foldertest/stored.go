@@ -82,7 +82,7 @@ func mac(key []byte, text string) []byte {
 
 func dare(key, text []byte) []byte {
 	var out bytes.Buffer
-	must(sio.Encrypt(&out, bytes.NewReader(text), sio.Config{Key: key, Nonce: new([12]byte), CipherSuites: []byte{sio.AES_256_GCM}}))
+	must(sio.Encrypt(&out, bytes.NewReader(text), sio.Config{Key: key, Nonce: new([12]byte), CipherSuites: []byte{sio.AES_GCM}}))
 	return out.Bytes()
 }
 
