@@ -68,6 +68,7 @@ func finishLoad(t *testing.T, file string, nodes []*harness.Node) {
 	}
 	ran := harness.Command(t, nil, "restore", file, "--data", nodes[0].Data)
 	require.Zero(t, ran.Code, ran.Err)
+	require.NotContains(t, ran.Err, "warning")
 	for _, n := range nodes {
 		require.NoError(t, n.Launch())
 	}

@@ -39,6 +39,7 @@ func (x *adminSuite) repository(t *testing.T) {
 	require.Empty(t, made.Lacks)
 	require.Contains(t, site.Do(t, x.Site, ops.RepoList, &ops.RepoListRequest{}).Backups, made)
 	site.Await(t, x.Site, ops.RepoStatus, nil, func(a *ops.RepoStatusAnswer) bool { return a.LastGood != nil && a.LastGood.ID == made.ID })
+	site.RequireRefused(t, x.Site, ops.RepoRestore, &ops.RepoRestoreRequest{Bucket: "absent"}, "has no bucket absent")
 	require.True(t, site.Do(t, x.Site, ops.RepoHold, &ops.RepoHoldRequest{Backup: made.ID}).Held)
 
 	n := inproc.NewNode(t, x.network, "restored", site.TwoDisks...)

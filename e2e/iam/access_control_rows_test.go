@@ -94,7 +94,7 @@ var adminRows = map[string][]adminRow{
 	"bucket/set":      {{request: `{"bucket":"bkt","leading_slashes":"keep"}`}, {request: `{"defaults":true,"leading_slashes":"drop"}`}},
 	"storage/set":     {{request: `{"bucket":"bkt","compress":"on"}`}},
 	"rebalance/start": {{}}, "rebalance/pause": {{}}, "rebalance/resume": {{}}, "rebalance/limit": {{}}, "rebalance/status": {{}}, "rebalance/plan": {{}},
-	"repo/hold": {{}},
+	"repo/hold": {{}}, "repo/restore": {{request: `{"bucket":"bkt"}`}},
 	"repo/init": {{}}, "repo/backup": {{}}, "repo/status": {{}}, "repo/list": {{}}, "repo/adopt": {{}}, "repo/load": {{}}, "repo/loaded": {{}},
 	"convert/plan": {{request: victimBucket}}, "convert/start": {{request: `{"no_backup":true}`}}, "convert/pause": {{}}, "convert/resume": {{}},
 	"convert/status": {{}},

@@ -4,12 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 
+	"go.uber.org/zap"
+
+	"minikv/gateway"
 	"minikv/gateway/keyring"
 	"minikv/gateway/payload"
 	"minikv/internal/errs"
 	"minikv/internal/node/backups"
 	"minikv/internal/object"
+	"minikv/internal/repo"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -30,6 +35,32 @@ func (b *backend) openBackups() {
 	b.backups = backups.New(o)
 	b.openedBackups.Store(b.backups)
 	b.operations.Add(b.backups.Handlers()...)
+}
+
+// unpackedBackupName is the directory that has the metadata of a backup while objects are restored.
+const unpackedBackupName = "backup.tmp"
+
+// objectRestorer returns what restores single objects through the gateway g.
+func (b *backend) objectRestorer(g *gateway.Gateway) *backups.ObjectRestorer {
+	view := backups.ViewOptions{
+		FS: b.opt.files(), Scratch: filepath.Join(b.dir.Path, unpackedBackupName), Root: RootAccount(), BodyBudget: b.cfg.BodyBudget,
+	}
+	if err := view.FS.RemoveAll(view.Scratch); err != nil {
+		b.nodeLog.Warn("cannot remove the backup's metadata that an interrupted restore has left", zap.Error(err))
+	}
+	return &backups.ObjectRestorer{
+		Objects: g.Objects, Read: g.Origins.Read,
+		Open: func(ctx context.Context) (*repo.Repository, error) {
+			if !b.cfg.Backup.On() {
+				return nil, errs.E("", errs.InvalidRequest, "this node has no repository: use a gateway with backup.to and backup.password-file")
+			}
+			return openRepository(ctx, b.cfg, *b.opt)
+		},
+		View: func() (_ backups.ViewOptions, err error) {
+			view.Vault, err = newVault(b.cfg, b.opt.DialOutside)
+			return view, err
+		},
+	}
 }
 
 // dataPaths returns the data directories, including disks that were added since the start.

@@ -90,6 +90,7 @@ func (b *backend) attach(g *gateway.Gateway) {
 	g.Objects.UseSpace(gatewaySpace{b})
 	b.gateway.Store(g)
 	b.operations.Add(g.Operations()...)
+	b.operations.Add(ops.Handle(ops.RepoRestore, b.objectRestorer(g).Restore))
 }
 
 // held returns the disk space that deleted data and unfinished uploads occupy. It returns nil

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"minikv/coordinator"
+	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/node/backups"
 	"minikv/internal/node/datadir"
@@ -57,19 +58,19 @@ func Restore(ctx context.Context, opt Options, backup string, progress ops.Progr
 	return result, errors.Join(err, n.close())
 }
 
-func (n *Node) openRepository(ctx context.Context) (*repo.Repository, error) {
-	o := backups.Options{Access: n.cfg.Backup.Access()}
-	o.Access.FS, o.Access.Dial = n.opt.FS, n.opt.DialOutside
-	if n.opt.AdjustBackups != nil {
-		n.opt.AdjustBackups(&o)
+func openRepository(ctx context.Context, cfg *config.Config, opt Options) (*repo.Repository, error) {
+	o := backups.Options{Access: cfg.Backup.Access()}
+	o.Access.FS, o.Access.Dial = opt.FS, opt.DialOutside
+	if opt.AdjustBackups != nil {
+		opt.AdjustBackups(&o)
 	}
-	return backups.Open(ctx, &n.cfg.Backup, o.Access)
+	return backups.Open(ctx, &cfg.Backup, o.Access)
 }
 
 // checkBackup returns the ID of the backup to restore. It finds a wrong passphrase or location, and
 // damaged metadata, before any directory is created.
 func (n *Node) checkBackup(ctx context.Context, id string) (string, error) {
-	r, err := n.openRepository(ctx)
+	r, err := openRepository(ctx, n.cfg, n.opt)
 	if err != nil {
 		return "", err
 	}

@@ -43,7 +43,7 @@ func (n *Node) explainFullDisks(ctx context.Context, backup string, cause error)
 }
 
 func (n *Node) backupSizes(ctx context.Context, id string) (metadata, blobs int64, err error) {
-	r, err := n.openRepository(ctx)
+	r, err := openRepository(ctx, n.cfg, n.opt)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The operations on the backup repository. They use the repository in the leader's settings, so no
+// The operations on the backup repository. They use the repository in the server's settings, so no
 // request can redirect the backups.
 var (
 	RepoInit = newOp[RepoInitRequest, RepoInitAnswer](Spec{
@@ -31,6 +31,11 @@ var (
 	RepoHold = newOp[RepoHoldRequest, RepoBackupInfo](Spec{
 		Name: "repo/hold", Kind: Do, Timeout: 10 * time.Minute,
 		Description: "Keeps a backup whatever the retention says, or releases it. It first waits for a running backup.",
+	})
+	RepoRestore = newOp[RepoRestoreRequest, RepoRestoreAnswer](Spec{
+		Name: "repo/restore", Kind: Job, Place: Gateway, Timeout: JobMax, Event: reflect.TypeFor[RepoRestored](),
+		Description: "Copies an object or a folder from a backup into a bucket of the same account. It uses the repository in the " +
+			"settings of the node that receives the request.",
 	})
 	RepoLoad = newOp[RepoLoadRequest, RepoLoadAnswer](Spec{
 		Name: "repo/load", Kind: Job, Timeout: JobMax, Event: reflect.TypeFor[RepoEvent](),

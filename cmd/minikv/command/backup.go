@@ -164,7 +164,10 @@ func newRestore(e *env) *cobra.Command {
 			"  minikv restore --from-coordinator /var/lib/minikv --data /var/lib/minikv",
 		Long: "With --repo, restore a whole store from a backup repository into empty data directories. The original store " +
 			"may have had any number of disks and nodes. Repeat the command to continue after an interruption. It exits with 8 " +
-			"if the backup is incomplete or damaged. " + repoAccessHelp + " For a cluster, see minikv repo load.\n\n" +
+			"if the backup is incomplete or damaged. " + repoAccessHelp + "\n\n" +
+			"To restore a cluster, do that on its first node, and then start all nodes with --node and --cluster, the others on empty " +
+			"directories. The data is copied to them. If it does not fit on one node, use minikv repo load instead. " +
+			"Finally check the store. " + afterRepoRestore + "\n\n" +
 			"With FILE, restore a metadata backup into a data directory that has no coordinator: an empty " +
 			"directory, or one that contains only volumes. Use - as FILE for standard input. To " +
 			"bring back deleted objects, see minikv undelete and minikv undo restore instead.\n\n" +

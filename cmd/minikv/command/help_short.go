@@ -48,7 +48,7 @@ Usage: minikv COMMAND [flags]
   user, key     Give an application a bucket, or disable a leaked key
   account       Manage the accounts of teams
   usage, quota  Show who fills the store, and limit it
-  repo          Back up the whole store
+  repo          Back up the whole store, and get objects back
   import        Copy buckets from MinIO, another S3 server or a directory
 
 For one command, run minikv COMMAND --help.
@@ -67,12 +67,12 @@ Usage: minikv serve [flags]
   --backup.to TARGET       make daily backups in a directory or at an S3 URL
   --backup.password-file   file with the passphrase of the backups
   --node, --cluster        run as a node of a cluster
-  --log-level LEVEL        how much to log
   --config PATH            read the settings from a YAML file
   --dev                    use fixed credentials, on loopback only
 
 Root's credentials are MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD. Without them,
 the first start generates them, and stores them in the data directory.
+If they are lost, set new ones and restart. No data depends on them.
 
 Each flag is also a variable: --default-buckets is MINIKV_DEFAULT_BUCKETS.
 

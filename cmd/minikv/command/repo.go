@@ -21,9 +21,10 @@ func newRepo(e *env) *cobra.Command {
 	return parentCommand("repo", "Back up the whole store with its data, unlike backup",
 		"A repository holds encrypted, incremental backups of the whole store, in a directory or on an S3 server. Start "+
 			"the server with backup.to and backup.password-file, and run minikv repo init. The server then makes a "+
-			"backup every day.\n\nminikv restore --repo restores a backup on one machine, minikv repo load restores it "+
-			"into a cluster, and minikv repo serve gives access to single buckets and objects.",
-		newRepoInit(e), newRepoBackup(e), newRepoList(e), newRepoVerify(e), newRepoServe(e), newRepoLoad(e), newRepoAdopt(e), newRepoHold(e))
+			"backup every day.\n\nminikv repo restore brings back single objects and folders. minikv restore --repo restores "+
+			"the whole store, also that of a cluster.",
+		newRepoInit(e), newRepoBackup(e), newRepoList(e), newRepoVerify(e), newRepoRestore(e), newRepoServe(e),
+		newRepoLoad(e), newRepoAdopt(e), newRepoHold(e))
 }
 
 func newRepoInit(e *env) *cobra.Command {

@@ -232,7 +232,7 @@ func printVerified(e *env, v *backups.Verified) error {
 
 func newRepoServe(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "serve [REPOSITORY]", Short: "Serve a backup read-only, to copy buckets or objects from it",
+		Use: "serve [REPOSITORY]", Short: "Serve a backup read-only, for any S3 client",
 		Example: "  minikv repo serve /mnt/backup --password-file passphrase --backup 12",
 		Long: "Serve a backup through the S3 API on a loopback port, until Ctrl-C. The command prints a random access key, which " +
 			"can read every bucket; no other credentials are accepted. Use any S3 client, or minikv import to copy a bucket " +
@@ -256,7 +256,7 @@ func newRepoServe(e *env) *cobra.Command {
 			return usageError{err}
 		}
 		view, err := backups.OpenView(ctx, r, m, backups.ViewOptions{
-			Scratch: scratch, Root: node.RootAccount(), Vault: vault, BodyBudget: cfg.BodyBudget,
+			FS: vfs.OS(), Scratch: scratch, Root: node.RootAccount(), Vault: vault, BodyBudget: cfg.BodyBudget,
 		})
 		if err != nil {
 			return err

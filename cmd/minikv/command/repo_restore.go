@@ -121,7 +121,7 @@ func lossOf(a *ops.RepoLoadAnswer) error {
 
 func newRepoLoad(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "load NEWFILE", Short: "Restore a backup into a new cluster", Args: oneArg("file"),
+		Use: "load NEWFILE", Short: "Restore a backup into a new cluster, if it does not fit on one node", Args: oneArg("file"),
 		Example: "  minikv repo load loaded.backup --backup 12",
 		Long: "Copy the data of a backup from the cluster's backup.to onto its volumes, and write the matching metadata to NEWFILE. " +
 			"The cluster must be new and empty, with all nodes running. It refuses clients until you have restored that file " +

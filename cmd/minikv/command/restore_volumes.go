@@ -3,6 +3,7 @@ package command
 import (
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 
 	"minikv/coordinator/backup"
@@ -10,7 +11,8 @@ import (
 	"minikv/volume/store"
 )
 
-// warnOfAbsentVolumes names the volumes of restored metadata that are on none of the disks of dir.
+// warnOfAbsentVolumes names the volumes of restored metadata that should be on the disks of dir,
+// but are not.
 func (t restoreTarget) warnOfAbsentVolumes(dir *datadir.Dir, volumes []backup.Volume) {
 	paths := []string{dir.Volume(1)}
 	if dir.Disks != nil {
@@ -25,7 +27,7 @@ func (t restoreTarget) warnOfAbsentVolumes(dir *datadir.Dir, volumes []backup.Vo
 		}
 	}
 	var absent []string
-	for _, v := range volumes {
+	for _, v := range expectedVolumes(volumes, found, dir.Membership() != datadir.NeverJoined) {
 		if !found[v.ID] {
 			absent = append(absent, fmt.Sprintf("volume %d", v.Number))
 		}
@@ -36,4 +38,16 @@ func (t restoreTarget) warnOfAbsentVolumes(dir *datadir.Dir, volumes []backup.Vo
 	fmt.Fprintf(t.warn, "minikv: warning: this restored only the metadata, and did not find the object data of %s in %s. "+
 		"Put back each volume that is not on another node before you start the server. "+
 		"If the data is lost, restore a repository with minikv restore --repo\n", strings.Join(absent, ", "), strings.Join(t.paths, ", "))
+}
+
+// expectedVolumes leaves out the volumes that belong to other nodes than the one whose data
+// directory has the volumes found. A node of a cluster may have none.
+func expectedVolumes(all []backup.Volume, found map[string]bool, isNode bool) []backup.Volume {
+	node := ""
+	if i := slices.IndexFunc(all, func(v backup.Volume) bool { return found[v.ID] }); i >= 0 {
+		node = all[i].Node
+	} else if !isNode {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(v backup.Volume) bool { return v.Node != node })
 }

@@ -46,8 +46,8 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 const (
 	// needsConsent can lose more than its arguments name, and then asks or needs --yes.
 	needsConsent = `bucket clock/accept compact convert/start export import job/start/backup mv origin/update pool/add
-		pool/set-replication replicate/promote replicate/resync replicate/rm replicate/unpair repo/backup restore resume rm store sync
-		table/rollback undelete undo/purge undo/restore undo/set`
+		pool/set-replication replicate/promote replicate/resync replicate/rm replicate/unpair repo/backup repo/restore restore resume rm
+		store sync table/rollback undelete undo/purge undo/restore undo/set`
 	// losesWhatItNames deletes or overwrites only what its arguments and flags name.
 	losesWhatItNames = `account/remove backup batch cp delete disk/remove get group/leave group/remove job/cancel key/remove keyring/rotate
 		node/remove node/replace notify/skip origin/copy origin/end policy/add policy/detach policy/remove pool/remove put quota/remove

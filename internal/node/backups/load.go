@@ -40,7 +40,7 @@ func (s *Service) Load(ctx context.Context, q *ops.RepoLoadRequest, progress ops
 		madeTheBackup := m.Position.Cluster == hex.EncodeToString(c.GetId())
 		if madeTheBackup || meta.RestoredAt(c) > 0 || s.Coordinator.Counts().GetObjects() > 0 {
 			return errs.E("", errs.Conflict, "this store is or was in use: a backup is restored only into a new store with empty data directories. "+
-				"To copy single buckets into this one, see minikv repo serve")
+				"To copy single buckets into this one, see minikv repo restore")
 		}
 		a.step.Store("reading the metadata")
 		s.loaded = nil

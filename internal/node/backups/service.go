@@ -3,7 +3,8 @@
 //
 // Every node with a coordinator has a [Service], which acts while that coordinator leads. Begin
 // with backup.go, which makes a backup in passes, and load.go, which copies one to a new store.
-// [Verify] and [OpenView] read a repository without any store.
+// [Verify] and [OpenView] read a repository without any store, and [ObjectRestorer] copies single
+// objects from it.
 //
 // A complete backup has the metadata at one log index, and every blob that it refers to (I35).
 // Blobs never change, so it does not matter when they are copied. If one is deleted too early, the

@@ -31,12 +31,14 @@ type View struct {
 	AccessKey, SecretKey string
 
 	gateway *gateway.Gateway
+	reader  *iam.Account // may read everything
 	db      *kv.DB
 }
 
 // ViewOptions configure OpenView.
 type ViewOptions struct {
-	Scratch    string      // a directory for the metadata, which the caller removes
+	FS         vfs.FS
+	Scratch    string      // a directory in FS for the metadata, which the caller removes
 	Root       iam.Account // the ids of the store's root
 	Vault      *kms.Vault
 	BodyBudget int64
@@ -45,7 +47,7 @@ type ViewOptions struct {
 // OpenView returns a View of a backup.
 func OpenView(ctx context.Context, r *repo.Repository, m *repo.Manifest, o ViewOptions) (_ *View, err error) {
 	v := &View{AccessKey: rand.Text()[:20], SecretKey: rand.Text() + rand.Text()[:14]}
-	if v.db, err = extract(ctx, r, m, vfs.OS(), o.Scratch); err != nil {
+	if v.db, err = extract(ctx, r, m, o.FS, o.Scratch); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -65,6 +67,7 @@ func OpenView(ctx context.Context, r *repo.Repository, m *repo.Manifest, o ViewO
 	}
 	o.Root.AccessKey = v.AccessKey
 	o.Root.ReadsEverything = true
+	v.reader = &o.Root
 	v.gateway, err = gateway.Open(ctx, gateway.Options{
 		Accounts: gateway.NewAccounts([]iam.User{{Account: o.Root, SecretKey: v.SecretKey}}, nil),
 		Connect:  gateway.Connected(metadata, newRepositoryVolume(r, m)),

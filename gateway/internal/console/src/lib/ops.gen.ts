@@ -81,6 +81,7 @@ export interface Operations {
   "repo/list": { request: RepoListRequest; response: RepoListAnswer };
   "repo/load": { request: RepoLoadRequest; response: RepoLoadAnswer };
   "repo/loaded": { request: RepoLoadRequest; response: None };
+  "repo/restore": { request: RepoRestoreRequest; response: RepoRestoreAnswer };
   "repo/status": { request: None; response: RepoStatusAnswer };
   "resume": { request: ResumeRequest; response: ResumeAnswer };
   "settings": { request: None; response: SettingsAnswer };
@@ -1405,6 +1406,35 @@ export type RepoProgress = {
   copied_blobs: number;
   copied_bytes: number;
   written_bytes: number;
+};
+
+export type RepoRestoreAnswer = {
+  backup: RepoBackupInfo;
+  restored: number;
+  bytes: number;
+  unchanged: number;
+  failed: number;
+  conflicts?: number;
+};
+
+export type RepoRestoreRequest = {
+  backup?: string;
+  bucket: string;
+  key?: string;
+  to_bucket?: string;
+  to_key?: string;
+  all_accounts?: boolean;
+  overwrite?: boolean;
+  dry_run?: boolean;
+};
+
+export type RepoRestored = {
+  source: string;
+  target: string;
+  size: number;
+  replaces?: boolean;
+  private?: boolean;
+  error?: string;
 };
 
 export type RepoStatusAnswer = {
