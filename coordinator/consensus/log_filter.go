@@ -28,7 +28,7 @@ func (n *logFilter) isRoutine(msg string, args []any) bool {
 		return true
 	case "heartbeat timeout reached, starting election": // routine if there was no leader before, as in a new group
 		return fmt.Sprint(argOf(args, "last-leader-addr")) == ""
-	case "failed to get previous log": // routine for a follower that has to catch up
+	case "failed to get previous log", "failed to get log": // routine for a follower that has to catch up
 		err, _ := argOf(args, "error").(error)
 		return errors.Is(err, raft.ErrLogNotFound)
 	case "failed to take snapshot": // routine while this coordinator is shutting down

@@ -36,6 +36,8 @@ func TestRoutineMessagesAreLoggedAtDebugLevel(t *testing.T) {
 		{"failed to get previous log", []any{"previous-index", 7, "error", raft.ErrLogNotFound}, false},
 		{"failed to get previous log", []any{"previous-index", 7, "error", errors.New("disk")}, true},
 		{"failed to take snapshot", []any{"error", fmt.Errorf("failed to persist snapshot: %v", errs.E("kv.Flush", errs.Unavailable, kv.Closing))}, false},
+		{"failed to get log", []any{"index", 1, "error", raft.ErrLogNotFound}, false},
+		{"failed to get log", []any{"index", 1, "error", errors.New("disk")}, true},
 		{"failed to take snapshot", []any{"error", errors.New("disk")}, true},
 		{"failed to heartbeat to", []any{"peer", raft.ServerAddress("a"), "error", refused}, false},
 		{"failed to appendEntries to", []any{"peer", peer, "error", fmt.Errorf("read: %w", net.ErrClosed)}, false},

@@ -38,6 +38,7 @@ func TestRestoredObjectsKeepTheirPropertiesAndProtection(t *testing.T) {
 		put(t, n, "data", "2026/"+key, harness.Noise(uint64(i), i*i*i*i*900))
 	}
 	put(t, n, "data", "2026-private/other", []byte("other"))
+	put(t, n, "data", "2026-private", []byte("like its folder"))
 	ok(c.PutObject(t.Context(), &s3.PutObjectInput{
 		Bucket: new("data"), Key: new("2026/locked"), Body: strings.NewReader("locked"), ChecksumAlgorithm: types.ChecksumAlgorithmSha256,
 		ObjectLockMode: types.ObjectLockModeGovernance, ObjectLockRetainUntilDate: new(time.Now().Add(time.Hour)),
@@ -57,11 +58,19 @@ func TestRestoredObjectsKeepTheirPropertiesAndProtection(t *testing.T) {
 	require.Contains(t, describeObject(t, c, "data", "back/sse-kms", nil), `"aws:kms","arn:`)
 	require.Equal(t, harness.Get(t, c, "data", "2026/sse-kms"), harness.Get(t, c, "data", "back/sse-kms"))
 
+	require.Contains(t, run(t, n, 8, "repo", "restore", "data/2026", "data/back").Out, "restored 0 objects")
+	other := harness.Get(t, c, "data", "back/sse-kms")
+	other[len(other)-1]++
+	put(t, n, "data", "2026/sse-kms", other)
+	run(t, n, 2, "repo", "restore", "data/2026/sse-kms")
+	run(t, n, 0, "repo", "restore", "data/2026/sse-kms", "--yes")
+	require.Contains(t, run(t, n, 0, "repo", "restore", "data/2026-private").Err, "also has a folder")
+	require.Contains(t, run(t, n, 0, "repo", "restore", "data").Out, "restored 0 objects")
+
 	require.Contains(t, run(t, n, 8, "repo", "restore", "data/2026/locked", "unlockable").Err, "has no object lock")
 	run(t, n, 0, "kms", "disable", "invoices")
 	run(t, n, 8, "repo", "restore", "data/2026/sse-kms", "unlockable")
 	require.Empty(t, harness.ListKeys(t, c, "unlockable"))
-	require.Contains(t, run(t, n, 0, "repo", "restore", "data").Out, "restored 0 objects")
 	run(t, n, 3, "repo", "restore", "data/202")
 	run(t, n, 3, "repo", "restore", "data/2026/plain", "absent")
 	require.NoDirExists(t, filepath.Join(n.Data, "backup.tmp"))

@@ -86,9 +86,10 @@ func TestUserAddGivesABucketOrAFolder(t *testing.T) {
 		app.run(6, line)
 	}
 
-	for _, wrong := range []string{"", "*", "photos:readonly", "photos/a/*", "photos//a"} {
+	for _, wrong := range []string{"", "*", "photos:readonly", "photos/a:readonly", "photos/a/*", "photos//a"} {
 		s.run(2, "user add other --bucket", wrong)
 	}
+	s.run(2, "user add other --bucket photos --bucket photos/a:ro")
 	require.Contains(t, s.run(0, "user add other --bucket later").Err, "no bucket later")
 	s.asNew("account add acme").run(6, "user add app --bucket photos")
 }

@@ -34,12 +34,16 @@ func (x *adminSuite) repository(t *testing.T) {
 		require.NoError(t, n.Open())
 	}
 	x.useFollower(t)
+	site.CreateBucket(t, x.S3, "backed-up")
+	site.Put(t, x.S3, "backed-up", "key", []byte("body"))
 	site.Do(t, x.Site, ops.RepoInit, &ops.RepoInitRequest{})
 	made := site.Do(t, x.Site, ops.RepoBackup, &ops.RepoBackupRequest{}).Backup
 	require.Empty(t, made.Lacks)
 	require.Contains(t, site.Do(t, x.Site, ops.RepoList, &ops.RepoListRequest{}).Backups, made)
 	site.Await(t, x.Site, ops.RepoStatus, nil, func(a *ops.RepoStatusAnswer) bool { return a.LastGood != nil && a.LastGood.ID == made.ID })
-	site.RequireRefused(t, x.Site, ops.RepoRestore, &ops.RepoRestoreRequest{Bucket: "absent"}, "has no bucket absent")
+	x.Remove(t, "backed-up", "key")
+	site.DoWithEvents[ops.RepoRestored](t, x.Site, ops.RepoRestore, &ops.RepoRestoreRequest{Bucket: "backed-up"})
+	require.Equal(t, "body", string(site.Get(t, x.S3, "backed-up", "key")))
 	require.True(t, site.Do(t, x.Site, ops.RepoHold, &ops.RepoHoldRequest{Backup: made.ID}).Held)
 
 	n := inproc.NewNode(t, x.network, "restored", site.TwoDisks...)

@@ -30,7 +30,7 @@ const (
 	// one. It is measured by the monotonic clock, so a wrong wall clock cannot remove a key that
 	// other gateways still encrypt with.
 	settleFor = 5 * refreshInterval
-	// firstRetry is the interval at which Tend retries until it has read the ring for the first time.
+	// firstRetry is the interval at which Tend retries after the start.
 	firstRetry = 250 * time.Millisecond
 )
 
@@ -64,6 +64,7 @@ func (r *Ring) Also(f Resealer) { r.tending.resealers = append(r.tending.reseale
 func (r *Ring) Tend(ctx context.Context, onChange func(error)) {
 	next := time.NewTimer(firstTendDelay)
 	defer next.Stop()
+	began := time.Now()
 	for {
 		err := r.tend(ctx)
 		if ctx.Err() != nil {
@@ -81,7 +82,9 @@ func (r *Ring) Tend(ctx context.Context, onChange func(error)) {
 			onChange(err)
 		}
 		var retry <-chan time.Time
-		if r.tending.newestSince.IsZero() {
+		// In a store that has just grown, another gateway is about to wrap the keys for this one.
+		mayBeUnlocked := err != nil && time.Since(began) < firstTendDelay
+		if r.tending.newestSince.IsZero() || mayBeUnlocked {
 			retry = time.After(firstRetry)
 		}
 		select {

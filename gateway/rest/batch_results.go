@@ -184,9 +184,9 @@ func (e *resultEncoder) text(name, value string) {
 }
 
 // writeString writes s with the same escapes as encoding/json, which writes all other responses.
-// Package jx differs only for backspace and form feed.
+// Package jx differs only for backspace, form feed and invalid UTF-8.
 func writeString(w *jx.Writer, s []byte) {
-	if bytes.IndexByte(s, '\b') < 0 && bytes.IndexByte(s, '\f') < 0 {
+	if bytes.IndexByte(s, '\b') < 0 && bytes.IndexByte(s, '\f') < 0 && utf8.Valid(s) {
 		w.ByteStrEscape(s)
 		return
 	}

@@ -4,7 +4,7 @@ package ops
 type RepoRestoreRequest struct {
 	Backup string `json:"backup,omitempty"` // ID of the backup; if absent, the newest one
 	Bucket string `json:"bucket"`           // the bucket in the backup
-	// The object or, if there is none with that key or it ends with a slash, the folder; if absent, the whole bucket.
+	// The object or, if there is none or the key ends with a slash, the folder; if absent, all.
 	Key string `json:"key,omitempty"`
 
 	ToBucket string `json:"to_bucket,omitempty"` // the bucket to write to; if absent, objects return to their own keys
@@ -22,16 +22,20 @@ type RepoRestored struct {
 	Size     uint64 `json:"size"`               // in bytes
 	Replaces bool   `json:"replaces,omitempty"` // whether the target has another object
 	Private  bool   `json:"private,omitempty"`  // whether it had an ACL, which the copy does not get
+	DryRun   bool   `json:"dry_run,omitempty"`  // whether nothing was written
 	Error    string `json:"error,omitempty"`    // why it was not restored
 }
 
 // RepoRestoreAnswer has the totals of a restore of objects.
 type RepoRestoreAnswer struct {
-	Backup    RepoBackupInfo `json:"backup"`    // the backup that was read
-	Restored  uint64         `json:"restored"`  // number of objects that were written, or would be
-	Bytes     uint64         `json:"bytes"`     // their total size
-	Unchanged uint64         `json:"unchanged"` // number of objects that the target already had
-	Failed    uint64         `json:"failed"`    // number of objects that could not be restored
-	// Without `overwrite`, the number of objects that would be replaced. If it is not 0, nothing was written.
+	Backup    RepoBackupInfo `json:"backup"`            // the backup that was read
+	Restored  uint64         `json:"restored"`          // number of objects that were written, or would be
+	Bytes     uint64         `json:"bytes"`             // their total size
+	Unchanged uint64         `json:"unchanged"`         // number of objects that the target already had
+	Failed    uint64         `json:"failed"`            // number of objects that could not be restored
+	DryRun    bool           `json:"dry_run,omitempty"` // whether nothing was written
+	// Whether the key names an object, and the backup also has a folder of that name, which was left.
+	FolderLeft bool `json:"folder_left,omitempty"`
+	// Without `overwrite`, the number of objects in the way. If it is not 0, nothing was written.
 	Conflicts uint64 `json:"conflicts,omitempty"`
 }

@@ -38,7 +38,7 @@ Usage: minikv COMMAND [flags]
 
   serve         Run a store that keeps its data
   run           Run a throwaway store, alone or around a test command
-  status        Show the health and usable space, and what to do
+  status, top   Show the health and what to do, or the current load
   mb, rb        Create or delete a bucket
   bucket        Show or set versioning, expiry and public access
   ls, du        List buckets and objects, or add up their sizes

@@ -55,7 +55,8 @@ func newKeyAdd(e *env) *cobra.Command {
 func newKeyChange(e *env, use, short, verb, status string) *cobra.Command {
 	c := &cobra.Command{
 		Use: use + " KEY", Short: short, Args: oneArg("access key"),
-		Long: short + ". The store's root can name a key of any account.",
+		Long: short + ". The store's root can name a key of any account.\n\nThe account's administrators can enable a disabled key " +
+			"again, and its sessions then work again too. To end a leaked key for good, remove it.",
 	}
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (noResult, error) {
 		of, err := callIAM[identity.KeyOwner](ctx, cl, "GetAccessKeyLastUsed", request{"AccessKeyId": args[0]})

@@ -19,14 +19,14 @@ func newRepoRestore(e *env) *cobra.Command {
 		Long: "Copy an object, a folder or all objects of a bucket from a backup into the running store: to their own keys, or to " +
 			"TARGET, which is an existing bucket of the same account, with an optional folder or key. Requires root credentials, and " +
 			"a gateway that has the backup settings. For recent deletions, minikv undelete is faster.\n\n" +
-			"The copies keep their headers, tags, encryption and locks, and are private. Equal objects are left alone, and " +
+			"The copies keep their headers, tags, encryption and locks, but get no ACL. Equal objects are left alone, and " +
 			"nothing is deleted. If others would be replaced, the command asks first. For noncurrent versions and SSE-C objects, " +
 			"use minikv repo serve.\n\nExits with 3 if the backup has no such object, and with 8 if some could not be restored.",
 	}
 	var q ops.RepoRestoreRequest
 	c.Flags().StringVar(&q.Backup, "backup", "", backupFlagHelp)
 	c.Flags().BoolVar(&q.AllAccounts, "all-accounts", false, "allow the bucket of another account")
-	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "only show what would be restored")
+	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "only show what would be restored, without checking quotas and KMS keys")
 	e.addYesFlag(c, "replacing objects")
 	paths := pathArgs(c, 1, 2)
 	runClient(e, c, func(ctx context.Context, cl *client.Client, _ []string) error {
@@ -40,7 +40,7 @@ func newRepoRestore(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printRestoreTotals(e, a, q.DryRun)
+		return printRestoreTotals(e, a)
 	})
 	return c
 }
@@ -51,7 +51,7 @@ func restoreObjects(ctx context.Context, e *env, cl *client.Client, q *ops.RepoR
 		if err := json.Unmarshal(raw, &r); err != nil {
 			return err
 		}
-		return printRestoredObject(e, r, q.DryRun)
+		return printRestoredObject(e, r)
 	}
 	a, err := ops.Call(ctx, cl, ops.RepoRestore, q, show)
 	if err != nil || a.Conflicts == 0 {
@@ -72,7 +72,7 @@ func restoredVerb(dryRun bool) string {
 	return "restored"
 }
 
-func printRestoredObject(e *env, r ops.RepoRestored, dryRun bool) error {
+func printRestoredObject(e *env, r ops.RepoRestored) error {
 	if r.Error != "" {
 		fmt.Fprintf(e.err, "minikv: %s: %s\n", printable(r.Source), printable(r.Error))
 	}
@@ -86,14 +86,17 @@ func printRestoredObject(e *env, r ops.RepoRestored, dryRun bool) error {
 	if r.Private {
 		notes += ", without its ACL"
 	}
-	return printLine(e, r, "%s %s%s\n", restoredVerb(dryRun), printable(r.Target), notes)
+	return printLine(e, r, "%s %s%s\n", restoredVerb(r.DryRun), printable(r.Target), notes)
 }
 
-func printRestoreTotals(e *env, a *ops.RepoRestoreAnswer, dryRun bool) error {
+func printRestoreTotals(e *env, a *ops.RepoRestoreAnswer) error {
 	err := printLine(e, a, "%s %d objects (%s) from backup %s of %s; %d were already there\n",
-		restoredVerb(dryRun), a.Restored, bytesText(a.Bytes), a.Backup.ID, backupTime(&a.Backup), a.Unchanged)
+		restoredVerb(a.DryRun), a.Restored, bytesText(a.Bytes), a.Backup.ID, backupTime(&a.Backup), a.Unchanged)
 	if err != nil {
 		return err
+	}
+	if a.FolderLeft {
+		fmt.Fprintln(e.err, "minikv: the backup also has a folder of that name; to restore it, end the name with a slash")
 	}
 	for _, lack := range lacksOf(&a.Backup) {
 		fmt.Fprintln(e.err, "minikv: warning:", printable(lack))

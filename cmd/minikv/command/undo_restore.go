@@ -311,6 +311,9 @@ func printRestoreJob(e *env, job ops.RestoreJob) {
 	if job.Error != "" {
 		fmt.Fprintf(e.out, "  %s\n", printable(job.Error))
 	}
+	if job.State == "waiting" {
+		fmt.Fprintf(e.out, "  it continues by itself once that is resolved; to prevent that: minikv undo cancel %s\n", job.ID)
+	}
 	if job.Incomplete {
 		fmt.Fprintln(e.out, "  the history did not reach back far enough: only what was still kept was restored")
 	}

@@ -6,8 +6,11 @@ package command
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,10 +39,26 @@ func parseGrant(text string) (grant, error) {
 	if strings.HasSuffix(g.folder, "*") || strings.HasPrefix(g.folder, "/") {
 		return grant{}, fmt.Errorf("write a folder without a slash at its start or * at its end, such as %s/uploads", g.bucket)
 	}
+	if _, last := path.Split(g.folder); strings.Contains(last, ":") { // It may be a misspelled :ro.
+		return grant{}, errors.New("write :ro for read-only access, or end a folder whose name has a colon with a slash")
+	}
 	if g.folder != "" && !strings.HasSuffix(g.folder, "/") {
 		g.folder += "/"
 	}
 	return g, nil
+}
+
+// checkReadOnly refuses a read-only grant that another one would make writable.
+func checkReadOnly(grants []grant) error {
+	for _, g := range grants {
+		covers := func(wide grant) bool {
+			return !wide.readOnly && wide.bucket == g.bucket && strings.HasPrefix(g.folder, wide.folder)
+		}
+		if g.readOnly && slices.ContainsFunc(grants, covers) {
+			return usagef("%s/%s cannot be read-only, because another --bucket allows writing to all of it", g.bucket, g.folder)
+		}
+	}
+	return nil
 }
 
 type statement struct {
@@ -129,6 +148,9 @@ func grantPolicies(ctx context.Context, conn *connection, cl *client.Client, gra
 	if len(grants) == 0 {
 		return nil, nil
 	}
+	if err := checkReadOnly(grants); err != nil {
+		return nil, err
+	}
 	store, err := conn.openStore(ctx)
 	if err != nil {
 		return nil, objectError{err}
@@ -139,6 +161,9 @@ func grantPolicies(ctx context.Context, conn *connection, cl *client.Client, gra
 		switch {
 		case s3client.Code(err) == "NoSuchBucket":
 			fmt.Fprintf(conn.env.err, "minikv: warning: there is no bucket %s yet; minikv mb creates it\n", g.bucket)
+		case s3client.Code(err) == "AccessDenied":
+			return nil, objectError{fmt.Errorf("you may not read the default encryption of the bucket %s; if another account owns it, "+
+				"add the user with credentials of that account: %w", g.bucket, err)}
 		case err != nil:
 			return nil, objectError{fmt.Errorf("cannot find out which KMS key the bucket %s needs: %w", g.bucket, err)}
 		case arn != "" && g.readOnly:

@@ -148,8 +148,8 @@ func (j *objectRestore) copyInParts(ctx context.Context, o restoredObject, put o
 	return err
 }
 
-// checksumTypeInParts returns the type of checksum of an upload. Only a CRC can cover a whole object
-// that is written in parts.
+// checksumTypeInParts returns the type of checksum of an upload. Only a CRC can cover a whole
+// object that is written in parts.
 func checksumTypeInParts(sum digest.Checksum) digest.Type {
 	if sum.Algorithm.Valid() && !sum.Algorithm.IsCRC() {
 		return digest.Composite

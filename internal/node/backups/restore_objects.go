@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/minio/sha256-simd"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
@@ -67,7 +69,7 @@ func (o *ObjectRestorer) Restore(ctx context.Context, q *ops.RepoRestoreRequest,
 	}
 	defer view.Close()
 	job := &objectRestore{RepoRestoreRequest: *q, store: o, view: view, progress: progress}
-	job.answer.Backup = describe(&m.Backup)
+	job.answer.Backup, job.answer.DryRun = describe(&m.Backup), q.DryRun
 	if err := job.run(ctx); err != nil {
 		return nil, err
 	}
@@ -138,6 +140,12 @@ func (j *objectRestore) each(ctx context.Context, do func(context.Context, resto
 			return err
 		}
 		if exists(one.Row) {
+			q := &metapb.ListObjectsQuery{Prefix: j.Key + "/", Limit: 1}
+			folder, err := j.view.gateway.Objects.List(ctx, j.askBackup(iam.ListBucket, ""), q)
+			if err != nil {
+				return err
+			}
+			j.answer.FolderLeft = len(folder.Entries) > 0
 			return do(ctx, restoredObject{j.Key, j.keyOfOnlyObject(), one.Row})
 		}
 	}
@@ -199,11 +207,43 @@ func (j *objectRestore) compare(ctx context.Context, o restoredObject) (same, ot
 	if err != nil || !exists(now) {
 		return false, false, err
 	}
-	sameData := now.Size == o.row.Size && objects.RowETag(now) == objects.RowETag(o.row)
 	sameTags := slices.EqualFunc(now.Tags, o.row.Tags, func(a, b *metapb.Pair) bool { return proto.Equal(a, b) })
 	asEncrypted := o.row.Seal == nil || now.Seal != nil
-	same = sameData && sameTags && asEncrypted && proto.Equal(now.Attributes, o.row.Attributes)
-	return same, !same, nil
+	if now.Size != o.row.Size || !sameTags || !asEncrypted || !proto.Equal(now.Attributes, o.row.Attributes) {
+		return false, true, nil
+	}
+	same = objects.RowETag(now) == objects.RowETag(o.row)
+	if !same && (object.HidesMD5(now.Seal) || object.HidesMD5(o.row.Seal)) { // Such an ETag says nothing about the data.
+		same = j.hasSameData(ctx, o)
+	}
+	return same, !same, ctx.Err()
+}
+
+// hasSameData reads o and the object in its place, and reports whether both are intact and equal.
+func (j *objectRestore) hasSameData(ctx context.Context, o restoredObject) bool {
+	ask := objects.Ask{Who: iam.ReplicationService, Action: iam.GetObject, Bucket: object.Bucket(j.ToBucket), Key: object.Key(o.toKey)}
+	now := digestOfObject(ctx, j.store.Objects, ask)
+	return now != nil && bytes.Equal(now, digestOfObject(ctx, j.view.gateway.Objects, j.askBackup(iam.GetObject, o.key)))
+}
+
+// digestOfObject returns the SHA-256 of an object's data, or nil if that cannot be read.
+func digestOfObject(ctx context.Context, from *objects.Objects, ask objects.Ask) []byte {
+	whole := func(obj *objects.Object) (offset, size uint64, _ error) {
+		if !exists(obj.Row) {
+			return 0, 0, errs.E("", errs.NoSuchKey, "the object was deleted")
+		}
+		return 0, obj.Size, obj.Unlock(nil)
+	}
+	_, data, err := from.Open(ctx, ask, objects.GetRequest{WantBody: true}, whole)
+	if err != nil {
+		return nil
+	}
+	defer data.Close()
+	h := sha256.New()
+	if _, err := data.WriteTo(h); err != nil {
+		return nil
+	}
+	return h.Sum(nil)
 }
 
 func (j *objectRestore) countConflict(ctx context.Context, o restoredObject) error {
@@ -231,7 +271,8 @@ func (j *objectRestore) restore(ctx context.Context, o restoredObject) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	result := ops.RepoRestored{
-		Source: j.Bucket + "/" + o.key, Target: j.ToBucket + "/" + o.toKey, Size: o.row.Size, Replaces: other, Private: o.row.Acl != nil,
+		Source: j.Bucket + "/" + o.key, Target: j.ToBucket + "/" + o.toKey, Size: o.row.Size,
+		Replaces: other, Private: o.row.Acl != nil, DryRun: j.DryRun,
 	}
 	switch {
 	case same:

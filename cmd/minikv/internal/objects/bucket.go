@@ -48,7 +48,7 @@ func (s *Store) MakeBucket(ctx context.Context, name string, o BucketOptions) er
 	}
 	if o.Quota > 0 {
 		if err := s.callQuota(ctx, http.MethodPut, "set-bucket-quota", name, &bucketQuota{o.Quota}); err != nil {
-			return fmt.Errorf("the bucket was created, but without its quota and other settings: %w", err)
+			return fmt.Errorf("the bucket was created without the requested settings; minikv usage shows its quota: %w", err)
 		}
 	}
 	if !o.Versioning {

@@ -1414,6 +1414,8 @@ export type RepoRestoreAnswer = {
   bytes: number;
   unchanged: number;
   failed: number;
+  dry_run?: boolean;
+  folder_left?: boolean;
   conflicts?: number;
 };
 
@@ -1434,6 +1436,7 @@ export type RepoRestored = {
   size: number;
   replaces?: boolean;
   private?: boolean;
+  dry_run?: boolean;
   error?: string;
 };
 
