@@ -341,3 +341,25 @@ func TestRestoreInvalidatesCachedKeys(t *testing.T) {
 		opens()
 	})
 }
+
+func TestALockedRingIsReportedUnlessAnotherGatewayUnlocksItSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &fakeStore{cluster: "a"}
+		_, err := New(m, file(1)).Seal(t.Context(), "p", []byte("x"))
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var reports atomic.Int32
+		joined, stranger := New(m, long), New(m, file(2))
+		go joined.Tend(ctx, func(err error) { t.Error(err) })
+		go stranger.Tend(ctx, func(error) { reports.Add(1) })
+		time.Sleep(time.Second)
+		require.NotEmpty(t, joined.Trouble())
+
+		go New(m, file(1), long).Tend(ctx, func(err error) { t.Error(err) })
+		time.Sleep(time.Second)
+		require.Empty(t, joined.Trouble())
+		time.Sleep(unlockWait)
+		require.EqualValues(t, 1, reports.Load())
+	})
+}

@@ -32,6 +32,8 @@ const (
 	settleFor = 5 * refreshInterval
 	// firstRetry is the interval at which Tend retries after the start.
 	firstRetry = 250 * time.Millisecond
+	// unlockWait is how long after the start Tend retries a failure before it calls onChange.
+	unlockWait = 5 * time.Second
 )
 
 // tendState is the state of Tend. Other goroutines use only wake, trouble and fileCheck.
@@ -64,7 +66,7 @@ func (r *Ring) Also(f Resealer) { r.tending.resealers = append(r.tending.reseale
 func (r *Ring) Tend(ctx context.Context, onChange func(error)) {
 	next := time.NewTimer(firstTendDelay)
 	defer next.Stop()
-	began := time.Now()
+	began, reported := time.Now(), ""
 	for {
 		err := r.tend(ctx)
 		if ctx.Err() != nil {
@@ -75,15 +77,15 @@ func (r *Ring) Tend(ctx context.Context, onChange func(error)) {
 			text = errs.Plain(err)
 		}
 		r.mu.Lock()
-		changed := text != r.tending.trouble
 		r.tending.trouble = text
 		r.mu.Unlock()
-		if changed {
+		// In a store that has just grown, another gateway is about to wrap the keys for this one.
+		mayBeUnlocked := err != nil && time.Since(began) < unlockWait
+		if text != reported && !mayBeUnlocked {
+			reported = text
 			onChange(err)
 		}
 		var retry <-chan time.Time
-		// In a store that has just grown, another gateway is about to wrap the keys for this one.
-		mayBeUnlocked := err != nil && time.Since(began) < firstTendDelay
 		if r.tending.newestSince.IsZero() || mayBeUnlocked {
 			retry = time.After(firstRetry)
 		}
