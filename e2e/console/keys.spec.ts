@@ -84,7 +84,7 @@ for (const byCommand of full ? [false, true] : [false]) {
     };
 
     await selectAll("in/", "Copy");
-    await page.getByLabel("To folder").fill("../");
+    await page.getByLabel("To folder").fill(`s3://${bucket}/../`);
     await finish(page, store, byCommand, "Copy", `Copied ${objects}`);
     await expectKeys("in/", "../");
 

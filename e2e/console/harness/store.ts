@@ -79,6 +79,10 @@ export class Node {
     if (child.exitCode !== null) throw new Error(`${this.name} exited:\n${this.log}`);
   }
 
+  signal(name: NodeJS.Signals): void {
+    this.child?.kill(name);
+  }
+
   async kill(): Promise<void> {
     if (this.child?.exitCode === null && this.child.kill("SIGKILL")) await once(this.child, "exit");
     this.child = undefined;

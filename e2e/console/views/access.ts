@@ -185,6 +185,7 @@ export const access: Views = {
         await page.getByText("Connect a client").waitFor();
       },
     },
+    extra("keys-all", "#/keys/all", "Terraform"),
     extra("accounts", "#/accounts", "northwind"),
     {
       name: "account",

@@ -42,7 +42,7 @@ const views: View[] = [
   {
     name: "bucket-make-public",
     route: "#/buckets/customer-invoices/access",
-    shows: "Private",
+    shows: "Objects can be public",
     open: form("Make public", { Folder: "2026/10" }, "10 objects"),
   },
   {

@@ -61,6 +61,8 @@ type ticket struct {
 type signedTicket struct {
 	ticket
 	ShowAs string `json:"show_as,omitempty"` // a content type from previewTypes, or empty
+	// ETag gives each content of a key its own URL, because a browser reuses the images of a page.
+	ETag string `json:"etag,omitempty"`
 }
 
 type ticketResponse struct {
@@ -129,10 +131,12 @@ func (c *call) issueTicket() error {
 	}
 	var response ticketResponse
 	if t.Key != "" {
-		storedType, err := c.headObject(u, &t.ticket)
+		stored, err := c.headObject(u, &t.ticket)
 		if err != nil {
 			return err
 		}
+		storedType := stored.Get("Content-Type")
+		t.ETag = headerValue(stored, "ETag")
 		if t.Mode == "show" {
 			if t.ShowAs, response.Type = previewType(storedType, t.Key); t.ShowAs == "" {
 				return badRequest("An object of type %q cannot be shown as an image, video, audio or PDF. Download it instead.", storedType)
@@ -208,32 +212,29 @@ func setBody(r *http.Request, body []byte) {
 	r.Header.Del("Content-Type")
 }
 
-// headObject returns the stored content type of a ticket's object. Checking the object in advance
+// headObject returns the headers of a ticket's object. Checking the object in advance
 // also lets the page show an error, which it could not see once the browser has begun the download.
-func (c *call) headObject(u *user, t *ticket) (storedType string, err error) {
+func (c *call) headObject(u *user, t *ticket) (http.Header, error) {
 	r, err := c.objectRequest(u, t)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	r.Method = http.MethodHead
 	head := &headResponse{header: http.Header{}}
 	if err := c.serveS3(head, r); err != nil {
-		return "", err
+		return nil, err
 	}
 	if head.status == http.StatusOK {
-		return head.header.Get("Content-Type"), nil
+		return head.header, nil
 	}
 	f := failure{status: head.status}
-	for name, values := range head.header { // Header.Get would miss these lower-case names
-		switch name {
-		case "x-minio-error-code":
-			f.Code = values[0]
-		case "x-minio-error-desc":
-			f.Message, _ = strconv.Unquote(values[0])
-		}
-	}
-	return "", &f
+	f.Code = headerValue(head.header, "x-minio-error-code")
+	f.Message, _ = strconv.Unquote(headerValue(head.header, "x-minio-error-desc"))
+	return nil, &f
 }
+
+// headerValue is like Header.Get, for a name that is not stored in its canonical form.
+func headerValue(h http.Header, name string) string { return strings.Join(h[name], ", ") }
 
 // headResponse is an http.ResponseWriter that records a response without a body.
 type headResponse struct {
@@ -340,6 +341,9 @@ func disposition(inline bool, filename string) string {
 	kind := "attachment"
 	if inline {
 		kind = "inline"
+	}
+	if strings.Contains(filename, "%") { // Browsers would decode it in the plain form.
+		return kind + "; filename*=utf-8''" + strings.ReplaceAll(url.QueryEscape(filename), "+", "%20")
 	}
 	return mime.FormatMediaType(kind, map[string]string{"filename": filename})
 }

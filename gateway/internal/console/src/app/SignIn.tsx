@@ -146,7 +146,12 @@ export function SignInPage({ failure }: { failure: string }) {
 
 export function SignInDialog() {
   return (
-    <Dialog title="Your session has ended" locked footer={<Button onClick={signOut}>Sign out</Button>}>
+    <Dialog
+      title="Your session has ended"
+      locked
+      focus="[type=password]"
+      footer={<Button onClick={signOut}>Sign out</Button>}
+    >
       <p class="muted">Sign in again to continue. Your open forms and uploads are kept.</p>
       <SignInForm again />
     </Dialog>

@@ -35,6 +35,18 @@ export function parseFolder(bucket: string, text: string): string {
   return folder === "" || folder.endsWith("/") ? folder : `${folder}/`;
 }
 
+/** Like parseFolder, for a folder that gets objects. Only a URI can name one that is called . or .. */
+export function parseNewFolder(bucket: string, text: string): string {
+  const folder = parseFolder(bucket, text);
+  if (isS3URI(text) || !/(^|\/)\.\.?\//.test(folder)) return folder;
+  throw new Error("Here . and .. would be the names of new folders. Write the whole path from the top instead.");
+}
+
+/** Returns the text that parseNewFolder reads as exactly this folder. */
+export function folderText(bucket: string, folder: string): string {
+  return attempt(() => parseNewFolder(bucket, folder)).value === folder ? folder : `s3://${bucket}/${folder}`;
+}
+
 /** Reads a form while it is being filled in: returns the value, or the message for the field. */
 export function attempt<T>(read: () => T): { value?: T; error?: string } {
   try {

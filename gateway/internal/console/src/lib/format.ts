@@ -13,7 +13,16 @@ export function parseBytes(input: string): number {
   const m = /^(\d+(?:\.\d+)?)\s*(?:([kmgtp])(i?))?(b?)$/i.exec(input.trim());
   if (!m) throw new Error(`"${input}" is not a size. Write it like 500 MiB or 10 GB.`);
   const base = m[4] && !m[3] ? 1000 : 1024;
-  return Math.round(Number(m[1]) * base ** (m[2] ? "kmgtp".indexOf(m[2].toLowerCase()) + 1 : 0));
+  const size = Number(m[1]) * base ** (m[2] ? "kmgtp".indexOf(m[2].toLowerCase()) + 1 : 0);
+  if (size > 0 && size < 1) throw new Error(`"${input}" is less than a byte.`);
+  if (size > Number.MAX_SAFE_INTEGER) throw new Error(`"${input}" is too large. The limit is 8 PiB.`);
+  return Math.round(size);
+}
+
+/** Like parseBytes, for a quota or a weight, where a number without a unit is most likely a mistake. */
+export function parseCapacity(input: string): number {
+  if (/^[\d.]*[1-9][\d.]*$/.test(input.trim())) throw new Error(`"${input}" has no unit. Write it like 2 TiB.`);
+  return parseBytes(input);
 }
 
 /** Writes a size so that parseBytes returns exactly the same number. */

@@ -16,6 +16,7 @@ export class ApiError extends Error {
 
 export const isDenied = (error: unknown): boolean => error instanceof ApiError && error.status === 403;
 export const isNotFound = (error: unknown): boolean => error instanceof ApiError && error.status === 404;
+export const isOffline = (error: unknown): boolean => error instanceof ApiError && error.status === 0;
 export const isAborted = (error: unknown): boolean => error instanceof DOMException && error.name === "AbortError";
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 

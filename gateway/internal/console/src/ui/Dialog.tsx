@@ -46,6 +46,8 @@ interface DialogProps {
   wide?: boolean;
   /** Prevents closing, for example while a request is running. */
   locked?: boolean;
+  /** A selector for the element that gets the focus, if not the first field or the main button. */
+  focus?: string;
   class?: string;
   /** Stays visible above the buttons while the body scrolls. */
   impact?: ComponentChildren;
@@ -54,19 +56,31 @@ interface DialogProps {
   children: ComponentChildren;
 }
 
-export function Dialog({ title, wide, locked, impact, footer, onSubmit, children, class: name = "" }: DialogProps) {
+export function Dialog(props: DialogProps) {
+  const { title, wide, locked, focus, impact, footer, onSubmit, children, class: name = "" } = props;
   const close = useCloseDialog();
   const ref = useRef<HTMLDialogElement>(null);
   const id = useId();
   useLayoutEffect(() => {
     const [dialog, opener] = [ref.current, document.activeElement];
     dialog?.showModal();
-    dialog?.querySelector<HTMLElement>(".dialog-body :is(input, select, textarea):enabled, footer .primary")?.focus();
+    const first = ".dialog-body :is(input, select, textarea):enabled, footer .primary";
+    (dialog?.querySelector<HTMLElement>(focus ?? first) ?? dialog?.querySelector<HTMLElement>(first))?.focus();
     return () => {
       dialog?.close();
       if (opener instanceof HTMLElement) opener.focus();
     };
   }, []);
+  const typed = useRef(false);
+  const noteTyping = ({ target }: Event) => {
+    typed.current ||= !!onSubmit && !(target as Element).matches("select, [type=checkbox], [type=radio]");
+  };
+  // A browser can close the dialog although its cancel event was prevented, as for a second Escape.
+  const onClose = () => {
+    if (!ref.current?.isConnected) return;
+    if (locked || (typed.current && !confirm("Discard what you have typed?"))) ref.current.showModal();
+    else close();
+  };
   const Content = onSubmit ? "form" : "div";
   return (
     <dialog
@@ -74,7 +88,8 @@ export function Dialog({ title, wide, locked, impact, footer, onSubmit, children
       class={`dialog ${wide ? "wide" : ""} ${name}`}
       aria-labelledby={id}
       onCancel={(event) => event.target === ref.current && locked && event.preventDefault()}
-      onClose={() => (locked ? ref.current?.isConnected && ref.current.showModal() : close())}
+      onClose={onClose}
+      onInput={noteTyping}
     >
       <Content class="dialog-content" onSubmit={onSubmit}>
         <header>

@@ -2,13 +2,14 @@
 import { signal } from "@preact/signals";
 import { CircleAlert, CircleCheck, Info, X } from "lucide";
 import { useEffect, useRef } from "preact/hooks";
-import { isAborted, messageOf } from "../lib/http";
+import { isAborted, isOffline, messageOf } from "../lib/http";
 import { reloadAll } from "../lib/query";
 import { Icon } from "./Icon";
 
 const icons = { good: CircleCheck, info: Info, bad: CircleAlert };
 
 interface Message {
+  id: number;
   text: string;
   tone: keyof typeof icons;
   undo?: () => void;
@@ -16,6 +17,7 @@ interface Message {
 
 const shown = signal<Message[]>([]);
 const spoken = signal("");
+let lastID = 0;
 
 /** Reports a result to screen readers only. */
 export function announce(text: string): void {
@@ -34,8 +36,9 @@ function expire(message: Message, ms: number): void {
 
 /** Shows a message, with the button Undo if `undo` is given. Errors stay until the user dismisses them. */
 export function toast(text: string, tone: Message["tone"] = "good", undo?: () => void): void {
-  const message = { text, tone, undo };
-  shown.value = [...shown.value.filter((m) => m.text !== text).slice(-2), message];
+  const message = { id: ++lastID, text, tone, undo };
+  const plain = shown.value.filter((m) => !m.undo && m.text !== text).slice(-2);
+  shown.value = [...shown.value.filter((m) => m.undo || plain.includes(m)), message];
   announce(undo ? `${text}. Undo is available.` : text);
   if (tone !== "bad") expire(message, undo ? 20_000 : 5000);
 }
@@ -48,6 +51,18 @@ export function toastError(error: unknown): void {
 export async function runAction(action: () => Promise<unknown>, done: string): Promise<void> {
   await action().then(() => toast(done), toastError);
   reloadAll();
+}
+
+/** Returns the action of an Undo, which is offered again if the server could not be reached. */
+export function undoAction(action: () => Promise<unknown>, done: string): () => Promise<void> {
+  const run = async () => {
+    await action().then(
+      () => toast(done),
+      (error: unknown) => toast(messageOf(error), "bad", isOffline(error) ? run : undefined),
+    );
+    reloadAll();
+  };
+  return run;
 }
 
 export function Toasts() {
@@ -64,7 +79,7 @@ export function Toasts() {
       </div>
       <div class="toasts" popover="manual" ref={ref}>
         {shown.value.map((message) => (
-          <div class={`toast ${message.tone}`} key={message.text}>
+          <div class={`toast ${message.tone}`} key={message.id}>
             <Icon icon={icons[message.tone]} />
             <span>{message.text}</span>
             {message.undo && (

@@ -1,9 +1,9 @@
 // Accounts (tenants), with their usage and quotas.
-import { Building2, Database, Gauge, KeyRound, Plus, Trash2 } from "lucide";
+import { Building2, CircleCheck, CircleOff, Database, Gauge, KeyRound, Plus, Trash2 } from "lucide";
 import { useState } from "preact/hooks";
 import { admin, allPages } from "../../lib/admin";
 import { minikv } from "../../lib/command";
-import { bytes, count, exactBytes, parseBytes, plural } from "../../lib/format";
+import { bytes, count, exactBytes, parseCapacity, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { param, setParams, withParams } from "../../lib/router";
 import { user } from "../../lib/session";
@@ -23,6 +23,8 @@ import { confirmDelete, List, NameLink } from "./parts";
 interface Usage {
   Objects: number;
   Bytes: number;
+  UploadBytes?: number;
+  SnapshotBytes?: number;
   QuotaBytes?: number;
   QuotaObjects?: number;
 }
@@ -34,6 +36,7 @@ interface Stored {
   AccountId: string;
   AccountName?: string;
   CreateDate?: string;
+  Status?: "Inactive";
 }
 
 type Account = Stored & Usage & { name: string; buckets: BucketUsage[] };
@@ -56,10 +59,13 @@ async function listAccounts(signal: AbortSignal): Promise<Account[]> {
   );
 }
 
+/** The bytes that count toward a quota. */
+const used = (usage: Usage): number => usage.Bytes + (usage.UploadBytes ?? 0) + (usage.SnapshotBytes ?? 0);
+
 function Quota({ usage, of }: { usage: Usage; of: string }) {
   const { QuotaBytes: size, QuotaObjects: objects } = usage;
   if (!size && !objects) return <span class="muted">None</span>;
-  const share = Math.max(usage.Bytes / (size || Infinity), usage.Objects / (objects || Infinity));
+  const share = Math.max(used(usage) / (size || Infinity), usage.Objects / (objects || Infinity));
   const limits = [size && bytes(size), objects && plural(objects, "object")].filter(Boolean).join(", ");
   return (
     <div class="row wrap access-quota">
@@ -75,7 +81,7 @@ function SetQuota({ usage }: { usage: Account | BucketUsage }) {
   const [size, setSize] = useState(usage.QuotaBytes ? exactBytes(usage.QuotaBytes) : "");
   const [objects, setObjects] = useState(String(usage.QuotaObjects ?? ""));
   const [bucket, account] = "BucketName" in usage ? [usage.BucketName] : [undefined, usage.AccountId];
-  const limits = () => ({ Bytes: size.trim() ? parseBytes(size) : 0, Objects: Number(objects) });
+  const limits = () => ({ Bytes: size.trim() ? parseCapacity(size) : 0, Objects: Number(objects) });
   const command = () => {
     const { Bytes, Objects } = limits();
     const words = [...(bucket ? [bucket] : []), ...(Bytes ? [exactBytes(Bytes).replace(" ", "")] : [])];
@@ -91,7 +97,7 @@ function SetQuota({ usage }: { usage: Account | BucketUsage }) {
     >
       <p class="muted">Writes that would exceed the quota are refused. Leave a field empty for no limit.</p>
       <div class="columns fields">
-        <Field label="Size" hint={`In use: ${bytes(usage.Bytes)}`}>
+        <Field label="Size" hint={`In use: ${bytes(used(usage))}`}>
           <Input value={size} onChange={setSize} placeholder="500 GiB" />
         </Field>
         <Field label="Objects" hint={`In use: ${count(usage.Objects)}, with all versions`}>
@@ -120,6 +126,26 @@ function CreateAccount() {
         onChange={setName}
         hint="You get an access key for the account's root user, who manages its buckets and users."
       />
+    </FormDialog>
+  );
+}
+
+function ChangeSuspension({ account: { name, Status } }: { account: Account }) {
+  const verb = Status ? "Enable" : "Suspend";
+  return (
+    <FormDialog
+      title={`${verb} the account ${name}?`}
+      submit={`${verb} account`}
+      done={`The account ${name} was ${Status ? "enabled" : "suspended"}.`}
+      danger={!Status}
+      command={minikv(["account", Status ? "enable" : "disable", name])}
+      onSubmit={() => iam("UpdateAccountStatus", { AccountName: name, Status: Status ? "Active" : "Inactive" })}
+    >
+      <p>
+        {Status
+          ? "Its access keys and the links that they have signed work again, so disable a leaked key first."
+          : "Its keys, passwords, sessions and links stop working at once. Nothing is deleted, and what is public stays so."}
+      </p>
     </FormDialog>
   );
 }
@@ -156,6 +182,11 @@ function accountItems(account: Account): MenuItem[] {
   return [
     quota,
     { label: "Create root key", icon: KeyRound, run: newKey },
+    {
+      label: account.Status ? "Enable" : "Suspend",
+      icon: account.Status ? CircleCheck : CircleOff,
+      run: () => openDialog(<ChangeSuspension account={account} />),
+    },
     { label: "Delete", icon: Trash2, danger: true, unavailable, run: remove },
   ];
 }
@@ -163,7 +194,7 @@ function accountItems(account: Account): MenuItem[] {
 const bucketColumns: Column<BucketUsage>[] = [
   { title: "Name", cell: (b) => <NameLink icon={Database}>{b.BucketName}</NameLink> },
   { title: "Objects", numeric: true, cell: (b) => count(b.Objects) },
-  { title: "Size", numeric: true, cell: (b) => <Size value={b.Bytes} /> },
+  { title: "Size", numeric: true, cell: (b) => <Size value={used(b)} /> },
   { title: "Quota", cell: (b) => <Quota usage={b} of={b.BucketName} /> },
   {
     title: "",
@@ -192,6 +223,8 @@ function AccountDrawer({ account }: { account: Account }) {
             ? ["Created", <Time value={account.CreateDate} />]
             : ["Defined in", "The server's settings"],
           ["Usage", `${bytes(account.Bytes)} in ${plural(account.Objects, "object")}`],
+          !!account.UploadBytes && ["Incomplete uploads", bytes(account.UploadBytes)],
+          !!account.SnapshotBytes && ["Snapshots", bytes(account.SnapshotBytes)],
           ["Quota", <Quota usage={account} of={account.name} />],
         ]}
       />
@@ -222,13 +255,14 @@ const columns: Column<Account>[] = [
           {a.name}
         </NameLink>
         {a.AccountId === user().account && <Badge tone="info">Yours</Badge>}
+        {a.Status && <Badge tone="warn">Suspended</Badge>}
       </div>
     ),
   },
   { title: "Account ID", optional: true, cell: (a) => <code>{a.AccountId}</code> },
   { title: "Buckets", numeric: true, sort: (a) => a.buckets.length, cell: (a) => count(a.buckets.length) },
   { title: "Objects", numeric: true, optional: true, sort: (a) => a.Objects, cell: (a) => count(a.Objects) },
-  { title: "Size", numeric: true, sort: (a) => a.Bytes, cell: (a) => <Size value={a.Bytes} /> },
+  { title: "Size", numeric: true, sort: used, cell: (a) => <Size value={used(a)} /> },
   { title: "Quota", cell: (a) => <Quota usage={a} of={a.name} /> },
   { title: "", cell: (a) => <Menu label={`Actions for ${a.name}`} items={accountItems(a)} /> },
 ];

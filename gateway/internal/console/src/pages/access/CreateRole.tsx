@@ -5,7 +5,7 @@ import { navigate } from "../../lib/router";
 import { FormDialog } from "../../ui/Dialog";
 import { Field, Input, Segmented, Select } from "../../ui/Field";
 import { Loaded, Notice } from "../../ui/States";
-import { finishOrUndo } from "./CreateUser";
+import { useCreation } from "./creation";
 import { arn, holderOf, iam, listUsers, pageOf, type Role } from "./iam";
 import { attach, attachCommand, policyOptions } from "./Permissions";
 import { NameField } from "./PolicyDialog";
@@ -40,6 +40,8 @@ export function CreateRole() {
   const [mode, setMode] = useState<"provider" | "principal" | "json">("provider");
   const [form, setForm] = useState({ provider: "", claim: "groups", value: "", principal: "", json: "" });
   const set = (field: keyof typeof form) => (value: string) => setForm({ ...form, [field]: value });
+  const [typedJSON, setTypedJSON] = useState(false);
+  const creation = useCreation();
   const providers = useQuery(listProviders, []);
   const users = useQuery(listUsers, []);
   const provider = providers.data?.find((p) => p.Arn === form.provider) ?? providers.data?.[0];
@@ -57,6 +59,10 @@ export function CreateRole() {
         : { Effect: "Allow", Principal: { AWS: form.principal.trim() || arn("root") }, Action: "sts:AssumeRole" };
     return documentOf([statement]);
   };
+  const editJSON = (text: string) => {
+    if (text !== form.json) setTypedJSON(true);
+    set("json")(text);
+  };
   const checkedTrust = () => {
     if (mode === "provider" && !provider) throw new Error("There is no identity provider that the role could trust.");
     return trust();
@@ -71,11 +77,12 @@ export function CreateRole() {
   ];
   const onSubmit = async () => {
     const request = { RoleName: name, MaxSessionDuration: seconds, AssumeRolePolicyDocument: checkedTrust() };
+    await creation.removeHalfMade();
     const holder = holderOf((await iam<{ Role: Role }>("CreateRole", request)).Role);
     const finish = async () => {
       for (const policy of policies) await attach(holder, policy);
     };
-    await finishOrUndo(finish, () => iam("DeleteRole", { RoleName: name, Force: true }));
+    await creation.finishOrUndo(finish, () => iam("DeleteRole", { RoleName: name, Force: true }));
     navigate(pageOf("Role", name));
   };
   return (
@@ -98,7 +105,7 @@ export function CreateRole() {
             label="Who can assume the role"
             value={mode}
             onChange={(next) => {
-              if (next === "json") set("json")(trust());
+              if (next === "json" && !typedJSON) set("json")(trust());
               setMode(next);
             }}
             options={[
@@ -108,7 +115,7 @@ export function CreateRole() {
             ]}
           />
         </div>
-        {mode === "json" && <PolicyEditor value={form.json} onChange={set("json")} kind="trust" />}
+        {mode === "json" && <PolicyEditor value={form.json} onChange={editJSON} kind="trust" />}
         {mode === "principal" && (
           <Field
             label="ARN or account ID"

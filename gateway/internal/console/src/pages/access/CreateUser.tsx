@@ -1,11 +1,11 @@
 // One dialog creates a user, its permissions and its password or first key.
 import { useState } from "preact/hooks";
 import { minikv } from "../../lib/command";
-import { messageOf } from "../../lib/http";
 import { signInName } from "../../lib/session";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Checkbox, Segmented } from "../../ui/Field";
 import { Builder } from "./Builder";
+import { useCreation } from "./creation";
 import { checkedStatements, newGrant } from "./grants";
 import { type AccessKey, arn, holderOf, iam, isFromLDAP, listGroups, type User } from "./iam";
 import { showNewKey } from "./NewKey";
@@ -19,18 +19,6 @@ export const groupOptions = async (signal: AbortSignal): Promise<Option[]> =>
   (await listGroups(signal))
     .filter((g) => !isFromLDAP(g.GroupName))
     .map((g) => ({ value: g.GroupName, label: g.GroupName }));
-
-/** Finishes a new user, group or role, or removes it, so that it is not in the way of a second attempt. */
-export async function finishOrUndo(finish: () => Promise<unknown>, undo: () => Promise<unknown>): Promise<void> {
-  try {
-    await finish();
-  } catch (error) {
-    await undo().catch(() => {
-      throw new Error(`It was created, but its setup failed: ${messageOf(error)}`);
-    });
-    throw error;
-  }
-}
 
 const ownKeys = (name: string): Statement => ({
   Sid: "ManageOwnKeys",
@@ -49,6 +37,7 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
   const [managesKeys, setManagesKeys] = useState(false);
   const [credential, setCredential] = useState<"key" | "password">("key");
   const profile = useLoginProfile();
+  const creation = useCreation();
   const withPassword = credential === "password";
   const groups = mode === "groups" ? chosen.groups : [];
   const policies = mode === "policies" ? chosen.policies : [];
@@ -68,6 +57,7 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
   const onSubmit = async () => {
     const documents = inline();
     const login = withPassword && profile.request(name);
+    await creation.removeHalfMade();
     const holder = holderOf((await iam<{ User: User }>("CreateUser", { UserName: name })).User);
     const finish = async () => {
       for (const GroupName of groups) await iam("AddUserToGroup", { GroupName, UserName: name });
@@ -80,7 +70,7 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
       const made = await iam<{ AccessKey: AccessKey }>("CreateAccessKey", { UserName: name });
       showNewKey(`The user ${name} was created`, made.AccessKey);
     };
-    await finishOrUndo(finish, () => iam("DeleteUser", { UserName: name, Force: true }));
+    await creation.finishOrUndo(finish, () => iam("DeleteUser", { UserName: name, Force: true }));
   };
   return (
     <FormDialog

@@ -10,7 +10,7 @@ import { Menu, type MenuItem } from "../../ui/Menu";
 import { Page } from "../../ui/Page";
 import { Empty } from "../../ui/States";
 import type { Column } from "../../ui/Table";
-import { finishOrUndo } from "./CreateUser";
+import { useCreation } from "./creation";
 import { AddFromDirectoryButton, DirectoryCard } from "./Directory";
 import { arn, type Group, holderOf, iam, listGroups, may, membersOf, pageOf } from "./iam";
 import { MembershipCard } from "./Members";
@@ -21,12 +21,14 @@ import { About, confirmDelete, created, Details, Lazy, List, NameLink, Names, Pi
 function CreateGroup() {
   const [name, setName] = useState("");
   const [policies, setPolicies] = useState<string[]>([]);
+  const creation = useCreation();
   const onSubmit = async () => {
+    await creation.removeHalfMade();
     const holder = holderOf((await iam<{ Group: Group }>("CreateGroup", { GroupName: name })).Group);
     const finish = async () => {
       for (const policy of policies) await attach(holder, policy);
     };
-    await finishOrUndo(finish, () => iam("DeleteGroup", { GroupName: name, Force: true }));
+    await creation.finishOrUndo(finish, () => iam("DeleteGroup", { GroupName: name, Force: true }));
     navigate(pageOf("Group", name));
   };
   return (

@@ -2,9 +2,12 @@
 import { CircleCheck, CircleOff, FileLock2, KeyRound, Plus, Trash2 } from "lucide";
 import { useState } from "preact/hooks";
 import { minikv } from "../../lib/command";
+import { exactTime } from "../../lib/format";
+import { useRefusal } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
+import { href } from "../../lib/router";
 import { session, user } from "../../lib/session";
-import { Button } from "../../ui/Button";
+import { Button, LinkButton } from "../../ui/Button";
 import { Dialog, FormDialog, openDialog } from "../../ui/Dialog";
 import { Checkbox, Field, Input, Select } from "../../ui/Field";
 import { Menu, type MenuItem } from "../../ui/Menu";
@@ -25,6 +28,8 @@ import { Statements } from "./Statements";
 interface Owner {
   name: string;
   arn: string;
+  /** The ID of the key's account, if that is not the signed-in one. */
+  account?: string;
 }
 
 const lifetimes: [string, string][] = [
@@ -92,8 +97,11 @@ function CreateKey({ owner }: { owner: Owner }) {
 const isExpired = (key: AccessKey) => !!key.Expiration && new Date(key.Expiration) < new Date();
 export const isUsable = (key: AccessKey): boolean => key.Status === "Active" && !isExpired(key);
 
-function keyItems(owner: Owner, { AccessKeyId, Status: status, PolicyDocument }: AccessKey): (MenuItem | false)[] {
-  const key = { UserName: owner.name, AccessKeyId };
+export function keyItems(
+  owner: Owner,
+  { AccessKeyId, Status: status, PolicyDocument }: AccessKey,
+): (MenuItem | false)[] {
+  const key = { UserName: owner.name, AccountName: owner.account, AccessKeyId };
   const active = status === "Active";
   const unavailable =
     AccessKeyId === user().access_key ? "You signed in with this key. Sign in with another one first." : undefined;
@@ -131,6 +139,24 @@ function keyItems(owner: Owner, { AccessKeyId, Status: status, PolicyDocument }:
   ];
 }
 
+export const KeyStatus = ({ accessKey }: { accessKey: AccessKey }) =>
+  isUsable(accessKey) ? (
+    <Status tone="good">Active</Status>
+  ) : (
+    <Status tone="warn">{isExpired(accessKey) ? "Expired" : "Disabled"}</Status>
+  );
+
+export const lastUse: Column<AccessKey> = {
+  title: "Last use",
+  sort: (key) => key.LastUsedDate ?? "",
+  cell: ({ LastUsedDate, NotUsedSince }) =>
+    LastUsedDate ? (
+      <Time value={LastUsedDate} />
+    ) : (
+      <span class="muted">{NotUsedSince ? `Not used since ${exactTime(NotUsedSince)}` : "Unknown"}</span>
+    ),
+};
+
 const CreateButton = ({ owner, kind }: { owner: Owner; kind?: "primary" }) => (
   <Button
     kind={kind}
@@ -156,15 +182,8 @@ function KeyTable({ owner }: { owner: Owner }) {
       ),
     },
     { title: "Description", cell: (key) => described(key.Description) },
-    {
-      title: "Status",
-      cell: (key) =>
-        isUsable(key) ? (
-          <Status tone="good">Active</Status>
-        ) : (
-          <Status tone="warn">{isExpired(key) ? "Expired" : "Disabled"}</Status>
-        ),
-    },
+    { title: "Status", cell: (key) => <KeyStatus accessKey={key} /> },
+    lastUse,
     {
       title: "Expires",
       sort: (key) => key.Expiration ?? "never",
@@ -201,13 +220,19 @@ export const KeysCard = ({ owner }: { owner: Owner }) => (
 export function OwnKeys() {
   const owner = { name: "", arn: user().arn };
   const isRole = user().kind === "role";
+  const mayListAll = useRefusal(may("ListAllAccessKeys", "*")) === "";
   const configured = user().account_root ? " Keys from the server's settings are not listed." : "";
   return (
     <Page
       title="Access keys"
       description={`Keys that act as you, with your permissions.${configured}`}
       command={keyCommand("list", owner)}
-      actions={!isRole && <CreateButton owner={owner} kind="primary" />}
+      actions={
+        <>
+          {mayListAll && <LinkButton href={href(["keys", "all"])}>Keys of all users</LinkButton>}
+          {!isRole && <CreateButton owner={owner} kind="primary" />}
+        </>
+      }
     >
       <Card flush>
         {isRole ? (

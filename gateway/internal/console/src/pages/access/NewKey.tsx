@@ -80,7 +80,7 @@ function NewKey({ title, accessKey }: { title: string; accessKey: AccessKey }) {
     </>
   );
   return (
-    <Dialog title={title} wide footer={done}>
+    <Dialog title={title} wide locked focus=".dialog-body button" footer={done}>
       <Notice tone="warn">Copy the secret key now. It cannot be shown again.</Notice>
       <Facts
         rows={[

@@ -1,13 +1,14 @@
 // Writing a policy: with the builder or as JSON, with a tester, and without overwriting others' changes.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { attempt } from "../../lib/address";
 import { CodeBlock } from "../../ui/Command";
 import { FormDialog } from "../../ui/Dialog";
 import { Field, Input, Segmented } from "../../ui/Field";
 import { Notice } from "../../ui/States";
 import { toast } from "../../ui/Toast";
 import { Builder } from "./Builder";
-import { checkedStatements, type Grant, grantsOf, newGrant, statementsFor } from "./grants";
+import { checkedStatements, checkFolders, type Grant, grantsOf, newGrant, statementsFor } from "./grants";
 import { nameError } from "./iam";
 import { PolicyEditor } from "./PolicyEditor";
 import { TestFold } from "./PolicyTester";
@@ -24,6 +25,8 @@ const preview = (draft: Draft): string => (typeof draft === "string" ? draft : d
 
 export function DraftField({ value, onChange }: { value: Draft; onChange: (value: Draft) => void }) {
   const switchTo = (mode: string) => {
+    const { error } = attempt(() => typeof value === "string" || checkFolders(value));
+    if (error) return toast(error, "bad");
     const next = mode === "json" ? preview(value) : grantsOf(preview(value));
     if (next) onChange(next);
     else toast("The builder cannot show this policy, which has statements of its own. Edit it as JSON.", "info");

@@ -27,7 +27,11 @@ export function PolicyEditor({ value, onChange, kind, bucket }: Props) {
     if (!library.data || !host.current) return;
     const created = library.data.createEditor(host.current, {
       value: latest.current.value,
-      onChange: (text) => latest.current.onChange(text),
+      onChange: (text) => {
+        // The editor makes no input event for its own commands, and the dialog must know of each edit.
+        if (text !== latest.current.value) host.current?.dispatchEvent(new Event("input", { bubbles: true }));
+        latest.current.onChange(text);
+      },
       label: "Policy document",
       kind,
       bucket,

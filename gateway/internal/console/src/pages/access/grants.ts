@@ -79,13 +79,18 @@ export function statementsFor(grants: Grant[]): Statement[] {
   });
 }
 
+/** Throws if a grant would give more than the form shows. */
+export function checkFolders(grants: Grant[]): void {
+  if (grants.map(normalized).some((grant) => grant.bucket === "*" && grant.folder)) {
+    throw new Error("A folder needs the name of its bucket. With *, it would also match inside all other folders.");
+  }
+}
+
 /** Like statementsFor, but throws if a grant is incomplete. */
 export function checkedStatements(grants: Grant[]): Statement[] {
+  checkFolders(grants);
   for (const grant of grants.map(normalized)) {
     if (!/^([\w.-]+|\*)$/.test(grant.bucket)) throw new Error("Enter the name of a bucket, or * for all buckets.");
-    if (grant.bucket === "*" && grant.folder) {
-      throw new Error("A folder needs the name of its bucket. With *, it would also match inside all other folders.");
-    }
     if (!rights.some((right) => grant[right])) throw new Error(`Choose read, write or delete for ${grant.bucket}.`);
   }
   return statementsFor(grants);

@@ -47,6 +47,8 @@ export interface AccessKey {
   Expiration?: string;
   PolicyDocument?: string;
   Description?: string;
+  LastUsedDate?: string;
+  NotUsedSince?: string;
 }
 
 export type Kind = "User" | "Group" | "Role";

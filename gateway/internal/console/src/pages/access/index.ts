@@ -27,6 +27,7 @@ export const access: Area = {
     policies: async () => (await import("./Policies")).Policies,
     "policies/*": async () => (await import("./PolicyPage")).PolicyPage,
     keys: async () => (await import("./Keys")).OwnKeys,
+    "keys/all": async () => (await import("./AllKeys")).AllKeys,
     accounts: async () => (await import("./Accounts")).Accounts,
     encryption: async () => (await import("./Encryption")).Encryption,
   },

@@ -1,8 +1,8 @@
 import { Globe, Lock, Pencil, Plus, ScrollText, X } from "lucide";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { attempt, parseFolder } from "../../lib/address";
 import { findBucket } from "../../lib/buckets";
-import { plural } from "../../lib/format";
+import { plural, visible } from "../../lib/format";
 import { useRefusal } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { session, user } from "../../lib/session";
@@ -11,13 +11,13 @@ import { CodeBlock } from "../../ui/Command";
 import { openDialog } from "../../ui/Dialog";
 import { Checkbox, Choice, Field, Input, Select } from "../../ui/Field";
 import { Card } from "../../ui/Page";
-import { Empty, Loaded } from "../../ui/States";
+import { Empty, Loaded, Notice } from "../../ui/States";
 import { Badge, Status } from "../../ui/Values";
 import { PolicyEditor } from "../access/PolicyEditor";
 import { TestFold } from "../access/PolicyTester";
-import { documentOf, literal, parsePolicy } from "../access/policy";
+import { documentOf, literal, parsePolicy, type Statement } from "../access/policy";
 import * as docs from "./documents";
-import { type Current, EditDialog, Off, Row, RowValue, SettingRow, useSetting } from "./Editor";
+import { type Current, EditDialog, Off, Row, RowValue, replaceRule, SettingRow, useSetting } from "./Editor";
 import {
   type AccessRules,
   allowsEveryone,
@@ -35,8 +35,9 @@ const pretty = (text: string): string => JSON.stringify(JSON.parse(text), null, 
 function MakePublic({ current }: { current: Current<string> }) {
   const [folder, setFolder] = useState("");
   const [listing, setListing] = useState(false);
-  const next = () => {
-    const policy = parsePolicy(current.value);
+  const restricted = useAccessRules(current.bucket).data?.block?.RestrictPublicBuckets;
+  const next = (stored: string | undefined) => {
+    const policy = parsePolicy(stored);
     const prefix = parseFolder(current.bucket, folder);
     const pattern = `${literal(prefix, policy.Version)}*`;
     const [everyone, arn] = [{ Effect: "Allow", Principal: "*" }, `arn:aws:s3:::${current.bucket}`];
@@ -47,12 +48,17 @@ function MakePublic({ current }: { current: Current<string> }) {
     ];
     return JSON.stringify({ ...policy, Statement: [...policy.Statement, ...added.slice(0, listing ? 2 : 1)] }, null, 2);
   };
-  const { value: policy, error } = attempt(next);
+  const { value: policy, error } = attempt(() => next(current.value));
   const impact = (
     <PublicImpact explicit bucket={current.bucket} openings={widened({ policy: current.value }, { policy })} />
   );
   return (
-    <EditDialog title="Make public" submit="Make public" current={current} next={next} impact={impact}>
+    <EditDialog title="Make public" submit="Make public" partial current={current} next={next} impact={impact}>
+      {restricted && (
+        <Notice tone="warn">
+          This has no effect while Block Public Access limits a public bucket policy to this account.
+        </Notice>
+      )}
       <p>
         Anyone who can reach {session().s3_url} can then download the objects without credentials, including those that
         are added later.
@@ -65,12 +71,33 @@ function MakePublic({ current }: { current: Current<string> }) {
   );
 }
 
+/** Says what a statement gives to everyone, such as "Anyone can download: 2026/*". */
+function describeOpening(statement: Statement): string {
+  const openings = openingsOf({ policy: documentOf([statement]) });
+  if (openings.length === 0) return JSON.stringify(statement.Action ?? statement.NotAction);
+  return `${openingsText(openings)}: ${visible([...new Set(openings.map((o) => o.keys))].join(", "))}`;
+}
+
 function MakePrivate({ current }: { current: Current<string> }) {
-  const policy = parsePolicy(current.value);
-  const [removed, kept] = [policy.Statement.filter(allowsEveryone), policy.Statement.filter((s) => !allowsEveryone(s))];
-  const next = () => (kept.length > 0 ? JSON.stringify({ ...policy, Statement: kept }, null, 2) : undefined);
+  const open = useMemo(() => parsePolicy(current.value).Statement.filter(allowsEveryone), []);
+  const [removed, setRemoved] = useState(open);
+  const next = (stored: string | undefined) => {
+    if (removed.length === 0) throw new Error("Choose what to make private.");
+    const policy = parsePolicy(stored);
+    const kept = removed.reduce((rest, statement) => replaceRule(rest, statement), policy.Statement);
+    return kept.length > 0 ? JSON.stringify({ ...policy, Statement: kept }, null, 2) : undefined;
+  };
   return (
-    <EditDialog title="Make private" submit="Make private" current={current} next={next}>
+    <EditDialog title="Make private" submit="Make private" partial undoable current={current} next={next}>
+      {open.length > 1 &&
+        open.map((statement, i) => (
+          <Checkbox
+            key={i}
+            label={describeOpening(statement)}
+            value={removed.includes(statement)}
+            onChange={(on) => setRemoved(open.filter((other) => (other === statement ? on : removed.includes(other))))}
+          />
+        ))}
       <p>This removes {plural(removed.length, "statement")} from the bucket policy:</p>
       <CodeBlock text={JSON.stringify(removed, null, 2)} />
       <p class="hint">Objects with a public ACL stay public. To prevent that, turn on Block Public Access.</p>
@@ -296,10 +323,17 @@ function Policy({ bucket }: { bucket: string }) {
       return <Status tone="good">Blocked by Block Public Access</Status>;
     if (info.data?.Public)
       return <Status tone="warn">{byPolicy ? "Public by its policy" : "Public by its ACL"}</Status>;
-    return byPolicy ? (
-      <Status tone="info">The policy has statements for everyone</Status>
-    ) : (
-      <Status tone="good">{info.data?.Public === false ? "Private" : "Not public by its policy"}</Status>
+    if (byPolicy) return <Status tone="info">The policy has statements for everyone</Status>;
+    if (info.data?.Public !== false) return <Status tone="good">Not public by its policy</Status>;
+    if (all.block?.IgnorePublicAcls || all.ownership === "BucketOwnerEnforced")
+      return <Status tone="good">Private</Status>;
+    return (
+      <>
+        <Status tone="info">Objects can be public</Status>
+        <span class="muted">
+          The bucket is not public, but an object's ACL can open it to anyone. Block Public Access prevents that.
+        </span>
+      </>
     );
   };
   return (
@@ -311,14 +345,14 @@ function Policy({ bucket }: { bucket: string }) {
             about="What anyone can do without credentials."
             value={<RowValue query={rules}>{state}</RowValue>}
           >
-            <Button
-              icon={byPolicy ? Lock : Globe}
-              needs={needs}
-              disabled={!current}
-              onClick={open(byPolicy ? MakePrivate : MakePublic)}
-            >
-              {byPolicy ? "Make private" : "Make public"}
+            <Button icon={Globe} needs={needs} disabled={!current} onClick={open(MakePublic)}>
+              Make public
             </Button>
+            {byPolicy && (
+              <Button icon={Lock} needs={needs} onClick={open(MakePrivate)}>
+                Make private
+              </Button>
+            )}
           </Row>
         )}
         <SettingRow

@@ -2,7 +2,7 @@ import { useRef, useState } from "preact/hooks";
 import { attempt, parseBucket } from "../../lib/address";
 import { findBucket } from "../../lib/buckets";
 import { aws } from "../../lib/command";
-import { parseBytes } from "../../lib/format";
+import { parseCapacity } from "../../lib/format";
 import { ApiError, isDenied, messageOf } from "../../lib/http";
 import { href, navigate } from "../../lib/router";
 import { s3 } from "../../lib/s3";
@@ -45,7 +45,7 @@ function CreateBucket() {
     [
       versioned && !locked && step(versioning, { Status: "Enabled" }),
       encrypted && step(encryption, { Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: "AES256" } }] }),
-      limit.trim() !== "" && step(quota, { bytes: parseBytes(limit), objects: 0 }),
+      limit.trim() !== "" && step(quota, { bytes: parseCapacity(limit), objects: 0 }),
     ].filter((s) => !!s);
 
   const create = async () => {

@@ -10,7 +10,7 @@ import { CodeBlock } from "../../ui/Command";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Field, Input } from "../../ui/Field";
 import { Loaded } from "../../ui/States";
-import { runAction, toast } from "../../ui/Toast";
+import { toast, undoAction } from "../../ui/Toast";
 import { mayRead, type Setting } from "./documents";
 
 /** A setting of one bucket, with the value that the user has seen. */
@@ -35,8 +35,10 @@ export function useSetting<T>(bucket: string, setting: Setting<T>): Query<Curren
 interface EditProps<T> {
   current: Current<T>;
   title: string;
-  /** Makes the new value from the form. It throws if the form is not valid. */
-  next: () => T | undefined;
+  /** Makes the new value from the form and the stored value. It throws if the form is not valid. */
+  next: (stored: T | undefined) => T | undefined;
+  /** Whether next keeps what the form does not show, and so what others have changed meanwhile. */
+  partial?: boolean;
   submit?: string;
   danger?: boolean;
   confirm?: string;
@@ -54,6 +56,7 @@ export function EditDialog<T>({
   current: { bucket, setting, value },
   next,
   submit = "Save",
+  partial,
   undoable,
   check,
   children,
@@ -62,13 +65,14 @@ export function EditDialog<T>({
   const seen = useRef(value);
   const [theirs, setTheirs] = useState<string>();
   const save = async () => {
-    const wanted = next();
+    const wanted = next(seen.current);
     await check?.();
     const now = await setting.load(bucket);
     if (JSON.stringify(now) !== JSON.stringify(seen.current)) {
       seen.current = now;
       setTheirs(typeof now === "string" ? now : (JSON.stringify(now, null, 2) ?? "(removed)"));
-      throw new Error("Somebody else changed this setting to the value above. Submit again to replace it, or cancel.");
+      const effect = partial ? "apply your change to it" : "replace it";
+      throw new Error(`Somebody else changed this setting to the value above. Submit again to ${effect}, or cancel.`);
     }
     await setting.save(bucket, wanted);
     const undo = async () => {
@@ -76,14 +80,21 @@ export function EditDialog<T>({
         throw new Error("Nothing was undone, because the setting has changed again.");
       await setting.save(bucket, now);
     };
-    toast("Saved", "good", undoable ? () => runAction(undo, "Undone") : undefined);
+    toast("Saved", "good", undoable ? undoAction(undo, "Undone") : undefined);
   };
   return (
-    <FormDialog {...rest} submit={submit} onSubmit={save} command={() => setting.command(bucket, next())}>
+    <FormDialog {...rest} submit={submit} onSubmit={save} command={() => setting.command(bucket, next(seen.current))}>
       {children}
       {theirs && <CodeBlock text={theirs} />}
     </FormDialog>
   );
+}
+
+/** Replaces or removes one rule of a list that somebody else may have changed since it was shown. */
+export function replaceRule<Rule>(rules: Rule[], old: Rule, ...replacement: Rule[]): Rule[] {
+  const i = rules.findIndex((rule) => JSON.stringify(rule) === JSON.stringify(old));
+  if (i < 0) throw new Error("Somebody else has changed or deleted this rule. Cancel, and look at the rules again.");
+  return rules.toSpliced(i, 1, ...replacement);
 }
 
 interface RowProps<T> {

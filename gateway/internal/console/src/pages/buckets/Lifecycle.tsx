@@ -173,7 +173,8 @@ function EditRule({ current, rule: before, withRule }: RuleProps<Configuration, 
       }
       check={tables.confirmed}
       current={current}
-      next={() => withRule(edited())}
+      partial
+      next={(stored) => withRule(edited(), stored)}
     >
       <div class="columns fields">
         <Field label="Rule name">

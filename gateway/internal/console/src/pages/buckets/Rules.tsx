@@ -7,14 +7,14 @@ import { openDialog } from "../../ui/Dialog";
 import { Card } from "../../ui/Page";
 import { Empty, Loaded } from "../../ui/States";
 import { mayRead, type Setting } from "./documents";
-import { type Current, EditDialog, useSetting } from "./Editor";
+import { type Current, EditDialog, replaceRule, useSetting } from "./Editor";
 
 export interface RuleProps<T, Rule> {
   current: Current<T>;
   /** undefined for a new rule. */
   rule: Rule | undefined;
-  /** Returns the whole setting with this rule in its place. */
-  withRule: (rule: Rule) => T | undefined;
+  /** Returns the stored setting with this rule in its place. */
+  withRule: (rule: Rule, stored: T | undefined) => T | undefined;
 }
 
 interface Props<T, Rule> {
@@ -40,33 +40,26 @@ export function Rules<T, Rule>(props: Props<T, Rule>) {
   const current = query.data as Current<T>;
   const rules = rulesOf(current?.value);
   const needs = { action: setting.action, resource: bucket };
-  const edit = (i: number) =>
-    openDialog(
-      <Edit
-        current={current}
-        rule={rules[i]}
-        withRule={(rule) => withRules(rules.toSpliced(i, 1, rule), current.value)}
-      />,
-    );
-  const remove = (rule: Rule, i: number) =>
+  const edit = (old?: Rule) => {
+    const withRule = (rule: Rule, stored: T | undefined) =>
+      withRules(old ? replaceRule(rulesOf(stored), old, rule) : [...rulesOf(stored), rule], stored);
+    openDialog(<Edit current={current} rule={old} withRule={withRule} />);
+  };
+  const remove = (rule: Rule) =>
     openDialog(
       <EditDialog
         title="Delete rule"
         submit="Delete rule"
         danger
         current={current}
-        next={() => withRules(rules.toSpliced(i, 1), current.value)}
+        partial
+        next={(stored) => withRules(replaceRule(rulesOf(stored), rule), stored)}
       >
         <div class="rule-text">{describe(rule)}</div>
       </EditDialog>,
     );
   const add = (
-    <Button
-      icon={Plus}
-      needs={needs}
-      unavailable={props.unavailable?.(current?.value)}
-      onClick={() => edit(rules.length)}
-    >
+    <Button icon={Plus} needs={needs} unavailable={props.unavailable?.(current?.value)} onClick={() => edit()}>
       Add rule
     </Button>
   );
@@ -82,13 +75,19 @@ export function Rules<T, Rule>(props: Props<T, Rule>) {
             rules.map((rule, i) => (
               <div class="rule" key={i}>
                 <div class="rule-text grow">{describe(rule)}</div>
-                <Button kind="quiet" icon={Pencil} label={`Edit rule ${i + 1}`} needs={needs} onClick={() => edit(i)} />
+                <Button
+                  kind="quiet"
+                  icon={Pencil}
+                  label={`Edit rule ${i + 1}`}
+                  needs={needs}
+                  onClick={() => edit(rule)}
+                />
                 <Button
                   kind="quiet"
                   icon={Trash2}
                   label={`Delete rule ${i + 1}`}
                   needs={needs}
-                  onClick={() => remove(rule, i)}
+                  onClick={() => remove(rule)}
                 />
               </div>
             ))

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { admin } from "../../lib/admin";
-import { bytes, exactBytes, parseBytes, plural, visible } from "../../lib/format";
+import { bytes, exactBytes, parseCapacity, plural, visible } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { user } from "../../lib/session";
 import { Checkbox, Choice, Field, Input, type Pair, Pairs, Select } from "../../ui/Field";
@@ -153,7 +153,7 @@ function EditQuota({ current }: { current: Current<Quota> }) {
     <EditDialog
       title="Quota"
       current={current}
-      next={() => ({ bytes: size.trim() ? parseBytes(size) : 0, objects: objects ?? 0 })}
+      next={() => ({ bytes: size.trim() ? parseCapacity(size) : 0, objects: objects ?? 0 })}
     >
       <Field label="Maximum size" hint="Leave it empty for no limit.">
         <Input value={size} onChange={setSize} placeholder="For example, 500 GiB" />

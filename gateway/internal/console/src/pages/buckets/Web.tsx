@@ -13,25 +13,35 @@ import { SettingsTab } from "./SettingsTab";
 
 const words = (text: string): string[] | undefined => text.match(/[^\s,]+/g) ?? undefined;
 
+/** Reads an origin as browsers send it, because no other spelling ever matches. */
+function parseOrigin(text: string): string {
+  const origin = text.replace(/\/$/, "").toLowerCase();
+  if (/^(\*[^/]*|null|[a-z][a-z\d+.*-]*:\/\/[^/?#]+)$/.test(origin)) return origin;
+  throw new Error(`${text} is not an origin. Write it with its scheme and without a path, like https://example.com.`);
+}
+
 function EditCORS({ current, rule, withRule }: RuleProps<{ CORSRules: CORSRule[] }, CORSRule>) {
   const [origins, setOrigins] = useState(rule?.AllowedOrigins.join("\n") ?? "");
   const [methods, setMethods] = useState(rule?.AllowedMethods ?? ["GET", "HEAD"]);
   const [headers, setHeaders] = useState(rule ? (rule.AllowedHeaders?.join(", ") ?? "") : "*");
   const [exposed, setExposed] = useState(rule ? (rule.ExposeHeaders?.join(", ") ?? "") : "ETag");
   const [maxAge, setMaxAge] = useState(rule?.MaxAgeSeconds);
-  const next = () => {
+  const next = (stored: { CORSRules: CORSRule[] } | undefined) => {
     if (methods.length === 0) throw new Error("Choose at least one method.");
-    return withRule({
-      ...rule,
-      AllowedOrigins: words(origins) ?? [],
-      AllowedMethods: methods,
-      AllowedHeaders: words(headers),
-      ExposeHeaders: words(exposed),
-      MaxAgeSeconds: maxAge,
-    });
+    return withRule(
+      {
+        ...rule,
+        AllowedOrigins: words(origins)?.map(parseOrigin) ?? [],
+        AllowedMethods: methods,
+        AllowedHeaders: words(headers),
+        ExposeHeaders: words(exposed),
+        MaxAgeSeconds: maxAge,
+      },
+      stored,
+    );
   };
   return (
-    <EditDialog title={rule ? "Edit CORS rule" : "Add CORS rule"} current={current} next={next}>
+    <EditDialog title={rule ? "Edit CORS rule" : "Add CORS rule"} partial current={current} next={next}>
       <Field label="Origins" hint="One on each line, without a path. * matches any origin.">
         <TextArea value={origins} onChange={setOrigins} placeholder="https://app.example.com" required />
       </Field>
@@ -155,10 +165,10 @@ function EditRedirect({ current, rule, withRule }: RuleProps<Website, RoutingRul
       />
     </Field>
   );
-  const next = () =>
-    withRule({ Condition: Object.values(condition).some(Boolean) ? condition : undefined, Redirect: redirect });
+  const next = (stored: Website | undefined) =>
+    withRule({ Condition: Object.values(condition).some(Boolean) ? condition : undefined, Redirect: redirect }, stored);
   return (
-    <EditDialog title={rule ? "Edit redirect rule" : "Add redirect rule"} current={current} next={next}>
+    <EditDialog title={rule ? "Edit redirect rule" : "Add redirect rule"} partial current={current} next={next}>
       <fieldset class="group columns fields">
         <legend>When</legend>
         {optional("The key starts with", "KeyPrefixEquals", condition, setCondition)}

@@ -8,14 +8,20 @@ export interface AccessRules {
   policy?: string;
   acl?: docs.ACL;
   block?: Record<string, boolean>;
+  ownership?: string;
 }
 
 /** Loads those of the rules that the user may read. */
 export async function loadAccessRules(bucket: string, signal: AbortSignal): Promise<AccessRules> {
   const load = async <T>(setting: docs.Setting<T>) =>
     (await isAllowed(docs.mayRead(setting, bucket))) ? setting.load(bucket, signal) : undefined;
-  const [policy, acl, block] = await Promise.all([load(docs.policy), load(docs.acl), load(docs.accessBlock)]);
-  return { policy, acl, block };
+  const [policy, acl, block, owners] = await Promise.all([
+    load(docs.policy),
+    load(docs.acl),
+    load(docs.accessBlock),
+    load(docs.ownership),
+  ]);
+  return { policy, acl, block, ownership: owners?.Rules[0]?.ObjectOwnership };
 }
 
 /** For each right: the actions on objects, the actions on the bucket, and the ACL permission that give it. */

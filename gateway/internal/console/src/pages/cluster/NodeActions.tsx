@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { minikv, quote } from "../../lib/command";
-import { exactBytes, parseBytes, plural } from "../../lib/format";
+import { exactBytes, parseCapacity, plural } from "../../lib/format";
 import type { StatusAnswer } from "../../lib/ops.gen";
 import { CodeBlock } from "../../ui/Command";
 import { Dialog, FormDialog } from "../../ui/Dialog";
@@ -102,7 +102,7 @@ export function Remove({ node, shards }: { node: string; shards: number }) {
 
 export function Weight({ node, current }: { node: string; current: number | null }) {
   const [text, setText] = useState(current === null ? "" : exactBytes(current));
-  const weight = () => (text.trim() ? parseBytes(text) : null);
+  const weight = () => (text.trim() ? parseCapacity(text) : null);
   return (
     <FormDialog
       title={`Weight of ${node}`}

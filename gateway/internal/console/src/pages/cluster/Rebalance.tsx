@@ -4,7 +4,7 @@ import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
 import { bytes, count, duration, exactBytes, parseBytes, plural } from "../../lib/format";
 import { canRebalance, useStatus } from "../../lib/health";
-import type { Pool, RebalanceAnswer } from "../../lib/ops.gen";
+import type { Pool, RebalanceAnswer, RebalanceVolume } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
 import { Button } from "../../ui/Button";
 import { FormDialog, openDialog } from "../../ui/Dialog";
@@ -112,6 +112,13 @@ function shardText(shard: number): string {
   return `Slot ${shard >> 20}+${(shard >> 16) & 0xf}/${(shard >> 8) & 0xff}/${shard & 0xff}`;
 }
 
+function Load({ volume: v }: { volume: RebalanceVolume }) {
+  const up = useStatus().data?.volumes.find((other) => other.number === v.volume)?.up;
+  if (up === false) return <Status tone="bad">Down</Status>;
+  if (v.slow || v.overloaded) return <Status tone="warn">{v.slow ? "Slow" : "Overloaded"}</Status>;
+  return up ? <Status tone="good">Normal</Status> : <span class="muted">Unknown</span>;
+}
+
 function Moves({ moves: m }: { moves: RebalanceAnswer }) {
   const name = (volume: number) => {
     const node = m.volumes?.find((v) => v.volume === volume)?.node;
@@ -187,12 +194,7 @@ function Moves({ moves: m }: { moves: RebalanceAnswer }) {
             },
             {
               title: "Load",
-              cell: (v) =>
-                v.slow || v.overloaded ? (
-                  <Status tone="warn">{v.slow ? "Slow" : "Overloaded"}</Status>
-                ) : (
-                  <Status tone="good">Normal</Status>
-                ),
+              cell: (v) => <Load volume={v} />,
             },
           ]}
         />

@@ -21,8 +21,19 @@ export interface AuditRecord {
   sid?: string;
 }
 
-/** Lists the objects that were delivered on one day (UTC) up to a time of that day, the newest first. */
+/** A record is in an object that was delivered up to this many milliseconds after it. */
+const deliveryLag = 3600_000;
+
+/** Lists the objects that may have the records of one day (UTC) up to a time of that day, the newest first. */
 async function auditObjects(target: string, until: Date, signal: AbortSignal): Promise<string[]> {
+  const [delivered, day] = [new Date(until.getTime() + deliveryLag), until.toISOString().slice(0, 10)];
+  const late = await deliveredUntil(target, delivered, signal);
+  if (delivered.toISOString().startsWith(day)) return late;
+  return [...late, ...(await deliveredUntil(target, new Date(`${day}T23:59:59Z`), signal))];
+}
+
+/** Lists the objects that were delivered on one day (UTC) up to a time of that day, the newest first. */
+async function deliveredUntil(target: string, until: Date, signal: AbortSignal): Promise<string[]> {
   const [bucket = "", ...rest] = target.split("/");
   const iso = until.toISOString();
   const prefix = `${rest.join("/")}${iso.slice(0, 10).replaceAll("-", "/")}/`;
@@ -66,6 +77,7 @@ export async function readAudit(
       try {
         const record = JSON.parse(line) as AuditRecord;
         new Date(record.time).toISOString(); // throws unless the time is valid
+        if (Date.parse(record.time) >= until.getTime() + 1000) continue; // Until has whole seconds.
         page.scanned++;
         if (!page.oldest || record.time < page.oldest) page.oldest = record.time;
         if (match(record)) page.records.push(record);

@@ -5,7 +5,7 @@ import { openDialog } from "../../ui/Dialog";
 import { Checkbox, Field, Input } from "../../ui/Field";
 import { Impact } from "../../ui/Impact";
 import * as docs from "../buckets/documents";
-import { type Current, EditDialog } from "../buckets/Editor";
+import { type Current, EditDialog, replaceRule } from "../buckets/Editor";
 
 interface Props {
   current: Current<docs.Replication>;
@@ -18,14 +18,14 @@ function EditRule({ current, stored, last }: Props) {
   const filter = docs.filterOf(stored);
   const [enabled, setEnabled] = useState(stored.Status === "Enabled");
   const [prefix, setPrefix] = useState(filter.Prefix ?? "");
-  const next = () => {
+  const next = (document: typeof current.value) => {
     const Prefix = parseKey(current.bucket, prefix);
     // A rule in the first version of the schema has no Filter, and must stay in that version.
     const scope = stored.Filter ? { Filter: docs.toFilter({ ...filter, Prefix: Prefix || undefined }) } : { Prefix };
-    const { Role = "", Rules = [] } = current.value ?? {};
+    const { Role = "", Rules = [] } = document ?? {};
     return {
       Role,
-      Rules: Rules.map((r) => (r === stored ? { ...r, ...scope, Status: enabled ? "Enabled" : "Disabled" } : r)),
+      Rules: replaceRule(Rules, stored, { ...stored, ...scope, Status: enabled ? "Enabled" : "Disabled" }),
     };
   };
   const impact = last && !enabled && stored.Status === "Enabled" && (
@@ -34,7 +34,13 @@ function EditRule({ current, stored, last }: Props) {
     </Impact>
   );
   return (
-    <EditDialog title={`Edit the rule ${visible(stored.ID ?? "")}`} current={current} next={next} impact={impact}>
+    <EditDialog
+      title={`Edit the rule ${visible(stored.ID ?? "")}`}
+      partial
+      current={current}
+      next={next}
+      impact={impact}
+    >
       <Checkbox
         label="Enabled"
         hint="A disabled rule sends nothing. Its replicas stay."

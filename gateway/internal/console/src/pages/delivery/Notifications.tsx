@@ -38,14 +38,15 @@ function EditRule({ current, rule, withRule }: RuleProps<Rule[], Rule>) {
   const listed = options.size > 0;
   if (rule && !options.has(rule.arn)) options.set(rule.arn, rule.arn);
   const arn = draft.arn || ([...options.keys()][0] ?? "");
-  const next = () => {
+  const next = (stored: typeof current.value) => {
     if (draft.events.length === 0) throw new Error("Choose at least one event.");
-    return withRule({ ...draft, arn: arn.trim(), prefix: parseKey(current.bucket, draft.prefix) });
+    return withRule({ ...draft, arn: arn.trim(), prefix: parseKey(current.bucket, draft.prefix) }, stored);
   };
   return (
     <EditDialog
       title={rule ? "Edit notification rule" : "Add a notification rule"}
       current={{ ...current, setting: notifications(!test) }}
+      partial
       next={next}
     >
       {listed ? (

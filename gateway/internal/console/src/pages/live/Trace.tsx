@@ -75,6 +75,7 @@ export function Trace({ filter, paused, frame }: TabProps) {
     { ...filter, errors, slower_ms: slower },
     paused || !!open,
     ({ request: r }) => r && [r.request_id, r],
+    (r) => !withConsole && isConsoleCall(r),
   );
   const flags = { errors, slower: slower && `${slower}ms` };
   const filtered = show !== "" || Object.values(filter).some(Boolean);

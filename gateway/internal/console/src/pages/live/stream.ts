@@ -86,19 +86,28 @@ export interface Lines<T> {
   rows: [string, T][];
 }
 
-/** Follows a trace or a log. lineOf returns the key and the value of an event's line, if it has one. */
+/**
+ * Follows a trace or a log. lineOf returns the key and the value of an event's line, if it has one.
+ * Hidden lines are the first to make room for new ones.
+ */
 export function useLines<Event extends LineEvent, T>(
   name: string,
   request: object,
   paused: boolean,
   lineOf: (event: Event) => [string, T] | undefined,
+  isHidden: (line: T) => boolean = () => false,
 ): Query<Lines<T>> {
+  const hides = useRef(isHidden);
+  hides.current = isHidden;
   type State = Omit<Lines<T>, "rows"> & { byKey: Map<string, T> };
   const fold = (state: State | undefined, event: Event): State => {
     const byKey = state?.byKey ?? new Map<string, T>();
     const line = lineOf(event);
     if (line) byKey.set(...line); // a stream that reconnects repeats its earlier lines
-    if (byKey.size > linesKept) byKey.delete(byKey.keys().next().value as string);
+    if (byKey.size > linesKept) {
+      const oldestFirst = [...byKey];
+      byKey.delete((oldestFirst.find(([, value]) => hides.current(value)) ?? oldestFirst[0])?.[0] ?? "");
+    }
     return { nodes: event.nodes ?? state?.nodes, dropped: (state?.dropped ?? 0) + (event.dropped?.count ?? 0), byKey };
   };
   return useStream(name, request, paused, fold, ({ byKey, ...rest }) => ({ ...rest, rows: [...byKey].reverse() }));

@@ -1,6 +1,7 @@
 // The dialogs that create a folder and measure one.
 
 import { useState } from "preact/hooks";
+import { attempt, isS3URI, parseNewFolder } from "../../lib/address";
 import { bytes, count, plural, visible } from "../../lib/format";
 import { s3 } from "../../lib/s3";
 import { Button } from "../../ui/Button";
@@ -18,15 +19,18 @@ import { hasStatus } from "./store";
 
 export function NewFolderDialog({ bucket, folder }: { bucket: string; folder: string }) {
   const [name, setName] = useState("");
-  const key = folder + name + (name.endsWith("/") ? "" : "/");
-  const create = () =>
-    s3({ method: "PUT", bucket, key, headers: { "If-None-Match": "*" } }).catch((error: unknown) => {
+  const typed = attempt(() => parseNewFolder(bucket, name));
+  const key = (isS3URI(name) ? "" : folder) + (typed.value ?? "");
+  const create = async () => {
+    if (!typed.value) throw new Error(typed.error ?? "Enter the name of the folder.");
+    await s3({ method: "PUT", bucket, key, headers: { "If-None-Match": "*" } }).catch((error: unknown) => {
       throw hasStatus(error, 412) ? new Error(`The folder ${visible(key)} already exists.`) : error;
     });
+  };
   const command = objectCommand("put-object", { bucket, key });
   return (
     <FormDialog title="New folder" submit="Create folder" done="Folder created" onSubmit={create} command={command}>
-      <Field label="Name" error={keyProblem(key)} hint={`In ${visible(`${bucket}/${folder}`)}`}>
+      <Field label="Name" error={typed.error ?? keyProblem(key)} hint={visible(`${bucket}/${key}`)}>
         <Input required value={name} onChange={setName} />
       </Field>
     </FormDialog>

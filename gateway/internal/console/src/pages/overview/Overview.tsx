@@ -1,6 +1,6 @@
 import { Archive, Boxes, Database, HardDrive, KeyRound, Plug, Server, Upload } from "lucide";
 import { op } from "../../lib/admin";
-import { type Bucket, listBuckets } from "../../lib/buckets";
+import { listBuckets } from "../../lib/buckets";
 import { aws, minikv } from "../../lib/command";
 import { bytes, count, duration, plural } from "../../lib/format";
 import { healthOf, useStatus } from "../../lib/health";
@@ -14,13 +14,14 @@ import { CommandBlock } from "../../ui/Command";
 import { Icon } from "../../ui/Icon";
 import { Card, Page } from "../../ui/Page";
 import { Loaded } from "../../ui/States";
-import { Badge, Copyable, Facts, Meter, Size, Stat } from "../../ui/Values";
+import { Badge, Copyable, Facts, Meter, Stat } from "../../ui/Values";
 import { BackupProgress, isRestoring, LastGood } from "../cluster/BackupProgress";
 import { Charts, MissingNodes, useHistory } from "../cluster/Charts";
 import { Health } from "../cluster/Health";
 import { JobTable } from "../cluster/Jobs";
 import { MoveProgress } from "../cluster/MoveProgress";
 import { FolderCopies } from "./FolderCopies";
+import { Largest } from "./Largest";
 import "./overview.css";
 
 const createBucket = async () => (await import("../buckets/CreateBucket")).createBucket();
@@ -120,26 +121,10 @@ function FirstSteps({ bucket }: { bucket?: string }) {
   );
 }
 
-function Largest({ buckets }: { buckets: Bucket[] }) {
-  const sized = buckets.map((b) => ({ name: b.Name, size: b.Usage?.Bytes ?? 0 })).sort((a, b) => b.size - a.size);
-  if (sized.length === 0) return <p class="muted">There are no buckets yet.</p>;
-  return (
-    <div class="largest">
-      {sized.slice(0, 5).map(({ name, size }) => (
-        <div key={name}>
-          <a href={href(["buckets", name])}>{name}</a>
-          <Meter value={size} max={sized[0]?.size ?? 0} label={`Size of ${name}`} />
-          <Size value={size} />
-        </div>
-      ))}
-    </div>
-  );
-}
-
 export function Overview() {
   const status = useStatus();
   const history = useHistory(3600);
-  const buckets = useQuery(listBuckets, [], { poll: 30_000 });
+  const buckets = useQuery(listBuckets, []);
   const jobs = useQuery((signal) => op("job/list", {}, signal), [], { poll: 5000 });
   const running = jobs.data?.jobs.filter((job) => job.state === "running") ?? [];
   const moves = status.data?.rebalance;
@@ -194,13 +179,14 @@ export function Overview() {
       <div class="columns">
         <Card
           title="Largest buckets"
+          description="With versions, history and incomplete uploads."
           actions={
             <LinkButton kind="quiet" href={href(["buckets"])}>
               All buckets
             </LinkButton>
           }
         >
-          <Loaded query={buckets}>{(all) => <Largest buckets={all} />}</Loaded>
+          <Largest />
         </Card>
         <Card
           title="Connect a client"

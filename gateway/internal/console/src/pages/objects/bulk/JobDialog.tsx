@@ -2,7 +2,7 @@
 
 import { useEffect, useMemo } from "preact/hooks";
 import { count, plural, visible } from "../../../lib/format";
-import { messageOf } from "../../../lib/http";
+import { isOffline, messageOf } from "../../../lib/http";
 import { reloadAll } from "../../../lib/query";
 import { Button, CopyButton } from "../../../ui/Button";
 import { Dialog, openDialog, useCloseDialog } from "../../../ui/Dialog";
@@ -26,7 +26,7 @@ function resultOf({ did, noun = "object" }: JobSpec, { done, skipped, failed }: 
 /** Returns the action of the button Undo for a job that has ended. */
 export async function undoOf(spec: Pick<JobSpec, "undo">): Promise<(() => void) | undefined> {
   const reverse = await spec.undo?.().catch((error) => toast(`Undo is not available. ${messageOf(error)}`, "bad"));
-  return reverse ? () => startJob(reverse) : undefined;
+  return reverse ? () => startJob({ ...reverse, repeatable: true }) : undefined;
 }
 
 /** Runs a job. One that succeeds at once shows only a message. */
@@ -63,6 +63,10 @@ function JobDialog({ job, spec }: { job: Job; spec: JobSpec }) {
     close();
     job.undo.value?.();
   };
+  const retry = () => {
+    close();
+    startJob(spec);
+  };
   const footer = (
     <>
       {job.undo.value && <Button onClick={undo}>Undo</Button>}
@@ -96,7 +100,7 @@ function JobDialog({ job, spec }: { job: Job; spec: JobSpec }) {
           What was done stays done. You can repeat the action for the rest.
         </Notice>
       )}
-      <ErrorNotice error={progress.error} />
+      <ErrorNotice error={progress.error} retry={spec.repeatable && isOffline(progress.error) ? retry : undefined} />
       {over && skipped > 0 && <p>Skipped objects already exist at the destination. Neither copy was changed.</p>}
       {list}
       {failed > failures.length && <p class="hint">The list has the first {count(failures.length)} failures.</p>}

@@ -2,7 +2,7 @@
 
 import { CornerLeftUp, Folder, type IconNode } from "lucide";
 import { useState } from "preact/hooks";
-import { attempt, isS3URI, parseAddress, parseKey } from "../../../lib/address";
+import { attempt, folderText, isS3URI, parseAddress, parseKey, parseNewFolder } from "../../../lib/address";
 import { type Bucket, listBuckets } from "../../../lib/buckets";
 import { visible } from "../../../lib/format";
 import { messageOf } from "../../../lib/http";
@@ -33,17 +33,23 @@ const versionsStay = "Older versions stay under the old name.";
 
 /** `home` is the bucket to suggest, because a selection may be in the alias of a past moment. */
 export function TransferDialog({ selection, bucket, home, move, onSuccess }: Props & { home?: string; move: boolean }) {
-  const [to, setTo] = useState({ bucket: home ?? selection.bucket, folder: selection.folder });
+  const placeOf = (bucket: string, folder: string) => ({ bucket, folder: folderText(bucket, folder) });
+  const [to, setTo] = useState(placeOf(home ?? selection.bucket, selection.folder));
   const buckets = useQuery(listBuckets, []);
   const totals = useTotals(selection);
   const asFolder = (text: string) => (text === "" || text.endsWith("/") ? text : `${text}/`);
   const address = parseAddress(isS3URI(to.folder) ? to.folder : to.bucket);
-  const folder = asFolder(address.key) + (isS3URI(to.folder) ? "" : asFolder(to.folder));
+  const typed = attempt(() => (isS3URI(to.folder) ? "" : parseNewFolder(address.bucket, to.folder)));
+  const folder = asFolder(address.key) + (typed.value ?? "");
+  const example = (selection.entries[0]?.key ?? selection.prefixes[0] ?? "").slice(selection.folder.length);
   const transfer: Transfer = { move, bucket: address.bucket, from: selection.folder, to: folder };
   const keepsAll = move && transfer.bucket === selection.bucket && bucket?.Versioning === "Disabled";
   const { start, effects } = useTransfer(selection, transfer, bucket);
-  const submit = () =>
-    start({ doing: move ? "Moving" : "Copying", did: move ? "Moved" : "Copied", total: knownTotal(totals), onSuccess });
+  const submit = async () => {
+    if (typed.error) throw new Error(typed.error);
+    const [doing, did] = move ? ["Moving", "Moved"] : ["Copying", "Copied"];
+    await start({ doing, did, total: knownTotal(totals), onSuccess });
+  };
   const verb = move ? "Move" : "Copy";
   return (
     <FormDialog
@@ -63,7 +69,7 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
             onChange={(name) => setTo({ bucket: name, folder: "" })}
           />
         </Field>
-        <Field label="To folder">
+        <Field label="To folder" error={typed.error} hint={`Gives ${visible(`${address.bucket}/${folder}${example}`)}`}>
           <Input
             value={to.folder}
             placeholder="The top of the bucket"
@@ -73,8 +79,8 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
       </div>
       <FolderPicker
         bucket={transfer.bucket}
-        folder={address.key ? folder : folderOf(parseKey(address.bucket, to.folder))}
-        onPick={(folder) => setTo({ bucket: address.bucket, folder })}
+        folder={address.key ? folder : folderOf(parseKey(address.bucket, to.folder.replace(/^\//, "")))}
+        onPick={(folder) => setTo(placeOf(address.bucket, folder))}
       />
       <p class="hint">
         {!keepsAll && "Metadata and tags are kept, but ACLs and object locks are not. "}

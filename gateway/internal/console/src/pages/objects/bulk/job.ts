@@ -16,6 +16,8 @@ export interface JobSpec {
   existing?: number;
   /** Called when the work has ended. It returns the job that reverts what was done, if that is possible. */
   undo?: () => Promise<JobSpec | undefined>;
+  /** Whether the job is offered again if the server could not be reached. */
+  repeatable?: boolean;
   /** Called if everything succeeded. */
   onSuccess?: () => void;
 }

@@ -4,7 +4,7 @@ import { findBucket } from "../../../lib/buckets";
 import { isAllowed } from "../../../lib/permissions";
 import { useQuery } from "../../../lib/query";
 import { Impact } from "../../../ui/Impact";
-import { runAction, toast } from "../../../ui/Toast";
+import { toast, undoAction } from "../../../ui/Toast";
 import { undoOf } from "../bulk/JobDialog";
 import type { JobSpec } from "../bulk/job";
 import { removeNewest } from "../bulk/remove";
@@ -71,7 +71,7 @@ export async function reportAmendment(
     if ((await state()) !== saved) throw new Error("Nothing was undone, because the object has changed again.");
     await writeBack();
   };
-  toast(done, "good", saved ? () => runAction(revert, "Restored 1 object") : undefined);
+  toast(done, "good", saved ? undoAction(revert, "Restored 1 object") : undefined);
 }
 
 /** Returns a warning if writing the object again leaves the user no way back to `what`. */

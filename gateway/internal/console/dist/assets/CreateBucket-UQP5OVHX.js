@@ -1,1 +1,0 @@
-import{a}from"./chunk-ILTOD3AS.js";import"./chunk-JEZDINJS.js";import"./chunk-6B5WRNMS.js";import"./chunk-CXSCR5PC.js";import"./chunk-AJHNYFOV.js";import"./chunk-AAOCOPDM.js";import"./chunk-PJ46LIBB.js";import"./chunk-CTFRGGRY.js";import"./chunk-4MCJK3I7.js";import"./chunk-WHCKKTBZ.js";export{a as createBucket};

@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-PKL7E6QA.js";import"./chunk-5U4MOYFQ.js";import"./chunk-XN57X57A.js";import"./chunk-2IRAACSP.js";import"./chunk-YKIBZNEB.js";import"./chunk-JXMYJT65.js";import"./chunk-AAOCOPDM.js";import"./chunk-YVEKLDSN.js";import"./chunk-PJ46LIBB.js";import"./chunk-CTFRGGRY.js";import"./chunk-WHCKKTBZ.js";export{a as HowToGrow,b as Nodes};

@@ -1,1 +1,0 @@
-import{a,b,c}from"./chunk-BY6H3TI4.js";import"./chunk-2EFWAQKE.js";import"./chunk-AAOCOPDM.js";import"./chunk-EZUXEGMY.js";import"./chunk-YVEKLDSN.js";import"./chunk-PJ46LIBB.js";import"./chunk-CTFRGGRY.js";import"./chunk-WHCKKTBZ.js";export{c as PasswordCard,b as changePassword,a as useLoginProfile};

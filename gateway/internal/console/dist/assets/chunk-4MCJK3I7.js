@@ -1,1 +1,0 @@
-import{V as t,X as s}from"./chunk-WHCKKTBZ.js";var c=e=>s("iam/ListAccessibleBuckets","Buckets",{MaxItems:1e3},e);async function u(e,n){return(await t("iam/ListAccessibleBuckets",{Prefix:e,MaxItems:1},n)).Buckets?.find(i=>i.Name===e)}export{c as a,u as b};
