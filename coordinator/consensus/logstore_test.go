@@ -416,8 +416,8 @@ func TestHungAppendIsFatal(t *testing.T) {
 			t.Fatalf("%v", err)
 		}
 		select {
-		case <-done:
-			t.Fatal("the append did not hang")
+		case err := <-done:
+			t.Fatalf("the append did not hang, and returned %v", err)
 		default:
 		}
 		close(release)

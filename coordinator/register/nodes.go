@@ -26,9 +26,6 @@ const (
 	// how long a conflict between two nodes is still reported
 	rivalForget = time.Minute
 	nodesMax    = 1024 // the maximum number of nodes that are remembered
-
-	gatewaySilent = 30 * time.Second // a gateway without a heartbeat for this long counts as gone
-	roleGateway   = "gateway"
 )
 
 // NodeUp is the maximum age of a node's last heartbeat for the node to be shown as up.

@@ -18,13 +18,13 @@ import (
 )
 
 // asNew runs a command that creates credentials, and returns their shell.
-func (s shell) asNew(line string, args ...string) shell {
+func (s shell) asNew(line string) shell {
 	type key struct{ AccessKeyID, SecretAccessKey, SessionToken string }
 	var made struct {
 		key
 		AccessKey, Credentials *key
 	}
-	require.NoError(s.t, json.Unmarshal([]byte(s.run(0, line+" --json", args...).Out), &made))
+	require.NoError(s.t, json.Unmarshal([]byte(s.run(0, line+" --json").Out), &made))
 	for _, nested := range []*key{made.AccessKey, made.Credentials} {
 		if nested != nil {
 			made.key = *nested

@@ -63,7 +63,16 @@ async function axeViolations(): Promise<string[]> {
       runOnly: tags,
       resultTypes: ["violations"],
     });
-    return results.violations.flatMap((v) => v.nodes.map((node) => `${v.id}: ${node.html} ${node.failureSummary}`));
+    // axe takes the two halves of a name that can be shortened in the middle for two words.
+    const isShortenedName = (rule: string, { target }: axe.NodeResult) => {
+      const element = document.querySelector(String(target[0]));
+      return rule === "label-content-name-mismatch" && element?.textContent === element?.ariaLabel;
+    };
+    return results.violations.flatMap((v) =>
+      v.nodes
+        .filter((node) => !isShortenedName(v.id, node))
+        .map((node) => `${v.id}: ${node.html} ${node.failureSummary}`),
+    );
   });
 }
 
