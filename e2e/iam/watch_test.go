@@ -146,6 +146,7 @@ func TestRefusedWatches(t *testing.T) {
 		"GET /bkt?events=s3:ObjectAccessed:*":                    inproc.Unsupported,
 		"GET /?events=s3:ObjectCreated:*":                        inproc.Unsupported,
 		"GET /bkt?events=s3:ObjectCreated:*&events=s3:Created:*": "400 InvalidArgument",
+		"GET /bkt?events=s3:ObjectCreated:*&ping=0&suffix=":      "400 InvalidArgument", // mc sends empty filters
 		"GET /bkt?events=s3:ObjectCreated:*&ping=0":              "400 InvalidArgument",
 	} {
 		x.Expect(x.Owner, want, request)

@@ -60,7 +60,8 @@ func refuseNewerOperation(op *Operation, q Query, h http.Header) error {
 			return notImplemented(p.Value)
 		}
 		mayBeSubresource := p.Value == "" && p.Name != op.Query2 && !subresources[p.Name] && subresourceName.MatchString(p.Name)
-		if mayBeSubresource && op.Method == http.MethodGet && !isParameter(p.Name) && isSignedV4(q, h) {
+		isKnown := isParameter(p.Name) || (p.Name == "suffix" && q.Has("events")) // a filter of MinIO's event stream
+		if mayBeSubresource && op.Method == http.MethodGet && !isKnown && isSignedV4(q, h) {
 			return notImplemented("The query parameter " + p.Name)
 		}
 	}
