@@ -181,7 +181,7 @@ fullTest("odd names in new folders, uploads, the path and searches", async ({ pa
   await prepare(page, store, bucket, false, []);
   await open(page, store, bucket);
   await button(page, "New folder").click();
-  await page.getByLabel("Name", { exact: true }).fill("..");
+  await page.getByLabel("Name", { exact: true }).fill(`s3://${bucket}/..`);
   await button(page, "Create folder").click();
   await expect(row(page, "../")).toBeVisible();
 

@@ -69,7 +69,7 @@ test.describe("in another time zone", () => {
       { ...common, action: "admin:undo/jobs" },
     ].map((record) => `${JSON.stringify(record)}\n`);
     await store.s3("PUT", "audit-log", "2020/03/04/100001-a.jsonl", { body: records.join("") });
-    await store.s3("PUT", "audit-log", "2020/03/04/110000-a.jsonl", { body: records[1] });
+    await store.s3("PUT", "audit-log", "2020/03/04/110000-a.jsonl", { body: records[1]?.replace("T10", "T11") });
     await signIn(page, `${store.first.consoleURL}#/audit`);
     await page.getByLabel("Until").fill("2020-03-04T19:30");
     const table = page.getByRole("table", { name: "Audit records" });

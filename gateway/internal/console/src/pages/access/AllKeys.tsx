@@ -33,7 +33,11 @@ function actions(key: OwnedKey) {
 }
 
 const columns: Column<OwnedKey>[] = [
-  { title: "Access key", cell: (key) => <Copyable value={key.AccessKeyId} label={`access key ${key.AccessKeyId}`} /> },
+  {
+    title: "Access key",
+    width: 230,
+    cell: (key) => <Copyable value={key.AccessKeyId} label={`access key ${key.AccessKeyId}`} />,
+  },
   { title: "Account", sort: (key) => key.AccountName ?? "", cell: (key) => key.AccountName },
   { title: "User", sort: (key) => key.UserName ?? "", cell: (key) => key.UserName ?? <span class="muted">Root</span> },
   { title: "Description", optional: true, cell: (key) => described(key.Description) },
