@@ -33,7 +33,7 @@ func FuzzS3Target(f *testing.F) {
 // outside previewTypes.
 func FuzzTicket(f *testing.F) {
 	for _, showAs := range []string{"", pdfType, "text/html", ".png"} {
-		f.Add((&signedTicket{ticket{Bucket: "bucket", Key: "k", Mode: "show"}, showAs}).encode())
+		f.Add((&signedTicket{ticket: ticket{Bucket: "bucket", Key: "k", Mode: "show"}, ShowAs: showAs}).encode())
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		if ticket, err := decodeTicket(text); err == nil && ticket.ShowAs != "" {
