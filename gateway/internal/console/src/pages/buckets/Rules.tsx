@@ -29,6 +29,8 @@ interface Props<T, Rule> {
   withRules: (rules: Rule[], value: T | undefined) => T | undefined;
   describe: (rule: Rule) => ComponentChildren;
   Edit: (props: RuleProps<T, Rule>) => ComponentChildren;
+  /** What the deletion of a rule affects. */
+  impact?: (rule: Rule) => ComponentChildren;
   /** Why no rule can be added. */
   unavailable?: (value: T | undefined) => string | undefined;
 }
@@ -53,6 +55,7 @@ export function Rules<T, Rule>(props: Props<T, Rule>) {
         danger
         current={current}
         partial
+        impact={props.impact?.(rule)}
         next={(stored) => withRules(replaceRule(rulesOf(stored), rule), stored)}
       >
         <div class="rule-text">{describe(rule)}</div>

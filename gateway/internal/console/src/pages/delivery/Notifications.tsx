@@ -4,11 +4,12 @@ import { useState } from "preact/hooks";
 import { parseKey } from "../../lib/address";
 import { op } from "../../lib/admin";
 import { aws } from "../../lib/command";
-import { visible } from "../../lib/format";
+import { plural, visible } from "../../lib/format";
 import { serverInfo } from "../../lib/health";
 import { useRefusal } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { Checkbox, Field, Input, Select } from "../../ui/Field";
+import { Impact } from "../../ui/Impact";
 import { Card } from "../../ui/Page";
 import { Loaded } from "../../ui/States";
 import { EditDialog } from "../buckets/Editor";
@@ -16,7 +17,7 @@ import { type RuleProps, Rules } from "../buckets/Rules";
 import { SettingsTab } from "../buckets/SettingsTab";
 import { notifications, type Rule } from "./rules";
 import { Targets } from "./Targets";
-import { isNotifier, WorkerTable } from "./WorkerTable";
+import { isNotifier, targetOf, WorkerTable } from "./WorkerTable";
 
 const eventNames: Record<string, string> = {
   "s3:ObjectCreated:*": "Objects are created",
@@ -27,6 +28,24 @@ const eventNames: Record<string, string> = {
   "s3:LifecycleExpiration:*": "Objects expire",
   "s3:LifecycleTransition": "Lifecycle rules change the storage class",
 };
+
+/** The ID of a target is NAME:TYPE. MinIO's ARNs end with the ID, and those of AWS with the name. */
+const namesTarget = (arn: string, id: string) => arn.endsWith(`:${id}`) || arn.endsWith(`:${id.split(":")[0]}`);
+
+/** Says how many changes still wait for the target of a rule that is about to change. */
+function Waiting({ bucket, rule }: { bucket: string; rule: Rule }) {
+  const mayAsk = useRefusal(serverInfo) === "";
+  const query = useQuery(async (signal) => (mayAsk ? op("worker/list", { bucket }, signal) : undefined), [mayAsk]);
+  const effect = "Those that match no rule afterwards are never delivered.";
+  if (!query.data) return <Impact tone="info">Changes may be waiting for this target. {effect}</Impact>;
+  const worker = query.data.workers.find((w) => isNotifier(w) && namesTarget(rule.arn, targetOf(w)));
+  if (!worker?.lag_changes) return null;
+  return (
+    <Impact tone="warn">
+      <strong>{plural(worker.lag_changes, "change waits", "changes wait")} for this target.</strong> {effect}
+    </Impact>
+  );
+}
 
 function EditRule({ current, rule, withRule }: RuleProps<Rule[], Rule>) {
   const [draft, setDraft] = useState(rule ?? { arn: "", events: ["s3:ObjectCreated:*"], prefix: "", suffix: "" });
@@ -47,6 +66,7 @@ function EditRule({ current, rule, withRule }: RuleProps<Rule[], Rule>) {
       title={rule ? "Edit notification rule" : "Add a notification rule"}
       current={{ ...current, setting: notifications(!test) }}
       partial
+      impact={rule && <Waiting bucket={current.bucket} rule={rule} />}
       next={next}
     >
       {listed ? (
@@ -129,6 +149,7 @@ export function Notifications({ name: bucket }: { name: string }) {
         rulesOf={(rules) => rules ?? []}
         withRules={(rules) => rules}
         describe={describe}
+        impact={(rule) => <Waiting bucket={bucket} rule={rule} />}
         Edit={EditRule}
       />
       {refusal === "" && (

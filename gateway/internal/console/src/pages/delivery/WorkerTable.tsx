@@ -18,7 +18,7 @@ const needs = "root";
 
 export const isNotifier = (w: BucketWorker): boolean => w.worker.startsWith("notify/");
 
-const targetOf = (w: BucketWorker) => w.worker.slice(w.worker.indexOf("/") + 1);
+export const targetOf = (w: BucketWorker): string => w.worker.slice(w.worker.indexOf("/") + 1);
 
 export const lagText = (changes: number, seconds: number): string =>
   changes > 0 ? `${plural(changes, "change")}, ${duration(seconds)}` : "None";

@@ -30,7 +30,11 @@ async function purge(state: BucketState): Promise<void> {
 
 /** The oldest moment selects the bucket among the deleted ones of its name. */
 const restore = async ({ bucket, oldest }: BucketState) =>
-  (await import("./Restore")).openRestore("Restore a deleted bucket", { bucket, undelete: true, to: oldest });
+  (await import("./Restore")).openRestore(
+    "Restore a deleted bucket",
+    { bucket, undelete: true, to: oldest },
+    { latest: true },
+  );
 
 /** The buckets that soft delete keeps. existing has the names that are in use. */
 export function DeletedBuckets({ filter, existing }: { filter: string; existing: string[] }) {

@@ -1,6 +1,6 @@
 // Undelete and point-in-time restore: the preview, and the progress of the job.
 import type { ComponentChildren } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
 import { count, plural, visible } from "../../lib/format";
@@ -39,6 +39,8 @@ const actions: Record<string, string> = {
 };
 
 const changesOf = (n: RestoreCounts) => n.undeleted + n.reverted + n.deleted + n.versions;
+
+const effectOf = (plan?: BucketPlan) => plan && [countsText(plan.counts), plan.changes];
 
 export function countsText(n: RestoreCounts): string {
   const parts = [
@@ -246,7 +248,7 @@ function Restore({ title, base, about, latest = false, onStart }: Options & { ti
   const whole = useQuery((signal) => op("undo/plan", base, signal), [], { manual: true });
   const all = whole.data?.buckets[0];
   const listed = all && all.changes.length >= all.counts.undeleted ? all.changes : undefined;
-  const choosesSince = !!base.undelete && !base.to && !base.exact;
+  const choosesSince = !!base.undelete && (latest || !base.to) && !base.exact;
   const deleted = useDeletedSince(
     listed?.map((c) => c.time_ms ?? 0),
     latest && choosesSince,
@@ -269,12 +271,25 @@ function Restore({ title, base, about, latest = false, onStart }: Options & { ti
   const state = useSoftDelete(base.bucket).data;
   const replaces = !!plan && plan.counts.deleted + plan.counts.reverted > 0;
   const final = replaces && !!state && !isOn(state);
+  // A bucket that keeps changing must still be restorable, so each request is held back only once.
+  const heldBack = useRef("");
+  const checkPreview = async () => {
+    if (base.undelete || heldBack.current === wanted) return;
+    const now = (await op("undo/plan", request)).buckets[0];
+    if (JSON.stringify(effectOf(now)) === JSON.stringify(effectOf(plan))) return;
+    heldBack.current = wanted;
+    query.reload();
+    throw new Error(
+      "Nothing was restored, because objects have changed since the preview. Stop their writers, check the new preview, and submit again.",
+    );
+  };
   const start = async () => {
     if (!query.data) throw new Error("The preview is not ready. Check it, and submit again.");
     if (query.data.unmatched)
       throw new Error("No change in that time matches. Choose one of the callers in the preview.");
     if (plan && !plan.recreate && changesOf(plan.counts) === 0 && !query.data.settings)
       throw new Error("There is nothing to restore.");
+    await checkPreview();
     const { jobs, skipped } = await op("undo/restore", request);
     if (!jobs[0]) throw new Error(sentence(skipped?.[0]?.reason ?? "There is nothing to restore"));
     openDialog(<Progress id={jobs[0].id} total={plan && changesOf(plan.counts)} undoable={!state || isOn(state)} />);

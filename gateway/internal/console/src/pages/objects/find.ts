@@ -100,6 +100,19 @@ export class Finder {
   }
 }
 
+/** Returns all matches, or nothing if there are more than foundMax. */
+export async function findAll(request: FindRequest, signal: AbortSignal): Promise<Entry[] | undefined> {
+  let found = nothing;
+  let cursor: string | undefined;
+  do {
+    const step = await admin<Step>("objects/find", { ...request, sort: "key", cursor }, signal);
+    found = added(found, step, "key");
+    if (found.entries.length > foundMax) return undefined;
+    cursor = step.cursor;
+  } while (cursor);
+  return found.entries;
+}
+
 function added(found: Found, step: Step, order: Order): Found {
   const more = (step.objects ?? []).map(
     ({ key, size, modified }): Entry => ({ kind: "object", key, size, modified: Date.parse(modified) }),

@@ -11,6 +11,7 @@ import { param, setParams } from "../../../lib/router";
 import { FormDialog } from "../../../ui/Dialog";
 import { Field, Input } from "../../../ui/Field";
 import { Icon } from "../../../ui/Icon";
+import { Notice } from "../../../ui/States";
 import { Name } from "../../../ui/Values";
 import { transferCommands } from "../commands";
 import { useTotals } from "../find";
@@ -140,6 +141,13 @@ export function RenameDialog({ selection, bucket, onSuccess }: Props) {
   const to = (uri.value ?? parentOf(from) + name) + (isFolder && !name.endsWith("/") ? "/" : "");
   const transfer: Transfer = { move: true, bucket: selection.bucket, from, to };
   const { start, effects } = useTransfer(selection, transfer, bucket);
+  const merges = useQuery(
+    async (signal) => {
+      if (!isFolder || to === from) return false;
+      return (await listCurrent({ bucket: selection.bucket, prefix: to, limit: 1, signal })).entries.length > 0;
+    },
+    [to],
+  ).data;
   const submit = async () => {
     const slash = !isFolder && to.endsWith("/") && "The name of an object cannot end with a slash.";
     const problem = uri.error || (uri.value === "" && "The URI has no key.") || slash || keyProblem(to);
@@ -166,6 +174,7 @@ export function RenameDialog({ selection, bucket, onSuccess }: Props) {
       <Field label="New name" hint={visible(`${selection.bucket}/${to}`)}>
         <Input required value={name} onChange={setName} />
       </Field>
+      {merges && <Notice tone="warn">This folder exists. The two folders become one.</Notice>}
       <p class="hint">
         {hasVersions(bucket) &&
           `This bucket has versions, so a rename is a copy and a delete, which does not keep ACLs and object locks. ${versionsStay}`}{" "}

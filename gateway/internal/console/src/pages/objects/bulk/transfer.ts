@@ -1,7 +1,7 @@
 // Copies, moves and renames. Nothing is overwritten without the user's consent, and a move deletes
 // a source only after it was copied, and only if it has not changed since.
 
-import { messageOf } from "../../../lib/http";
+import { ApiError, messageOf } from "../../../lib/http";
 import { s3 } from "../../../lib/s3";
 import { copyObject } from "../copy";
 import { type Entry, type Head, hasCode, hasStatus, headObject, type ObjectRef } from "../store";
@@ -106,8 +106,18 @@ export async function runTransfer(
     return "done";
   }
 
-  for await (const entries of walkObjects(selection, job.signal)) await job.each(entries, one);
+  const recorded = (entry: Entry) =>
+    one(entry).catch((error: unknown) => {
+      if (!isRefusal(error)) {
+        removed?.doubtful.add(entry.key);
+        written?.doubtful.add(destinationOf(transfer, entry.key));
+      }
+      throw error;
+    });
+  for await (const entries of walkObjects(selection, job.signal)) await job.each(entries, recorded);
 }
+
+const isRefusal = (error: unknown) => error instanceof ApiError && error.status >= 400 && error.status < 500;
 
 /** The response to HEAD has no message, so this explains the likely failures. */
 function headSource(source: ObjectRef): Promise<Head> {

@@ -67,6 +67,8 @@ export async function undoPeriod(scope: Scope): Promise<number> {
 /** The keys that an action has changed within one scope. */
 export class Changes {
   readonly keys = new Set<string>();
+  /** Keys whose request failed. The server may have carried it out before the response was lost. */
+  readonly doubtful = new Set<string>();
   from = "";
 
   constructor(readonly scope: Scope) {}
@@ -90,8 +92,9 @@ async function runRestore(job: Job, request: RestoreRequest): Promise<RestoreJob
 /** Reverts one scope after the other. A move loses its copies only after all its originals are back. */
 async function revert(job: Job, all: Changes[], until: string, versions: boolean): Promise<void> {
   for (const changes of all) {
-    const { scope, keys, from } = changes;
-    const named = keys.size > changedMax ? scope : { ...scope, keys: [...keys], prefixes: [] };
+    const { scope, keys, doubtful, from } = changes;
+    const named =
+      keys.size > changedMax ? scope : { ...scope, keys: [...new Set([...keys, ...doubtful])], prefixes: [] };
     for (const part of split(named)) {
       const { counts, conflicts = [], ...end } = await runRestore(job, { ...part, to: from, until, own: true });
       if (changes === all[0])
@@ -101,7 +104,8 @@ async function revert(job: Job, all: Changes[], until: string, versions: boolean
       if (end.state !== "done") throw new Error(`The restore job's state is "${end.state}". ${end.error ?? ""}`);
       if (end.incomplete) throw new Error("Some of the objects are no longer kept.");
     }
-    if (changes !== all.at(-1) && job.progress.peek().done < keys.size) {
+    const { done, failed } = job.progress.peek();
+    if (changes !== all.at(-1) && (failed > 0 || done < keys.size)) {
       throw new Error("Not all objects could return, so the moved objects also stay at the destination.");
     }
   }

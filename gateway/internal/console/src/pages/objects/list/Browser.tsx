@@ -47,7 +47,7 @@ export function Browser(props: Props) {
   const setCursor = (cursor: Cursor) => setPosition({ id, cursor });
   const marks = useMarks({
     bucket: sourceOf(view),
-    listing,
+    readAll: source.all,
     folder,
     rows,
     complete,

@@ -5,7 +5,7 @@ import { count } from "../../../lib/format";
 import { toastError } from "../../../ui/Toast";
 import { type Selection, selectionOf } from "../bulk/selection";
 import type { Entry } from "../store";
-import { type Listing, rowsMax } from "./listing";
+import { rowsMax } from "./listing";
 
 export interface Marks {
   /** Undefined if nothing is selected. */
@@ -25,8 +25,8 @@ interface Scope {
   bucket: string;
   folder: string;
   rows: Entry[];
-  listing: Listing;
-  /** What "Select all" stands for. Without it, that is the rows. */
+  readAll: () => Promise<Entry[] | undefined>;
+  /** What "Select all" stands for. Without it, that is the result of readAll. */
   prefix?: string;
   /** Whether the rows are all there are. Then a selected row that is not among them is gone. */
   complete: boolean;
@@ -44,7 +44,7 @@ interface State {
 const none = new Map<string, Entry>();
 const byKey = (rows: Entry[]) => rows.map((row) => [row.key, row] as const);
 
-export function useMarks({ bucket, folder, rows, listing, prefix, complete, id }: Scope): Marks {
+export function useMarks({ bucket, folder, rows, readAll, prefix, complete, id }: Scope): Marks {
   const [state, setState] = useState<State>({ id, marked: none });
   const range = useRef<{ id: string; key: string; before: Map<string, Entry> } | undefined>(undefined);
   if (state.id !== id) setState({ id, marked: none });
@@ -55,17 +55,17 @@ export function useMarks({ bucket, folder, rows, listing, prefix, complete, id }
     setState({ id, marked: next });
   };
   const { except } = state;
-  /** Turns "all" into the rows of the whole folder, which may be more than are loaded. */
-  const exclude = async (key: string) => {
+  /** Selects the rows of the whole folder or search, which may be more than are loaded, except `key`. */
+  const selectEach = async (key?: string) => {
     const keys = except ?? new Set<string>();
-    if (!keys.delete(key)) keys.add(key);
+    if (key !== undefined && !keys.delete(key)) keys.add(key);
     setState({ id, marked: "all", except: keys });
     if (except) return;
     let next = none;
     try {
-      const all = await listing.all();
+      const all = await readAll();
       if (!all)
-        throw new Error(`Single rows can be cleared only from a selection of up to ${count(rowsMax)}. Use the filter.`);
+        throw new Error(`At most ${count(rowsMax)} single rows can be selected. Narrow the filter or the search.`);
       next = new Map(byKey(all.filter((row) => !keys.has(row.key) && (row.key !== folder || row.size > 0))));
     } catch (error) {
       toastError(error);
@@ -80,12 +80,13 @@ export function useMarks({ bucket, folder, rows, listing, prefix, complete, id }
     const picked = [...marked.values()].flatMap((row) => listed.get(row.key) ?? (complete ? [] : row));
     return picked.length > 0 ? selectionOf(bucket, folder, picked) : undefined;
   }, [marked, except, rows, complete]);
+  const has = (row: Entry) => (marked === "all" ? !except?.has(row.key) : marked.has(row.key));
   return {
     selection,
-    all: (marked === "all" && !except) || (prefix === undefined && selection?.entries.length === rows.length),
-    has: (row) => (marked === "all" ? !except?.has(row.key) : marked.has(row.key)),
+    all: (marked === "all" && !except) || (prefix === undefined && rows.length > 0 && rows.every(has)),
+    has,
     toggle(row) {
-      if (marked === "all" && (!complete || except)) return void exclude(row.key);
+      if (marked === "all" && (!complete || except)) return void selectEach(row.key);
       const next = explicit();
       if (!next.delete(row.key)) next.set(row.key, row);
       set(next);
@@ -101,7 +102,12 @@ export function useMarks({ bucket, folder, rows, listing, prefix, complete, id }
     endRange() {
       range.current = undefined;
     },
-    selectAll: () => set(prefix === undefined ? new Map(byKey(rows)) : "all"),
+    selectAll() {
+      if (prefix !== undefined) return set("all");
+      if (complete) return set(new Map(byKey(rows)));
+      except?.clear();
+      void selectEach();
+    },
     clear: () => set(none),
   };
 }

@@ -4,7 +4,7 @@
 import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 import { useQuery } from "../../../lib/query";
 import { listKept, listWithDeleted } from "../deleted";
-import { Finder, type FindRequest, orders } from "../find";
+import { Finder, type FindRequest, findAll, orders } from "../find";
 import { type Entry, listCurrent } from "../store";
 import { onStored } from "../upload/queue";
 import { pageSize } from "./backwards";
@@ -20,6 +20,8 @@ export interface Rows {
   error?: unknown;
   retry?: () => void;
   listing: Listing;
+  /** Reads all rows, also those that are not shown. It returns nothing if there are too many. */
+  all: () => Promise<Entry[] | undefined>;
   /** Set if the rows are those of objects/find. */
   find?: { finder: Finder; request: FindRequest };
   /** Differs between views whose rows have nothing to do with each other. */
@@ -74,6 +76,9 @@ export function useRows(view: View): Rows {
   const finder = useMemo(() => request && new Finder([request]), [id]);
   useQuery(async () => finder?.start(), [id]);
   useEffect(() => () => finder?.stop(), [finder]);
+  const leaving = useMemo(() => new AbortController(), [id]);
+  useEffect(() => () => leaving.abort(), [leaving]);
+  const all = () => (request ? findAll(request, leaving.signal) : listing.all());
 
   const listed = useMemo(() => {
     // The empty object that stands for the folder itself is not a row.
@@ -82,19 +87,20 @@ export function useRows(view: View): Rows {
     return short ? rows?.sort((a, b) => isFolder(b) - isFolder(a) || orders[order](a, b)) : rows;
   }, [window, order, folder]);
 
-  if (invalid) return { complete: false, loading: false, error: invalid, listing, id };
+  if (invalid) return { complete: false, loading: false, error: invalid, listing, all, id };
   if (!finder || !request) {
-    return { rows: listed, complete: whole, loading, error, retry: () => listing.retry(), listing, id };
+    return { rows: listed, complete: whole, loading, error, retry: () => listing.retry(), listing, all, id };
   }
   const found = finder.found.value;
   const pending = found.entries.length === 0 && (found.state === "running" || found.error !== undefined);
   return {
     rows: pending ? undefined : found.entries,
-    complete: found.state === "complete",
+    complete: found.state === "complete" && found.matched === found.entries.length,
     loading: found.state === "running",
     error: found.error,
     retry: () => finder.resume(),
     listing,
+    all,
     find: { finder, request },
     id,
   };

@@ -30,6 +30,7 @@ interface Batch {
   canceled: boolean;
   /** The items that have not ended. Failed ones count, because they can be retried. */
   open: number;
+  failed: number;
   /** What the user said about keys that exist. */
   decision?: "replace" | "skip";
   /** Set with the decision to replace. */
@@ -109,7 +110,7 @@ export async function addUploads(bucket: string, folder: string, local: LocalFil
   if (local.names.length === 0) return;
   const { record, resumed } = await beginBatch(bucket, folder, local.names);
   if (batches.size === 0) clearEnded();
-  const group: Batch = { record, resumed, reading: true, canceled: false, open: 0 };
+  const group: Batch = { record, resumed, reading: true, canceled: false, open: 0, failed: 0 };
   batches.add(group);
   trayOpen.value = true;
   publish();
@@ -165,6 +166,7 @@ function setState(item: Item, state: State, error?: unknown): void {
   if (state === "stored" || state === "unchanged") setSent(item, item.file.size);
   if (state === "waiting") waiting.add(item);
   else waiting.delete(item);
+  item.group.failed += Number(state === "failed") - Number(old === "failed");
   if (ended.has(state) && !ended.has(old)) item.group.open--;
   if (ended.has(state) && !item.controller) release(item);
   changed();
@@ -178,10 +180,10 @@ function release(item: Item): void {
 }
 
 function finishIfDone(group: Batch): void {
-  if (group.reading || group.open > 0) return;
-  if ([...active].some((item) => item.group === group) || !batches.delete(group)) return;
-  void endBatch(group.record);
+  if (group.reading || group.open > group.failed) return;
+  if ([...active].some((item) => item.group === group)) return;
   void group.replacing?.then((replacing) => replacing?.offerUndo());
+  if (group.open === 0 && batches.delete(group)) void endBatch(group.record);
 }
 
 function pump(): void {
@@ -226,6 +228,7 @@ async function run(item: Item): Promise<void> {
   item.controller = undefined;
   active.delete(item);
   if (ended.has(item.state)) release(item);
+  else finishIfDone(item.group);
   pump();
   if (active.size === 0 && !item.group.reading) reloadAll();
 }

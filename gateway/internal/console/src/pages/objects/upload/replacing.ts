@@ -9,6 +9,7 @@ import type { BatchRecord } from "./journal";
 export interface Replacing {
   /** Records a key that was written. `existed` is set if it is known to have replaced an object. */
   add(key: string, existed: boolean): void;
+  /** Does nothing if no key was written since its last call. */
   offerUndo(): Promise<void>;
 }
 
@@ -20,6 +21,7 @@ export async function beginReplacing({ bucket, folder, names }: BatchRecord): Pr
   const undo = await beginUndo(changes);
   if (!undo) return undefined;
   let first = "";
+  let offered = 0;
   return {
     add(key, existed) {
       changes.add(key);
@@ -27,6 +29,8 @@ export async function beginReplacing({ bucket, folder, names }: BatchRecord): Pr
     },
     async offerUndo() {
       const { size } = changes.keys;
+      if (size === offered) return;
+      offered = size;
       const action = first && size <= changedMax && (await undoOf({ undo }));
       // Uploads after the decision are unconditional, so it is unknown which of them replaced an object.
       const others =

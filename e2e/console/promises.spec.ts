@@ -1,0 +1,141 @@
+// An action does what its dialog showed, and its Undo covers all that it did.
+import type { Page } from "@playwright/test";
+import { drop, writeSample } from "./harness/files";
+import {
+  button,
+  choose,
+  dialog,
+  grid,
+  keysOf,
+  objectsRoute,
+  putAll,
+  restore,
+  row,
+  rowAction,
+  toast,
+  tray,
+} from "./harness/objects";
+import type { Store } from "./harness/store";
+import { expect, fullTest, signIn } from "./harness/test";
+import { Webhook } from "./harness/webhook";
+
+async function open(page: Page, store: Store, keys: string[], route = objectsRoute("photos")): Promise<void> {
+  await store.s3("PUT", "photos");
+  await putAll(store, "photos", keys);
+  await signIn(page, store.first.consoleURL + route);
+}
+
+const submit = (page: Page) => dialog(page).locator("[type=submit]").click();
+
+fullTest("Undo of a rename covers the request whose response was lost", async ({ page, store }) => {
+  const keys = ["old/1", "old/2", "old/3"];
+  await open(page, store, keys);
+  for (const [key, arrives] of Object.entries({ "2": true, "3": false })) {
+    await page.route(new RegExp(`new(/|%2F)${key}.*renameObject`), async (route) => {
+      if (arrives) await route.fetch();
+      await route.abort();
+    });
+  }
+  await rowAction(page, "old/", "Rename");
+  await dialog(page).getByLabel("New name").fill("new");
+  await submit(page);
+  await expect(button(dialog(page), "Undo")).toBeVisible();
+  expect(await keysOf(store, "photos")).toEqual(["new/1", "new/2", "old/3"]);
+  await button(dialog(page), "Undo").click();
+  await expect(toast(page, "Restored 2 objects")).toBeVisible();
+  expect(await keysOf(store, "photos")).toEqual(keys);
+});
+
+fullTest("a rename says that two folders become one", async ({ page, store }) => {
+  await open(page, store, ["a/1", "b/2"]);
+  await rowAction(page, "a/", "Rename");
+  await dialog(page).getByLabel("New name").fill("b");
+  await expect(dialog(page)).toContainText("The two folders become one");
+  await dialog(page).getByLabel("New name").fill("c");
+  await expect(dialog(page)).not.toContainText("The two folders become one");
+});
+
+fullTest("Select all in a sorted folder and in a search selects every match", async ({ page, store }) => {
+  const keys = Array.from({ length: 2100 }, (_, i) => `day${1000 + i}`);
+  await open(page, store, [...keys, "sub/day", "other"], objectsRoute("photos", { sort: "newest" }));
+  await expect(page.getByText(/showing the 1,000 newest/)).toBeVisible();
+  await grid(page).getByLabel("Select all").check();
+  await expect(page.getByText("2,101 selected")).toBeVisible();
+
+  await page.goto(store.first.consoleURL + objectsRoute("photos", { search: "1", name: "day" }));
+  await expect(page.getByText(/matches/)).toBeVisible();
+  await grid(page).getByLabel("Select all").check();
+  await expect(page.getByText("2,101 selected")).toBeVisible();
+  await button(page, "Delete").click();
+  await expect(dialog(page)).toContainText("You can undo this");
+  await submit(page);
+  await expect.poll(() => keysOf(store, "photos"), { timeout: 30_000 }).toEqual(["other"]);
+});
+
+fullTest("the move of a search result shows the key that it gets", async ({ page, store }) => {
+  await open(page, store, ["deep/er/cat"], objectsRoute("photos", { search: "1", name: "cat" }));
+  await grid(page).getByLabel("Select all").check();
+  await button(page, "Move").click();
+  await dialog(page).getByLabel("To folder").fill("archive");
+  await expect(dialog(page)).toContainText("Gives photos/archive/deep/er/cat");
+  await submit(page);
+  await expect.poll(() => keysOf(store, "photos")).toEqual(["archive/deep/er/cat"]);
+});
+
+fullTest("a restore does not delete what its preview did not show", async ({ page, store }) => {
+  await open(page, store, ["kept"], "#/buckets");
+  await store.run("minikv snapshot add photos first");
+  await putAll(store, "photos", ["seen"]);
+  await page.goto(`${store.first.consoleURL}#/buckets/photos/history`);
+  await choose(button(page, "Actions for first"), "Restore");
+  await expect(dialog(page)).toContainText("Preview: 1 deleted");
+  await putAll(store, "photos", ["unseen"]);
+  await submit(page);
+  await expect(dialog(page)).toContainText("objects have changed since the preview");
+  expect(await keysOf(store, "photos")).toEqual(["kept", "seen", "unseen"]);
+  await restore(page, "Restore", "2 deleted");
+});
+
+fullTest("a deleted bucket returns with what it held, not with earlier deletions", async ({ page, store }) => {
+  await open(page, store, ["early", "late"], "#/buckets");
+  await store.s3("DELETE", "photos", "early");
+  const apart = Date.now() + 11_000; // Deletions within ten seconds count as one.
+  await expect.poll(Date.now, { timeout: 20_000 }).toBeGreaterThan(apart);
+  await store.s3("DELETE", "photos", "late");
+  await store.s3("DELETE", "photos");
+  await page.reload();
+  await choose(button(page, "Actions for the deleted bucket photos"), "Restore");
+  await expect(dialog(page)).toContainText("1 object that was deleted earlier stays deleted");
+  await restore(page, "Restore", "1 undeleted");
+  expect(await keysOf(store, "photos")).toEqual(["late"]);
+});
+
+fullTest("an upload in which one file fails has Undo", async ({ page, store }) => {
+  await open(page, store, ["good", "bad"]);
+  await expect(row(page, "bad")).toBeVisible();
+  for (const name of ["good", "bad"]) writeSample(`${store.dir}/${name}`, 10);
+  await drop(page, [`${store.dir}/good`, `${store.dir}/bad`]);
+  await expect(tray(page)).toContainText(/2 (files|objects)/);
+  await page.route(/photos\/bad/, (route) => route.fulfill({ status: 400 }));
+  await button(page, "Replace existing").click();
+  await button(page.locator(".toast"), "Undo").click();
+  await expect.poll(() => store.s3("GET", "photos", "good")).toBe("text of good");
+});
+
+fullTest("editing or deleting a notification rule counts the changes that wait", async ({ page, startStore }) => {
+  const hook = await Webhook.start();
+  const store = await startStore({ env: hook.env });
+  await open(page, store, [], "#/buckets/photos/notifications");
+  await button(page, "Add rule").click();
+  await expect(dialog(page).getByRole("combobox", { name: "Target" })).toContainText("uploads");
+  await submit(page);
+  await expect(page.getByText("Up to date")).toBeVisible();
+  await hook.stop();
+  await putAll(store, "photos", ["a", "b"]);
+  await expect(page.getByText(/2 changes/)).toBeVisible();
+  for (const action of ["Edit rule 1", "Delete rule 1"]) {
+    await button(page, action).click();
+    await expect(dialog(page)).toContainText("2 changes wait for this target");
+    await button(dialog(page), "Cancel").click();
+  }
+});
