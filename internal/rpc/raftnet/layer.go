@@ -87,11 +87,13 @@ func (s *streamLayer) listen() {
 				continue
 			}
 		}
-		s.wg.Go(func() { s.handshake(conn) })
+		s.admit(conn)
 	}
 }
 
-func (s *streamLayer) handshake(conn net.Conn) {
+// admit starts a handshake. Connections enter the door in the order of their arrival, so that an
+// older one never evicts a newer one.
+func (s *streamLayer) admit(conn net.Conn) {
 	t := s.track(conn)
 	if t == nil {
 		return
@@ -100,9 +102,13 @@ func (s *streamLayer) handshake(conn net.Conn) {
 	if err != nil {
 		return
 	}
+	s.wg.Go(func() { s.handshake(t, guest) })
+}
+
+func (s *streamLayer) handshake(conn net.Conn, guest *secure.Guest) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.handshakeMax)
 	defer cancel()
-	out, session, err := s.cfg.Security.Server(ctx, t, secure.Raft, secure.Accept{
+	out, session, err := s.cfg.Security.Server(ctx, conn, secure.Raft, secure.Accept{
 		Roles: certs.Roles(certs.Coordinator), Incarnation: string(s.cfg.Incarnation), NeedTarget: true,
 	})
 	guest.Leave()
