@@ -61,7 +61,7 @@ test("a bucket is private only if no object can be public", async ({ page, store
   await expect(dialog(page)).toContainText("This has no effect");
 });
 
-fullTest("a picture that was overwritten is shown anew", async ({ page, store }) => {
+fullTest("an overwritten image shows its new content", async ({ page, store }) => {
   const draw = (width: number) =>
     store.s3("PUT", "photos", "p.svg", {
       body: `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="9"/>`,
