@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
+	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -44,5 +45,22 @@ func TestEntriesAreAppliedOnce(t *testing.T) {
 		if index != at+3 || term != 1 || hash(t, n) != before {
 			t.Fatalf("applied is %d in term %d", index, term)
 		}
+	}
+}
+
+// TestTheClusterRowIsNeverAheadOfReads checks that Cluster shows no change of a batch that was not
+// committed. A coordinator would otherwise be ready while reads still saw an unmigrated store.
+func TestTheClusterRowIsNeverAheadOfReads(t *testing.T) {
+	s, err := openState(vfs.NewMem(), testDir, kv.Options{})
+	must(t, err)
+	defer s.close()
+	f := &fsm{state: s, fatal: func(error) {}, witness: nopWitness{}}
+	unreadable := &raft.Log{Index: 2, Term: 1, Type: raft.LogCommand, Data: []byte{0xff}}
+	f.ApplyBatch([]*raft.Log{bucketEntry(t, 1, foundCommand()), unreadable})
+	if s.machine.Cluster() == nil {
+		t.Fatal("the first entry did not found the cluster")
+	}
+	if row := s.cluster(); row != nil {
+		t.Fatalf("a dropped batch left the row %v", row)
 	}
 }

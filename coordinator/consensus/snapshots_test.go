@@ -20,13 +20,17 @@ import (
 
 const testDir = "/node"
 
-func foundCluster(t testing.TB, n *Node) {
-	t.Helper()
+func foundCommand() *metapb.Command {
 	shard := &metapb.ShardRow{Epoch: 1, Members: []uint32{1}}
-	r, err := n.Propose(t.Context(), &metapb.Command{Op: &metapb.Command_CreateCluster{CreateCluster: &metapb.CreateCluster{
+	return &metapb.Command{Op: &metapb.Command_CreateCluster{CreateCluster: &metapb.CreateCluster{
 		Id: make([]byte, 16), Fsync: "always", Pool: &metapb.PoolRow{Shards: 1, Replication: 1, BlobSize: 1 << 20},
 		Volumes: []*metapb.VolumeRow{{Number: 1, Id: make([]byte, 16)}}, Shards: []*metapb.ShardRow{shard},
-	}}})
+	}}}
+}
+
+func foundCluster(t testing.TB, n *Node) {
+	t.Helper()
+	r, err := n.Propose(t.Context(), foundCommand())
 	must(t, err)
 	if r.Failed {
 		t.Fatal(r)
