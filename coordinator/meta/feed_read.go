@@ -59,6 +59,7 @@ func (v *view) changes(q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
 			return a, err
 		}
 		w.Bucket, w.Head = f.Bucket, f.Head
+		w.BucketDeleted = f.Deleted != nil
 		showPair(w, a.Bucket)
 		a.Worker, after = w, max(after, object.PositionNumber(w.Position))
 	}

@@ -75,6 +75,7 @@ func (t *txn) advancedWorker(op *metapb.AdvanceWorker) (*metapb.WorkerRow, error
 		row.Position = op.Position
 	}
 	row.Error, row.ErrorKind = op.Error, op.ErrorKind
+	row.DeliveredMs = max(row.DeliveredMs, op.DeliveredMs)
 	if op.Release {
 		row.Node = ""
 	}

@@ -245,7 +245,10 @@ func (v *Verifier) addBlobSum(whole *wholeSum, sum digest.Checksum, length uint3
 		return nil
 	}
 	v.result.Bytes += int64(length)
-	return whole.joiner.Add(sum, uint64(length))
+	if err := whole.joiner.Add(sum, uint64(length)); err != nil {
+		return err
+	}
+	return v.progress(v.result)
 }
 
 func (v *Verifier) compareWholeSum(whole *wholeSum) error {
@@ -304,11 +307,13 @@ func (v *Verifier) checkReplicas(ctx context.Context) error {
 	}
 	read := v.result.Bytes
 	report := func(bad []Finding) error { return v.reportFindings(ctx, bad) }
-	_, err := w.Walk(ctx, Scope{Deep: v.options.Deep}, report, func(did Walked) error {
+	progress := func(did Walked) error {
 		v.result.Walked = did
 		v.result.Bytes += read
 		return v.progress(v.result)
-	})
+	}
+	w.withinPage = func(did Walked) { _ = progress(did) } // An error recurs at the end of the page.
+	_, err := w.Walk(ctx, Scope{Deep: v.options.Deep}, report, progress)
 	if err != nil {
 		return err
 	}

@@ -70,6 +70,9 @@ type Walker struct {
 	volumesToCheck func(*metapb.ShardRow) []uint32
 	// tally, if set, is called with the verdicts of each page, and the walk reports no findings.
 	tally func(map[uint32]*volumeCheck)
+	// withinPage, if set, is called after each call to a volume, because a deep check of one page
+	// can take hours.
+	withinPage func(Walked)
 
 	lostRuns [][]byte // bases of runs with a lost blob, at most lostRunsMax
 	scope    Scope
@@ -122,6 +125,8 @@ type volumeCheck struct {
 	ids          []object.BlobID
 	lengths      []uint32
 	verdicts     []object.Verdict // shorter than ids if the volume stopped responding
+	// checked, if set, is called with the number and size of the blobs of each call.
+	checked func(blobs int, bytes int64)
 }
 
 // checkPage checks the blobs of a page of runs on all their volumes.
@@ -175,9 +180,21 @@ func (w *Walker) checkPage(ctx context.Context, runs []*metapb.Run) error {
 // checkVolumes has all volumes check their blobs concurrently, and updates the totals.
 func (w *Walker) checkVolumes(ctx context.Context, t *topology, by map[uint32]*volumeCheck) error {
 	var wg sync.WaitGroup
-	var mu sync.Mutex // guards failed
+	var mu sync.Mutex // guards failed and w.totals
 	failed := map[uint32]bool{}
+	count := func(blobs int, bytes int64) {
+		mu.Lock()
+		defer mu.Unlock()
+		w.totals.Replicas += int64(blobs)
+		if w.scope.Deep {
+			w.totals.Bytes += bytes
+		}
+		if w.withinPage != nil {
+			w.withinPage(w.totals)
+		}
+	}
 	for v, e := range by {
+		e.checked = count
 		wg.Go(func() {
 			ok := w.checkVolume(ctx, t.volumes[v], e)
 			mu.Lock()
@@ -187,17 +204,11 @@ func (w *Walker) checkVolumes(ctx context.Context, t *topology, by map[uint32]*v
 	}
 	wg.Wait()
 	for v, e := range by {
-		w.totals.Replicas += int64(len(e.verdicts))
 		w.totals.Unchecked += int64(len(e.ids) - len(e.verdicts))
 		if failed[v] {
 			w.failures[v]++
 		} else {
 			w.failures[v] = 0
-		}
-		for i := range e.verdicts {
-			if w.scope.Deep {
-				w.totals.Bytes += int64(e.lengths[i])
-			}
 		}
 	}
 	return ctx.Err()
@@ -233,6 +244,9 @@ func (e *volumeCheck) check(ctx context.Context, volumes Volumes, at *metapb.Vol
 			return false
 		}
 		e.verdicts = append(e.verdicts, got.Verdicts...)
+		if e.checked != nil {
+			e.checked(to-from, bytes)
+		}
 	}
 	return true
 }

@@ -42,6 +42,8 @@ test("the largest buckets include history, uploads and other accounts", async ({
   await store.s3("PUT", "theirs", "k", { as, body: size(300) });
   await signIn(page, store.first.consoleURL);
   await expect(page.locator(".largest a")).toHaveText(["theirs", "uploading", "emptied", "plain", "minikv"]);
+  await page.goto(`${store.first.consoleURL}#/buckets`);
+  await expect(page.locator(".bucket-name a")).toHaveText(["theirs", "uploading", "emptied", "plain", "minikv"]);
 });
 
 fullTest("a user who may not see buckets is not told that there are none", async ({ page, store }) => {

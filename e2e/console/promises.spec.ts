@@ -1,6 +1,7 @@
 // An action does what its dialog showed, and its Undo covers all that it did.
+import { randomBytes } from "node:crypto";
 import type { Page } from "@playwright/test";
-import { drop, writeSample } from "./harness/files";
+import { drop, MiB, sha256Of, writeSample } from "./harness/files";
 import {
   button,
   choose,
@@ -14,9 +15,10 @@ import {
   rowAction,
   toast,
   tray,
+  valuesOf,
 } from "./harness/objects";
 import type { Store } from "./harness/store";
-import { expect, fullTest, signIn } from "./harness/test";
+import { expect, fullTest, signIn, test } from "./harness/test";
 import { Webhook } from "./harness/webhook";
 
 async function open(page: Page, store: Store, keys: string[], route = objectsRoute("photos")): Promise<void> {
@@ -138,4 +140,61 @@ fullTest("editing or deleting a notification rule counts the changes that wait",
     await expect(dialog(page)).toContainText("2 changes wait for this target");
     await button(dialog(page), "Cancel").click();
   }
+});
+
+test("reverting a rename leaves only the old name", async ({ page, store }) => {
+  await open(page, store, ["old/1", "old/22", "other"]);
+  await rowAction(page, "old/", "Rename");
+  await dialog(page).getByLabel("New name").fill("new");
+  await submit(page);
+  await expect(row(page, "new/")).toBeVisible();
+  await expect(dialog(page)).toBeHidden();
+  await putAll(store, "photos", ["later"]);
+  await page.goto(`${store.first.consoleURL}#/buckets/photos/history`);
+  await button(page, "Revert").click();
+  await expect(dialog(page).getByLabel("Also delete the 2 objects")).toBeChecked();
+  await restore(page, "Revert", "2 undeleted, 2 deleted");
+  expect(await keysOf(store, "photos")).toEqual(["later", "old/1", "old/22", "other"]);
+});
+
+fullTest("an upload beyond a quota stores nothing, and holds up no other", async ({ page, store }) => {
+  await open(page, store, ["a"]);
+  await store.s3("PUT", "free");
+  await store.admin("usage/PutQuota", { BucketName: "photos", Bytes: 20 * MiB });
+  for (const [name, size] of Object.entries({ large: 30 * MiB, small: 1 })) writeSample(`${store.dir}/${name}`, size);
+  await expect(row(page, "a")).toBeVisible();
+  await drop(page, [`${store.dir}/large`]);
+  await expect(tray(page)).toContainText(/Uploaded 0 of 1 file.*photos has no room.*20\.0 MiB/);
+  await expect.poll(() => store.s3("GET", "photos", "", { query: "uploads" })).not.toContain("<Upload>");
+  await page.goto(store.first.consoleURL + objectsRoute("free"));
+  await expect(page.getByText("This bucket is empty")).toBeVisible();
+  await drop(page, [`${store.dir}/small`]);
+  await expect(row(page, "small")).toBeVisible();
+});
+
+fullTest("an object above 5 GiB is copied to a bucket that encrypts it", async ({ page, store }) => {
+  await open(page, store, [], "#/buckets");
+  await store.s3("PUT", "photos", "seed", { body: randomBytes(64 * MiB) });
+  const [id] = valuesOf(await store.s3("POST", "photos", "huge", { query: "uploads" }), "UploadId");
+  let parts = "";
+  for (let number = 1; number <= 81; number++) {
+    const copy = { query: `partNumber=${number}&uploadId=${id}`, headers: { "x-amz-copy-source": "photos/seed" } };
+    const [etag] = valuesOf(await store.s3("PUT", "photos", "huge", copy), "ETag");
+    parts += `<Part><PartNumber>${number}</PartNumber><ETag>${etag}</ETag></Part>`;
+  }
+  const body = `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`;
+  await store.s3("POST", "photos", "huge", { query: `uploadId=${id}`, body });
+  const rule = "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>";
+  const encryption = `<ServerSideEncryptionConfiguration><Rule>${rule}</Rule></ServerSideEncryptionConfiguration>`;
+  await store.s3("PUT", "sealed");
+  await store.s3("PUT", "sealed", "", { query: "encryption", body: encryption });
+
+  await page.goto(store.first.consoleURL + objectsRoute("photos"));
+  await rowAction(page, "huge", "Copy");
+  await dialog(page).getByLabel("To bucket").fill("sealed");
+  await submit(page);
+  await expect(toast(page, "Copied 1 object")).toBeVisible({ timeout: 150_000 });
+  const end = await store.s3Request("GET", "sealed", "huge", { headers: { Range: `bytes=${80 * 64 * MiB}-` } });
+  expect(end.headers.get("x-amz-server-side-encryption")).toBe("AES256");
+  expect(await sha256Of(end)).toBe(await sha256Of(await store.s3Request("GET", "photos", "seed")));
 });

@@ -70,11 +70,11 @@ fullTest("uploads last across pages, and can be paused and canceled", async ({ p
   await expect.poll(() => store.s3("GET", "pausing", "", { query: "uploads" })).not.toContain("<Upload>");
 });
 
-test("a quota pauses, a 503 and a lost response are retried, and a 413 names the proxy", async ({ page, store }) => {
+test("a quota fails, a 503 and a lost response are retried, and a 413 names the proxy", async ({ page, store }) => {
   const files = await prepare(page, store, "failing", { "busy.txt": 100, "large.txt": 100, "lost.txt": 100 });
   await store.admin("usage/PutQuota", { BucketName: "failing", Bytes: 10 });
   await drop(page, files);
-  await expect(tray(page)).toContainText(/Uploads paused.*QuotaExceeded/);
+  await expect(tray(page)).toContainText(/Uploaded 0 of 3 files.*failing has no room/);
 
   await store.admin("usage/PutQuota", { BucketName: "failing", Bytes: MiB });
   const once = new Set(["busy.txt", "large.txt", "lost.txt"]);
@@ -86,7 +86,7 @@ test("a quota pauses, a 503 and a lost response are retried, and a 413 names the
     await store.s3("PUT", "failing", key, { headers, body: readFileSync(path.join(store.dir, "failing", key)) });
     return route.abort("connectionreset");
   });
-  await button(tray(page), "Retry").click();
+  await button(page, "Retry failed").click();
   await expect(tray(page)).toContainText(/Uploaded 2 of 3 files.*client_max_body_size/);
   await button(page, "Retry failed").click();
   await expect(tray(page)).toContainText("Uploaded 3 files");

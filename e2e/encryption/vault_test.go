@@ -123,6 +123,15 @@ func TestVault(t *testing.T) {
 	}
 	require.EqualValues(t, 2, v.decrypts.Load(), "the Vault is asked once for each key, not for each object")
 
+	setDefault := func(key string) error {
+		by := &types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryptionAwsKms, KMSMasterKeyID: &key}
+		rules := &types.ServerSideEncryptionConfiguration{Rules: []types.ServerSideEncryptionRule{{ApplyServerSideEncryptionByDefault: by}}}
+		_, err := n.AWS().PutBucketEncryption(t.Context(), &s3.PutBucketEncryptionInput{Bucket: &bucket, ServerSideEncryptionConfiguration: rules})
+		return err
+	}
+	require.NoError(t, setDefault("invoices"))
+	require.ErrorContains(t, setDefault("123456789012-theirs"), "KMS.NotFoundException")
+
 	file := filepath.Join(t.TempDir(), "backup")
 	require.Zero(t, n.Ask(t, "backup", file).Code)
 	r := harness.Command(t, nil, "restore", file, "--data", filepath.Join(t.TempDir(), "a"))

@@ -167,3 +167,27 @@ func TestAliasListsTheFolderThatMayBeRead(t *testing.T) {
 		require.Equal(t, want, v.send(probe{target: "/bkt--before-s3alias?prefix=" + prefix}, who).summary(), prefix)
 	}
 }
+
+func TestAGroupWithItsNewObjectsNeedsTheRightToDeleteThem(t *testing.T) {
+	t.Parallel()
+	v := startVictim(t)
+	v.s3("PUT", "/shop", "")
+	for _, key := range []string{"a", "b"} {
+		v.s3("PUT", "/shop/old/"+key, key)
+	}
+	ci := v.user("ci", statement("Allow", `"s3:*"`, "*"))
+	v.change(ci, "PUT", "/before", "stays")
+	v.change(ci, "DELETE", "/old/a", "")
+	v.change(ci, "PUT", "/meanwhile", "goes")
+	v.change(v.root, "PUT", "/theirs", "stays")
+	v.change(ci, "DELETE", "/old/b", "")
+	v.change(ci, "PUT", "/after", "stays")
+
+	request := fmt.Sprintf(`{"bucket":"shop","group":%q,"with_new":true}`, v.changeGroups(v.root, "").Groups[0].ID)
+	keeper := v.user("keeper", statement("Allow", `["undo:*","s3:List*","s3:Get*","s3:PutObject"]`, "*"))
+	v.expectAdmin(keeper, "403 AccessDenied", "undo/restore", request)
+	v.expectAdmin(v.root, "400 InvalidArgument", "undo/restore", `{"bucket":"shop","to":"1h","with_new":true}`)
+	v.expectAdmin(v.root, "200", "undo/restore", request)
+	v.awaitJobs()
+	v.requireBodies(map[string]string{"old/a": "a", "old/b": "b", "meanwhile": "", "before": "stays", "theirs": "stays", "after": "stays"})
+}

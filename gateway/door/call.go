@@ -37,6 +37,7 @@ type Call struct {
 	Status  int        // the HTTP status; 0 until the response header is sent
 	In, Out int64      // body bytes received and sent
 	Code    string     // the error code of the response; empty on success
+	Message string     // the error message of the response
 	Cause   error      // the error behind Code, for the log
 	Pass    rates.Pass // the rate limits that apply to the request
 

@@ -48,7 +48,10 @@ type AccessibleBucket struct {
 	ObjectLock *bool `json:",omitempty"`
 	// Default encryption: none, AES256 or aws:kms. Requires s3:GetEncryptionConfiguration.
 	Encryption string `json:",omitempty"`
-	Usage      *Holds `json:",omitempty"` // size and quotas; requires usage:ListUsage or admin:DataUsageInfo
+	// The ARN of the default KMS key, if its use needs kms: permissions, which anonymous callers lack.
+	// Requires s3:GetEncryptionConfiguration.
+	KMSKey string `json:",omitempty"`
+	Usage  *Holds `json:",omitempty"` // size and quotas; requires usage:ListUsage or admin:DataUsageInfo
 }
 
 var listAccessibleBucketsAction = newListing("ListAccessibleBuckets", func(d *Draft, q *struct {
@@ -145,6 +148,9 @@ func (d *Draft) describeAccessible(u *metapb.BucketUsage, named bool) (*Accessib
 	}
 	if p.allows("s3:GetEncryptionConfiguration", "") {
 		b.Encryption = cmp.Or(settings.Encryption, "none")
+		if b.KMSKey, err = d.dir.objects.GuardedKey(d.ctx, settings); err != nil {
+			return nil, err
+		}
 	}
 	usage := iam.Request{Who: who, Action: opUsage.admin, Name: "*", Facts: d.conditionValues}
 	if own && (rule{alternatives: opUsage.equivalents, denyOnly: []iam.Action{opGetQuota.admin}}).decide(usage).Allowed {

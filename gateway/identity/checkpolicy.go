@@ -110,9 +110,25 @@ func (d *Draft) checkStored(q *checkPolicyRequest) (results []CheckResult, err e
 		res := c.result(decision)
 		res.MissingContextValues = has.Missing
 		res.locate(r.Statement(decision))
+		if res, err = d.withKeyRefusal(res, &r); err != nil {
+			return nil, err
+		}
 		results = append(results, res)
 	}
 	return results, nil
+}
+
+// withKeyRefusal returns res, or a denial if a KMS key would refuse the request that it allows.
+func (d *Draft) withKeyRefusal(res CheckResult, r *iam.Request) (CheckResult, error) {
+	if !res.Allowed || r.Bucket == nil {
+		return res, nil
+	}
+	refusal, err := d.dir.objects.KeyRefusal(d.ctx, r)
+	if err != nil || refusal == "" {
+		return res, err
+	}
+	reason := "The policies allow the request, but the object's KMS key does not. " + refusal
+	return CheckResult{Action: res.Action, Resource: res.Resource, Decision: "implicitDeny", Reason: reason}, nil
 }
 
 // simulate evaluates r using only the condition keys from the check's Context and from has.

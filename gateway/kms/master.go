@@ -52,8 +52,35 @@ func accountOf(name string) string {
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingKMSEncryption.html
 func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string, open bool) (string, error) {
+	arn, missing, err := k.resolve(ctx, ask, owner, name, open)
+	if err != nil || !missing {
+		return arn, err
+	}
+	created, err := k.EnsureMaster(ctx, k.opt.Accounts.ByDigits(accountOf(arn)).CanonicalID, name, true)
+	if err != nil {
+		return "", err
+	}
+	return k.Master(ctx, ask, owner, created, open) // An operator may have created the key first.
+}
+
+// Check implements objects.Keys.
+func (k *Keys) Check(ctx context.Context, ask *objects.Ask, owner, name string, open bool) (string, error) {
+	arn, _, err := k.resolve(ctx, ask, owner, name, open)
+	if err != nil || open {
+		return arn, err
+	}
+	stored, inVault, err := k.resolveMaster(ctx, arn)
+	if inVault { // Only the Vault knows its keys.
+		_, err = k.opt.Vault.Encrypt(ctx, KeyName(stored), []byte{0})
+	}
+	return arn, err
+}
+
+// resolve returns the ARN of a key that the caller may use. creates is true for MinIO's key before
+// the first write with it.
+func (k *Keys) resolve(ctx context.Context, ask *objects.Ask, owner, name string, open bool) (arn string, creates bool, _ error) {
 	if KeyName(name) == DefaultAlias {
-		return "", nil
+		return "", false, nil
 	}
 	who := ask.Who
 	account := accountOf(name)
@@ -65,9 +92,9 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	}
 	row, err := k.find(ctx, account, KeyName(name))
 	if err != nil {
-		return "", errs.Wrap("kms.Master", err)
+		return "", false, errs.Wrap("kms.Master", err)
 	}
-	arn := ARN(k.opt.Region, account, "key", KeyName(name))
+	arn = ARN(k.opt.Region, account, "key", KeyName(name))
 	if row != nil {
 		arn = ARN(k.opt.Region, account, "key", row.Id)
 	}
@@ -75,28 +102,22 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 	if open {
 		action = "kms:Decrypt"
 	}
-	creates := row == nil && !open && k.isMinIOKey(account, KeyName(name))
+	creates = row == nil && !open && k.isMinIOKey(account, KeyName(name))
 	if !k.isAllowed(ask, account, arn, action, creates || row.GetImported() == fromMinIO) {
 		err := errs.E("kms.Master", errs.AccessDenied, "%s may not use the key %s", who.ARN(), name)
 		if who.AccountID == account { // only callers in the key's account get the detailed message
 			err = errs.WrapKind("kms.Master", errs.AccessDenied, s3.Errorf(s3.CodeAccessDenied,
 				"User: %s is not authorized to perform: %s on resource: %s", who.ARN(), action, name))
 		}
-		return "", err
+		return "", false, err
 	}
 	switch {
-	case creates:
-		created, err := k.EnsureMaster(ctx, k.opt.Accounts.ByDigits(account).CanonicalID, name, true)
-		if err != nil {
-			return "", err
-		}
-		return k.Master(ctx, ask, owner, created, open) // An operator may have created the key first.
-	case row == nil && k.opt.Vault == nil:
-		return "", s3.NewError(s3.CodeKMSNotFound, "Key '"+arn+"' does not exist")
+	case row == nil && k.opt.Vault == nil && !creates:
+		return "", false, s3.NewError(s3.CodeKMSNotFound, "Key '"+arn+"' does not exist")
 	case row.GetDisabled():
-		return "", s3.NewError(s3.CodeKMSDisabled, arn+" is disabled.")
+		return "", false, s3.NewError(s3.CodeKMSDisabled, arn+" is disabled.")
 	}
-	return arn, nil
+	return arn, creates, nil
 }
 
 func (k *Keys) isMinIOKey(account, name string) bool {

@@ -140,6 +140,7 @@ func (o *Objects) Ruled(ctx context.Context, name string) (*iam.Bucket, error) {
 type Settings struct {
 	Bucket     *iam.Bucket
 	Encryption string // the default for new objects: "", AES256 or aws:kms
+	master     string // the name of the default KMS key, if any
 }
 
 // SettingsOf returns the settings of a bucket from a listing. It authorizes nothing, and returns
@@ -152,7 +153,7 @@ func (o *Objects) SettingsOf(ctx context.Context, row *metapb.BucketRow) (Settin
 	s := Settings{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: b.rules}}
 	switch {
 	case b.encryption != nil && b.encryption.KMS:
-		s.Encryption = s3.KMS
+		s.Encryption, s.master = s3.KMS, b.encryption.Master
 	case b.encryption != nil || o.encrypt.Kind == object.SealedByStore:
 		s.Encryption = s3.AES256
 	}

@@ -35,6 +35,8 @@ type Keys interface {
 	// the key or, if open is set, decrypt with it. If the caller is a service, the name is resolved in
 	// the account of owner, the bucket's owner.
 	Master(ctx context.Context, ask *Ask, owner, name string, open bool) (arn string, err error)
+	// Check is like Master, but stores nothing, and also finds out whether a Vault has the key.
+	Check(ctx context.Context, ask *Ask, owner, name string, open bool) (arn string, err error)
 	// Newest returns the current data key under a KMS key, or under the store's default key if master
 	// is empty.
 	Newest(ctx context.Context, master string) (seal.Key, error)
@@ -246,6 +248,10 @@ type noKeys struct{}
 var errNoKeys = errs.E("objects.keys", errs.Locked, "this gateway has no keys to decrypt objects")
 
 func (noKeys) Master(context.Context, *Ask, string, string, bool) (string, error) {
+	return "", errNoKeys
+}
+
+func (noKeys) Check(context.Context, *Ask, string, string, bool) (string, error) {
 	return "", errNoKeys
 }
 func (noKeys) Newest(context.Context, string) (seal.Key, error) { return seal.Key{}, errNoKeys }

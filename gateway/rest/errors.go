@@ -116,7 +116,7 @@ func (c *call) Fail(err error) {
 		e.Message += c.s.cfg.ComesBack()
 	}
 	if e.status != http.StatusNotModified {
-		c.Code = e.Code
+		c.Code, c.Message = e.Code, e.Message
 	}
 	h := c.w.Header()
 	for _, name := range []string{"Content-Length", "Content-Range", "ETag", "Last-Modified", "Content-Encoding", "Content-Disposition"} {

@@ -71,7 +71,7 @@ func zipObjects(c *call) error {
 		return err
 	}
 	if len(a.entries) == 0 {
-		return newError(http.StatusNotFound, "NoSuchKey", "No key begins with one of the prefixes.")
+		return newError(http.StatusNotFound, "NoSuchKey", "There is nothing to download: the folder is empty, or its objects are deleted.")
 	}
 	slices.SortFunc(a.entries, func(x, y bulk.Entry) int { return strings.Compare(x.Key, y.Key) })
 	bulk.NameEntries(a.entries, q.Base)

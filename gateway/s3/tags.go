@@ -146,9 +146,9 @@ func checkTags(tags []Tag, limit tagLimit) error {
 	for i, t := range tags {
 		switch {
 		case t.Key == "" || utf8.RuneCountInString(t.Key) > object.TagKeyMax || !validTagText(t.Key):
-			return NewError(CodeInvalidTag, "The TagKey you have provided is invalid").With("TagKey", t.Key)
+			return invalidTag("TagKey", object.TagKeyMax).With("TagKey", t.Key)
 		case utf8.RuneCountInString(t.Value) > object.TagValueMax || !validTagText(t.Value):
-			return NewError(CodeInvalidTag, "The TagValue you have provided is invalid").With("TagKey", t.Key).With("TagValue", t.Value)
+			return invalidTag("TagValue", object.TagValueMax).With("TagKey", t.Key).With("TagValue", t.Value)
 		case len(t.Key) >= 4 && strings.EqualFold(t.Key[:4], "aws:"):
 			return NewError(CodeInvalidTag, "System tags cannot be added/updated by requester").With("TagKey", t.Key)
 		}
@@ -159,6 +159,11 @@ func checkTags(tags []Tag, limit tagLimit) error {
 		}
 	}
 	return nil
+}
+
+func invalidTag(part string, lengthMax int) *Error {
+	return Errorf(CodeInvalidTag, "The %s you have provided is invalid: it can have up to %d letters, numbers, spaces and + - = . _ : / @",
+		part, lengthMax)
 }
 
 // validTagText reports whether s contains only letters, marks, numbers, spaces and the characters

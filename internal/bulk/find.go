@@ -15,6 +15,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"golang.org/x/text/unicode/norm"
+
 	"minikv/internal/object"
 )
 
@@ -26,8 +28,8 @@ type FindRequest struct {
 	Bucket  string `json:"bucket"`
 	Prefix  string `json:"prefix,omitempty"`
 	Shallow bool   `json:"shallow,omitempty"` // whether to skip keys that have a slash after the prefix
-	// Text that the key contains after the prefix, in any case. With * or ? it is a pattern for the
-	// last path element, or for everything after the prefix if it has a slash.
+	// Text that the key contains after the prefix, in any case and Unicode form. With * or ? it is
+	// also a pattern for the last path element, or for everything after the prefix if it has a slash.
 	Name           string    `json:"name,omitempty"`
 	MinSize        uint64    `json:"min_size,omitempty"`
 	MaxSize        *uint64   `json:"max_size,omitempty"`
@@ -70,10 +72,10 @@ type Search struct {
 	// After is the key that the search continues after.
 	After string
 
-	q         FindRequest
-	lowerName string         // q.Name in lower case
-	pattern   *regexp.Regexp // nil if q.Name has no wildcards
-	order     func(a, b FoundObject) int
+	q       FindRequest
+	name    string         // q.Name, folded
+	pattern *regexp.Regexp // nil if q.Name has no wildcards
+	order   func(a, b FoundObject) int
 	// trimmed is set once found.Objects has been sorted and cut to q.Limit. From then on, its first
 	// q.Limit elements are the best objects as of the last sort.
 	trimmed bool
@@ -84,7 +86,7 @@ type Search struct {
 func NewSearch(q FindRequest) (*Search, error) {
 	q.Limit = cmp.Or(q.Limit, FindLimitMax)
 	after, err := base64.RawURLEncoding.DecodeString(q.Cursor)
-	s := &Search{q: q, After: string(after), lowerName: strings.ToLower(q.Name), order: orders[q.Sort]}
+	s := &Search{q: q, After: string(after), name: fold(q.Name), order: orders[q.Sort]}
 	// The cursor encodes the last key that the search has scanned.
 	cursorIsKey := err == nil && len(after) <= object.KeyBytesMax && utf8.Valid(after)
 	switch {
@@ -103,7 +105,7 @@ func NewSearch(q FindRequest) (*Search, error) {
 	}
 	if strings.ContainsAny(q.Name, "*?") {
 		// Quote the whole name, and then turn its quoted wildcards into their regular expressions.
-		expr := strings.NewReplacer(`\\`, `\\`, `\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(s.lowerName))
+		expr := strings.NewReplacer(`\\`, `\\`, `\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(s.name))
 		if s.pattern, err = regexp.Compile("(?s)^" + expr + "$"); err != nil {
 			return nil, fmt.Errorf("name: %w", err)
 		}
@@ -148,15 +150,18 @@ func (s *Search) matches(o *FoundObject) bool {
 	if q.Name == "" {
 		return true
 	}
-	name := strings.TrimPrefix(o.Key, q.Prefix)
-	if s.pattern == nil {
-		return strings.Contains(strings.ToLower(name), s.lowerName)
+	name := fold(strings.TrimPrefix(o.Key, q.Prefix))
+	if found := strings.Contains(name, s.name); found || s.pattern == nil {
+		return found
 	}
 	if !strings.Contains(q.Name, "/") {
-		name = o.Key[strings.LastIndexByte(o.Key, '/')+1:]
+		name = fold(o.Key[strings.LastIndexByte(o.Key, '/')+1:])
 	}
-	return s.pattern.MatchString(strings.ToLower(name))
+	return s.pattern.MatchString(name)
 }
+
+// fold returns a name in lower case and with composed accents. macOS writes them decomposed.
+func fold(name string) string { return strings.ToLower(norm.NFC.String(name)) }
 
 // Full reports whether the step must end, because a further match would not fit into its response.
 func (s *Search) Full() bool { return s.order == nil && len(s.found.Objects) == s.q.Limit }

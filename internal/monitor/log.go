@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -126,13 +127,24 @@ func (l *Log) linesAfter(q *logQuery) ([]slot, *batch) {
 	return slots, b
 }
 
+// searchPattern matches a text in any case. NAME=VALUE, as fields are shown, also matches that
+// field of a line's JSON.
+func searchPattern(text string) *regexp.Regexp {
+	text = strings.ToValidUTF8(text, "")
+	pattern := regexp.QuoteMeta(text)
+	if name, value, ok := strings.Cut(text, "="); ok {
+		pattern += `|"` + regexp.QuoteMeta(name) + `": ?"?` + regexp.QuoteMeta(value)
+	}
+	return regexp.MustCompile("(?i)" + pattern)
+}
+
 var callLog = newNodeCall("log", func(m *Monitor, _ context.Context, q *logQuery) (*batch, error) {
 	slots, b := m.Log.linesAfter(q)
 	least, _ := zapcore.ParseLevel(cmp.Or(q.Level, "debug"))
-	contains := []byte(strings.ToLower(q.Contains))
+	wanted := searchPattern(q.Contains)
 	var lines []*ops.LogLine
 	for _, s := range slots {
-		if len(contains) > 0 && !bytes.Contains(bytes.ToLower(s.text), contains) {
+		if q.Contains != "" && !wanted.Match(s.text) {
 			continue
 		}
 		l := parseLogLine(s.text)

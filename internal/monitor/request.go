@@ -49,6 +49,7 @@ type Ended struct {
 	Subject
 	Status    int
 	Code      string
+	Message   string
 	Aborted   bool
 	Took      time.Duration
 	FirstByte time.Duration // time to the first response byte; 0 if it was not measured
@@ -93,8 +94,8 @@ func (e *Ended) traced(node, viewer string) *ops.TracedRequest {
 	}
 	t := &ops.TracedRequest{
 		Time: e.Start, Node: node, API: e.API, Operation: e.Operation, Method: clip(e.Method),
-		Bucket: clip(e.Bucket), Key: clip(e.Key), AccessKey: e.AccessKey, Client: e.Proxies.ClientAddress(e.Remote, e.Forwarded),
-		Status: e.Status, Code: e.Code, Aborted: e.Aborted, DurationMs: milliseconds(e.Took),
+		Bucket: clip(e.Bucket), Key: clip(e.Key), AccessKey: clip(e.AccessKey), Client: e.Proxies.ClientAddress(e.Remote, e.Forwarded),
+		Status: e.Status, Code: e.Code, Message: clip(e.Message), Aborted: e.Aborted, DurationMs: milliseconds(e.Took),
 		FirstByteMs: milliseconds(e.FirstByte), BytesIn: e.In, BytesOut: e.Out, RequestID: e.ID, TraceID: e.TraceID,
 	}
 	if e.Bucket == "" {
@@ -105,8 +106,9 @@ func (e *Ended) traced(node, viewer string) *ops.TracedRequest {
 	} else if e.Caller != nil {
 		t.Caller = e.Caller.ARN()
 	}
-	if viewer != "" && strings.HasSuffix(t.Caller, ":root") {
-		t.AccessKey = "" // root's access key is a secret setting (root-user)
+	// Root's access key is a secret setting, and a key that failed may be a misplaced secret.
+	if viewer != "" && (t.Caller == "" || strings.HasSuffix(t.Caller, ":root")) {
+		t.AccessKey = ""
 	}
 	if d := e.Denial; d.Refused {
 		t.Denied = &ops.TraceDenial{Action: d.Action, By: d.By, Policy: d.Policy, Statement: d.statement(), Text: d.text()}
@@ -173,9 +175,15 @@ func isOperation(t *ops.TracedRequest, name string) bool {
 }
 
 // isCaller reports whether a name is the ARN or access key of the caller, or the name of its user,
-// role or session.
+// role or session. The forms user/NAME and ACCOUNT/NAME, in which callers are shown, match too.
 func isCaller(t *ops.TracedRequest, name string) bool {
 	if name == t.Caller || name == t.AccessKey {
+		return true
+	}
+	if account, rest, ok := strings.Cut(name, "/"); ok && strings.Contains(t.Caller, "::"+account+":") {
+		name = rest
+	}
+	if strings.HasSuffix(t.Caller, ":"+name) {
 		return true
 	}
 	resource := ops.CallerName(t.Caller)

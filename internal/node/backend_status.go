@@ -37,7 +37,7 @@ func (v *localVolume) statsReply() *volumepb.StatsReply {
 	}
 	return &volumepb.StatsReply{
 		InDoubt: uint64(doubt.Blobs), InDoubtEpoch: doubt.Oldest, InDoubtSeenMs: counted,
-		DiskTotal: disk.TotalBytes, DiskFree: disk.AvailBytes, Full: st.Full, Lacking: uint64(st.Lacking),
+		DiskTotal: disk.TotalBytes, DiskFree: disk.AvailBytes, DiskUsed: disk.UsedBytes, Full: st.Full, Lacking: uint64(st.Lacking),
 		Blobs: uint64(st.Blobs), Bytes: uint64(st.Bytes), Segments: uint64(st.Segments),
 		SegmentBytes: uint64(st.SegmentBytes), IndexBytes: uint64(st.IndexBytes), Damaged: uint64(st.Damaged), Horizon: st.Horizon,
 		Prepares: uint64(st.Prepares), Deletes: uint64(st.Deletes), Reads: uint64(st.Reads), ReadErrors: uint64(st.ReadErrors),

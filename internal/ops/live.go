@@ -114,10 +114,11 @@ type TracedRequest struct {
 	Bucket      string       `json:"bucket,omitempty"`        // bucket name
 	Key         string       `json:"key,omitempty"`           // object key
 	Caller      string       `json:"caller,omitempty"`        // ARN of the caller, or "anonymous"; absent if it was not authenticated
-	AccessKey   string       `json:"access_key,omitempty"`    // the caller's access key ID
+	AccessKey   string       `json:"access_key,omitempty"`    // the caller's access key ID; for root also one that failed to authenticate
 	Client      string       `json:"client"`                  // IP address of the client
 	Status      int          `json:"status"`                  // HTTP status; 0 if no response was sent
 	Code        string       `json:"code,omitempty"`          // error code
+	Message     string       `json:"message,omitempty"`       // error message, as the client got it
 	Aborted     bool         `json:"aborted,omitempty"`       // whether the response was cut short
 	DurationMs  float64      `json:"duration_ms"`             // duration in milliseconds, so far if it is still running
 	FirstByteMs float64      `json:"first_byte_ms,omitempty"` // milliseconds until the response began; only on the S3 API
@@ -193,7 +194,7 @@ const LogLinesKept = 1000
 type LogRequest struct {
 	Node       string `json:"node,omitempty"`        // only this node
 	Level      string `json:"level,omitempty"`       // only this level and higher ones: debug, info, warn or error
-	Contains   string `json:"contains,omitempty"`    // only lines that contain this text, ignoring case
+	Contains   string `json:"contains,omitempty"`    // only lines that contain this text, ignoring case; NAME=VALUE also matches a field
 	NoRequests bool   `json:"no_requests,omitempty"` // leave out the log line that each request writes; always set for callers other than root
 	Last       *int   `json:"last,omitempty"`        // begin with this many earlier lines of each node, up to 1000; null means 1000
 	Follow     bool   `json:"follow,omitempty"`      // continue with new lines until the client disconnects

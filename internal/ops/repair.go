@@ -35,7 +35,7 @@ var (
 // VerifyRequest has the options of a verification.
 type VerifyRequest struct {
 	Deep           bool  `json:"deep"`             // also read and verify every replica
-	Repair         bool  `json:"repair"`           // also repair the metadata, retry failed repairs, and clear the reports of damaged segments
+	Repair         bool  `json:"repair"`           // also repair the metadata, wait for the repair of replicas, and clear the reports of damaged segments
 	BytesPerSecond int64 `json:"bytes_per_second"` // read rate limit of a deep check; 0 means no limit
 }
 
@@ -56,7 +56,8 @@ type VerifyProblem struct {
 // VerifyAnswer has the totals of a verification.
 type VerifyAnswer struct {
 	Sound           bool            `json:"sound"`              // whether everything could be checked and no problem was found
-	Phase           string          `json:"phase,omitempty"`    // current phase: references, replicas or strays; absent at the end
+	Repaired        bool            `json:"repaired,omitempty"` // whether problems were found, and all of them have been repaired
+	Phase           string          `json:"phase,omitempty"`    // current phase: references, replicas, strays or repairs; absent at the end
 	Objects         int64           `json:"objects"`            // objects checked
 	Parts           int64           `json:"parts"`              // multipart upload parts checked
 	Dangling        int64           `json:"dangling"`           // objects and parts whose data no longer exists

@@ -255,6 +255,7 @@ type StatusVolume struct {
 	Used           uint64  `json:"used"`                            // bytes of segment files
 	Free           uint64  `json:"free"`                            // free bytes of the file system
 	Capacity       uint64  `json:"capacity"`                        // size of the file system when the volume joined
+	DiskPercent    float64 `json:"disk_percent"`                    // how full the file system is, including other programs' files
 	Full           bool    `json:"full"`                            // whether the volume rejects writes because its disk is full
 	Slow           bool    `json:"slow,omitempty"`                  // whether requests avoid the volume because it is much slower than the others
 	SpaceLacking   uint64  `json:"space_lacking,omitempty"`         // bytes that must become free before the volume accepts writes

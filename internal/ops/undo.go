@@ -261,6 +261,7 @@ type RestoreRequest struct {
 	AllAccounts bool `json:"all_accounts,omitempty"` // lets the store's root restore the buckets of other accounts
 
 	Group    string   `json:"group,omitempty"`    // only the changes of this group from undo/changes; replaces the moments and the caller
+	WithNew  bool     `json:"with_new,omitempty"` // with group: also delete the objects that its caller created meanwhile, such as the new names of a rename
 	Keys     []string `json:"keys,omitempty"`     // only these keys and those under prefixes, instead of prefix; 5,000 names and 256 KiB in all
 	Prefixes []string `json:"prefixes,omitempty"` // only keys with one of these prefixes, and those in keys
 	Own      bool     `json:"own,omitempty"`      // only changes of objects that were made with the credentials of this request
@@ -276,6 +277,8 @@ func (q *RestoreRequest) Check() error {
 		return errs.E(UndoRestore.Name, errs.Invalid, "a prefix needs a bucket")
 	case q.Exact && q.Prefix == "":
 		return errs.E(UndoRestore.Name, errs.Invalid, "exact needs a key: name BUCKET/KEY")
+	case q.WithNew && (q.Group == "" || q.KeepNew):
+		return errs.E(UndoRestore.Name, errs.Invalid, "with_new needs a group, and contradicts keep_new")
 	case q.Lifecycle && (q.AccessKey != "" || q.User != ""):
 		return errs.E(UndoRestore.Name, errs.Invalid, "lifecycle rules have no access key and no user: select one or the other")
 	}

@@ -55,7 +55,7 @@ type BucketWorker struct {
 	Bucket     string  `json:"bucket"`            // name of the bucket
 	Worker     string  `json:"worker"`            // name of the worker: its kind, a slash, and its target
 	Node       string  `json:"node"`              // gateway that runs the worker; empty if none does
-	LagChanges uint64  `json:"lag_changes"`       // changes from the oldest undelivered one to the newest
+	LagChanges uint64  `json:"lag_changes"`       // changes from the oldest undelivered one to the newest, including those that no rule selects
 	LagSeconds float64 `json:"lag_seconds"`       // age of the oldest undelivered change; 0 if there is none
 	Error      string  `json:"error,omitempty"`   // why deliveries fail; absent if they do not
 	Lost       uint64  `json:"lost"`              // changes that were dropped before delivery, until the loss is acknowledged
@@ -63,6 +63,9 @@ type BucketWorker struct {
 	Parked     uint64  `json:"parked,omitempty"`  // for replication, changes that are retried separately from the others
 	Omitted    uint64  `json:"omitted,omitempty"` // for replication, objects that were left out
 	Pair       *Pair   `json:"pair,omitempty"`    // the role of the bucket, if the worker sends to the other site of its pair
+
+	DeliveredMs   int64 `json:"delivered_ms,omitempty"`   // time of the last delivery, in Unix milliseconds; recorded from format level 25
+	BucketDeleted bool  `json:"bucket_deleted,omitempty"` // whether the bucket is deleted; the worker ends when it has delivered the rest
 }
 
 // DescribeWorkers converts the metadata rows of bucket workers, and sorts the result by bucket and
@@ -75,6 +78,7 @@ func DescribeWorkers(rows []*metapb.WorkerRow) []BucketWorker {
 			Bucket: w.Bucket, Worker: w.Name, Node: w.Node, LagChanges: changes, LagSeconds: seconds,
 			Error: w.Error, Lost: w.Lost, Skipped: w.Skipped,
 			Parked: w.Replication.GetParked(), Omitted: object.Omitted(w),
+			DeliveredMs: w.DeliveredMs, BucketDeleted: w.BucketDeleted,
 		}
 		if _, replicates := object.RemoteOf(w.Name); replicates && w.Restored {
 			all[i].Error = object.ReplicationPaused

@@ -227,9 +227,11 @@ type WorkerRow struct {
 	Head   uint64 `protobuf:"varint,205,opt,name=head,proto3" json:"head,omitempty"` // number of the bucket's newest change; set only in answers
 	// The time of the oldest change that the worker has not sent, or 0 if there is none. It is set
 	// only in answers.
-	OldestMs    int64             `protobuf:"varint,206,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"`
-	OldestIndex uint64            `protobuf:"varint,207,opt,name=oldest_index,json=oldestIndex,proto3" json:"oldest_index,omitempty"` // like oldest_ms, the index of that change's log entry
-	Replication *ReplicationState `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"`                     // set for a replication worker
+	OldestMs      int64             `protobuf:"varint,206,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"`
+	OldestIndex   uint64            `protobuf:"varint,207,opt,name=oldest_index,json=oldestIndex,proto3" json:"oldest_index,omitempty"`       // like oldest_ms, the index of that change's log entry
+	DeliveredMs   int64             `protobuf:"varint,208,opt,name=delivered_ms,json=deliveredMs,proto3" json:"delivered_ms,omitempty"`       // when a change was last delivered, or 0; needs format level 25
+	BucketDeleted bool              `protobuf:"varint,209,opt,name=bucket_deleted,json=bucketDeleted,proto3" json:"bucket_deleted,omitempty"` // set only in answers
+	Replication   *ReplicationState `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"`                           // set for a replication worker
 	// The bucket's pair state, with the secret ID zeroed. It is set only in answers, for the worker
 	// that sends changes to the other site of a pair.
 	Pair          *StandbyPair `protobuf:"bytes,250,opt,name=pair,proto3" json:"pair,omitempty"`
@@ -379,6 +381,20 @@ func (x *WorkerRow) GetOldestIndex() uint64 {
 	return 0
 }
 
+func (x *WorkerRow) GetDeliveredMs() int64 {
+	if x != nil {
+		return x.DeliveredMs
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetBucketDeleted() bool {
+	if x != nil {
+		return x.BucketDeleted
+	}
+	return false
+}
+
 func (x *WorkerRow) GetReplication() *ReplicationState {
 	if x != nil {
 		return x.Replication
@@ -476,7 +492,8 @@ type AdvanceWorker struct {
 	Position      []byte               `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"` // if empty, the position does not change
 	Error         string               `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	ErrorKind     uint32               `protobuf:"varint,6,opt,name=error_kind,json=errorKind,proto3" json:"error_kind,omitempty"`
-	Release       bool                 `protobuf:"varint,7,opt,name=release,proto3" json:"release,omitempty"` // the holder is stopping, so any gateway may claim the worker
+	Release       bool                 `protobuf:"varint,7,opt,name=release,proto3" json:"release,omitempty"`                            // the holder is stopping, so any gateway may claim the worker
+	DeliveredMs   int64                `protobuf:"varint,8,opt,name=delivered_ms,json=deliveredMs,proto3" json:"delivered_ms,omitempty"` // replaces an earlier WorkerRow.delivered_ms
 	Replication   *ReplicationProgress `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -559,6 +576,13 @@ func (x *AdvanceWorker) GetRelease() bool {
 		return x.Release
 	}
 	return false
+}
+
+func (x *AdvanceWorker) GetDeliveredMs() int64 {
+	if x != nil {
+		return x.DeliveredMs
+	}
+	return 0
 }
 
 func (x *AdvanceWorker) GetReplication() *ReplicationProgress {
@@ -3945,7 +3969,7 @@ var File_meta_feed_proto protoreflect.FileDescriptor
 
 const file_meta_feed_proto_rawDesc = "" +
 	"\n" +
-	"\x0fmeta_feed.proto\x12\x0eminikv.meta.v1\x1a\x11meta_bucket.proto\x1a\x11meta_common.proto\x1a\x13meta_recovery.proto\"\x9d\x04\n" +
+	"\x0fmeta_feed.proto\x12\x0eminikv.meta.v1\x1a\x11meta_bucket.proto\x1a\x11meta_common.proto\x1a\x13meta_recovery.proto\"\xe9\x04\n" +
 	"\tWorkerRow\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3964,14 +3988,16 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\x06bucket\x18\xcc\x01 \x01(\tR\x06bucket\x12\x13\n" +
 	"\x04head\x18\xcd\x01 \x01(\x04R\x04head\x12\x1c\n" +
 	"\toldest_ms\x18\xce\x01 \x01(\x03R\boldestMs\x12\"\n" +
-	"\foldest_index\x18\xcf\x01 \x01(\x04R\voldestIndex\x12C\n" +
+	"\foldest_index\x18\xcf\x01 \x01(\x04R\voldestIndex\x12\"\n" +
+	"\fdelivered_ms\x18\xd0\x01 \x01(\x03R\vdeliveredMs\x12&\n" +
+	"\x0ebucket_deleted\x18\xd1\x01 \x01(\bR\rbucketDeleted\x12C\n" +
 	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationStateR\vreplication\x120\n" +
 	"\x04pair\x18\xfa\x01 \x01(\v2\x1b.minikv.meta.v1.StandbyPairR\x04pair\"~\n" +
 	"\vClaimWorker\x12!\n" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\vR\bbucketId\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x18\n" +
 	"\x04node\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\x04node\x12\x18\n" +
-	"\x04beat\x18\x04 \x01(\x04B\x04\x88\xb5\x18\vR\x04beat\"\xb7\x02\n" +
+	"\x04beat\x18\x04 \x01(\x04B\x04\x88\xb5\x18\vR\x04beat\"\xe0\x02\n" +
 	"\rAdvanceWorker\x12!\n" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\vR\bbucketId\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x18\n" +
@@ -3980,7 +4006,8 @@ const file_meta_feed_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x05error\x12#\n" +
 	"\n" +
 	"error_kind\x18\x06 \x01(\rB\x04\x88\xb5\x18\vR\terrorKind\x12\x1e\n" +
-	"\arelease\x18\a \x01(\bB\x04\x88\xb5\x18\vR\arelease\x12L\n" +
+	"\arelease\x18\a \x01(\bB\x04\x88\xb5\x18\vR\arelease\x12'\n" +
+	"\fdelivered_ms\x18\b \x01(\x03B\x04\x88\xb5\x18\x19R\vdeliveredMs\x12L\n" +
 	"\vreplication\x18\xe6\x01 \x01(\v2#.minikv.meta.v1.ReplicationProgressB\x04\x88\xb5\x18\rR\vreplication\",\n" +
 	"\fWorkersQuery\x12\x1c\n" +
 	"\tbucket_id\x18\xc8\x01 \x01(\fR\bbucketId\"\xcd\x01\n" +

@@ -1287,6 +1287,9 @@ func (s *Survey) inAdvanceWorker(x *AdvanceWorker) {
 	if x.Release {
 		s.needs(11)
 	}
+	if x.DeliveredMs != 0 {
+		s.needs(25)
+	}
 	if x.Replication != nil {
 		s.needs(13)
 		s.inReplicationProgress(x.Replication)

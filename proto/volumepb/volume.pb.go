@@ -674,9 +674,10 @@ type StatsReply struct {
 	Incarnation  string `protobuf:"bytes,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	DiskTotal    uint64 `protobuf:"varint,3,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"` // in bytes
 	DiskFree     uint64 `protobuf:"varint,4,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
-	Full         bool   `protobuf:"varint,5,opt,name=full,proto3" json:"full,omitempty"`   // the volume refuses prepares for lack of space
-	Blobs        uint64 `protobuf:"varint,6,opt,name=blobs,proto3" json:"blobs,omitempty"` // number of live blobs
-	Bytes        uint64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"` // total size of the live blobs
+	DiskUsed     uint64 `protobuf:"varint,13,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"` // by all programs; the file system may reserve the rest
+	Full         bool   `protobuf:"varint,5,opt,name=full,proto3" json:"full,omitempty"`                          // the volume refuses prepares for lack of space
+	Blobs        uint64 `protobuf:"varint,6,opt,name=blobs,proto3" json:"blobs,omitempty"`                        // number of live blobs
+	Bytes        uint64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`                        // total size of the live blobs
 	Segments     uint64 `protobuf:"varint,8,opt,name=segments,proto3" json:"segments,omitempty"`
 	SegmentBytes uint64 `protobuf:"varint,9,opt,name=segment_bytes,json=segmentBytes,proto3" json:"segment_bytes,omitempty"`
 	IndexBytes   uint64 `protobuf:"varint,10,opt,name=index_bytes,json=indexBytes,proto3" json:"index_bytes,omitempty"`
@@ -765,6 +766,13 @@ func (x *StatsReply) GetDiskTotal() uint64 {
 func (x *StatsReply) GetDiskFree() uint64 {
 	if x != nil {
 		return x.DiskFree
+	}
+	return 0
+}
+
+func (x *StatsReply) GetDiskUsed() uint64 {
+	if x != nil {
+		return x.DiskUsed
 	}
 	return 0
 }
@@ -1786,14 +1794,15 @@ const file_volume_proto_rawDesc = "" +
 	"\rcluster_epoch\x18\x04 \x01(\x04R\fclusterEpoch\x12\x1f\n" +
 	"\vshard_epoch\x18\x05 \x01(\x04R\n" +
 	"shardEpoch\"\x0e\n" +
-	"\fStatsRequest\"\x8c\a\n" +
+	"\fStatsRequest\"\xa9\a\n" +
 	"\n" +
 	"StatsReply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x1d\n" +
 	"\n" +
 	"disk_total\x18\x03 \x01(\x04R\tdiskTotal\x12\x1b\n" +
-	"\tdisk_free\x18\x04 \x01(\x04R\bdiskFree\x12\x12\n" +
+	"\tdisk_free\x18\x04 \x01(\x04R\bdiskFree\x12\x1b\n" +
+	"\tdisk_used\x18\r \x01(\x04R\bdiskUsed\x12\x12\n" +
 	"\x04full\x18\x05 \x01(\bR\x04full\x12\x14\n" +
 	"\x05blobs\x18\x06 \x01(\x04R\x05blobs\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x04R\x05bytes\x12\x1a\n" +

@@ -76,7 +76,7 @@ func newVerify(e *env) *cobra.Command {
 	}
 	conn.add(c, e)
 	c.Flags().BoolVar(&q.Deep, "deep", false, "also read and verify every replica and every object")
-	c.Flags().BoolVar(&q.Repair, "repair", false, "also repair damaged files of the metadata, retry failed repairs, and end the reports of damaged segments")
+	c.Flags().BoolVar(&q.Repair, "repair", false, "also repair damaged files of the metadata, wait for the repair of replicas, and end the reports of damaged segments")
 	c.Flags().StringVar(&limit, "limit", "0", "read rate limit for --deep in bytes per second; 0 means no limit")
 	typeFlags(c, "size", "limit")
 	c.Flags().StringVar(&bucket, "bucket", "", "with --deep, read only the objects of this bucket, so that several gateways can share the work")
@@ -163,6 +163,9 @@ func (j *jobPrinter) printVerifyResult(a *ops.VerifyAnswer, read *contentsResult
 	switch {
 	case a.Lost+a.Dangling+a.WrongSums > 0 || read.hasErrors():
 		verdict, err = "object data is lost or corrupt", healthError{ops.Unavailable}
+	case a.Bad > 0 && a.Repaired:
+		verdict = "replicas were missing or damaged, and have been repaired"
+		err = incompleteError(verdict)
 	case a.Bad > 0:
 		verdict, err = "replicas are missing or damaged", healthError{ops.Degraded}
 	case a.Metadata != nil && a.Metadata.Stopped:

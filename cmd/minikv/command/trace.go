@@ -84,7 +84,10 @@ func traceLine(r *ops.TracedRequest) string {
 	if r.Denied != nil {
 		parts = append(parts, cmp.Or(r.Code, "AccessDenied")+": "+printable(r.Denied.Text))
 	} else if r.Code != "" {
-		parts = append(parts, r.Code)
+		parts = append(parts, strings.TrimSuffix(r.Code+": "+printable(r.Message), ": "))
+	}
+	if r.Caller == "" && r.AccessKey != "" {
+		parts = append(parts, "access key "+printable(r.AccessKey))
 	}
 	return strings.Join(parts, "  ")
 }

@@ -63,6 +63,7 @@ func newUndoRestore(e *env) *cobra.Command {
 	c.Flags().StringVar(&q.To, "to", "", "the `moment` to return to")
 	c.Flags().StringVar(&q.Until, "until", "", "keep the changes from this `moment` on")
 	c.Flags().StringVar(&q.Group, "group", "", "instead of --to, revert only the group with this `id` from minikv undo changes")
+	c.Flags().BoolVar(&q.WithNew, "with-new", false, "with --group, also delete what its caller created meanwhile; this reverts a rename")
 	c.Flags().BoolVar(&q.Partial, "partial", false, "if the moment is no longer kept, restore the oldest one and delete nothing")
 	runRestore(e, c, q)
 	return c
@@ -93,6 +94,9 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 		selectsChanges := q.To != "" || q.Until != "" || q.Filtered() || q.Exact
 		if q.Group != "" && (q.Bucket == "" || selectsChanges) {
 			return usagef("--group needs the BUCKET[/PREFIX] of minikv undo changes, and does not go with --to, --until, --key, --user, --lifecycle or --exact")
+		}
+		if q.WithNew && q.Group == "" {
+			return usagef("--with-new needs --group ID")
 		}
 		cl, err := conn.open()
 		if err != nil {

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -37,7 +39,14 @@ func parseJSON(text []byte) (node, error) {
 			end = min(int(at.Offset), len(text))
 		}
 		line := 1 + bytes.Count(text[:end], []byte("\n"))
-		return node{}, Span{max(end-1, 0), end}.attachTo(malformed("Policies must be valid JSON; line %d: %s", line, err))
+		start := max(end-1, 0)
+		for start > 0 && !utf8.RuneStart(text[start]) {
+			start--
+		}
+		if r, _ := utf8.DecodeRune(text[start:]); strings.ContainsRune("“”„‘’", r) {
+			err = fmt.Errorf(`%c is a typographic quotation mark; replace it with "`, r)
+		}
+		return node{}, Span{start, end}.attachTo(malformed("Policies must be valid JSON; line %d: %s", line, err))
 	}
 	d := decoder{json.NewDecoder(bytes.NewReader(text)), text}
 	d.UseNumber()

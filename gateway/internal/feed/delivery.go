@@ -349,6 +349,9 @@ func (d *Delivery) progress() *metapb.AdvanceWorker {
 		d.inheritedErr = nil
 	}
 	op := d.turn.Progress(d.position)
+	if d.lastOKCall > 0 && d.hub.cfg.Meta.Layout().GetCluster().GetLevel() >= object.LevelLastDelivery {
+		op.DeliveredMs = d.okAt.UnixMilli()
+	}
 	if err := cmp.Or(d.oldestFailure(), d.reportedErr, d.inheritedErr); err != nil {
 		worker.SetError(op, err)
 	}

@@ -24,6 +24,7 @@ func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service
 	})
 	span.End(err)
 	if err != nil {
+		r.claimed, _ = signed.Named()
 		return err
 	}
 	if auth.Type != sigv4.Classify(signed) || !accepted(auth.Type, found != nil) {
@@ -67,6 +68,7 @@ func (r *Request) AuthenticateSecret(accessKey, secret string) (ok bool, err err
 		found, err = all.Again(ctx, found)
 	}
 	if err != nil || !found.Holds(secret) {
+		r.claimed = accessKey
 		return false, err
 	}
 	if err := r.pipeline.Admit(r, found); err != nil {

@@ -59,6 +59,8 @@ func (r *Request) subject() monitor.Subject {
 		s.Caller = who
 		s.AccessKey = who.AccessKey
 		s.Account = who.CanonicalID
+	} else {
+		s.AccessKey = r.claimed
 	}
 	return s
 }
@@ -70,7 +72,8 @@ func (r *Request) monitorEnd() {
 	}
 	e := monitor.Ended{
 		Origin: r.running.Origin, Subject: r.subject(),
-		Status: r.Status, Code: r.Code, Aborted: r.Broken, Took: r.Took, FirstByte: r.FirstByte, In: r.In, Out: r.Out, TraceID: r.TraceID,
+		Status: r.Status, Code: r.Code, Message: r.Message, Aborted: r.Broken,
+		Took: r.Took, FirstByte: r.FirstByte, In: r.In, Out: r.Out, TraceID: r.TraceID,
 	}
 	e.BucketExists = r.Terms.Owner != ""
 	if who := r.Account; who != nil {

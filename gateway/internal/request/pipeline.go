@@ -105,6 +105,7 @@ type Request struct {
 	client   http.ResponseWriter
 	running  monitor.Running
 	reserved *payload.Held // see Reserve; may be nil
+	claimed  string        // the access key that the request names, whether or not it is valid
 	stream   bool          // the request is for a live stream
 }
 

@@ -88,6 +88,11 @@ func (c *call) setDocument(t *documents.Type, read func() (documents.Document, e
 			return err
 		}
 	}
+	if e, ok := d.(documents.Encryption); ok {
+		if err := c.s.objects.CheckDefaultKey(c.HTTP.Context(), permit, e); err != nil {
+			return err
+		}
+	}
 	if to, ok := d.(documents.Logging); ok {
 		if err := bucketconfig.CheckLoggingTarget(c.HTTP.Context(), c.s.objects, to, permit.Bucket()); err != nil {
 			return err

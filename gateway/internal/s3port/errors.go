@@ -134,6 +134,7 @@ var closingCodes = map[s3.Code]bool{s3.CodeRequestTimeout: true, s3.CodeIncomple
 // instead, so that the client cannot mistake a partial response for a complete one.
 func (c *Call) BeginError(cause error, e *s3.Error) {
 	c.Code, c.Cause = string(e.Code), cause
+	c.Message = e.Message
 	if c.Status != 0 {
 		panic(http.ErrAbortHandler)
 	}

@@ -61,6 +61,7 @@ func (u undo) selectGroup(q *ops.RestoreRequest, f *metapb.RestoreFilter) error 
 	}
 	r.query.From, r.query.Until = first, afterCommand(last)
 	keys, hidden := map[string]bool{}, false
+	listed := q.Prefix
 	next, err := r.each(func(c *metapb.Change) bool {
 		// The group's last change is read first, and tells whose group it is.
 		if bytes.Equal(c.Before, last) {
@@ -86,6 +87,10 @@ func (u undo) selectGroup(q *ops.RestoreRequest, f *metapb.RestoreFilter) error 
 	}
 	if len(keys) == 0 || next != nil {
 		return u.fail(errs.Conflict, "the changes of group %s are no longer kept; minikv undo changes lists those that are", q.Group)
+	}
+	if q.WithNew { // The history does not list new objects, so they can be anywhere below the prefix.
+		q.Prefix = listed
+		return nil
 	}
 	f.KeepNew = true
 	if names := slices.Sorted(maps.Keys(keys)); object.RestoreNamesFit(names, nil) {

@@ -87,12 +87,15 @@ func rebalanceVolumes(volumes []rebalance.VolumeProgress) []ops.RebalanceVolume 
 	for _, v := range volumes {
 		out = append(out, ops.RebalanceVolume{
 			Volume: v.Row.Number, Node: v.Row.Node, Shards: v.Shards, PlannedShards: v.PlannedShards, Bytes: v.Bytes, PlannedBytes: v.PlannedBytes,
-			DiskPercent: math.Round(1000*v.Fill) / 10, BusyPercent: math.Round(1000*v.Busy) / 10, Slow: v.Slow, Overloaded: v.Overloaded,
+			DiskPercent: percent(v.Fill), BusyPercent: percent(v.Busy), Slow: v.Slow, Overloaded: v.Overloaded,
 			SharePercent: 100 - 10*int(v.Row.LoadSteps),
 		})
 	}
 	return out
 }
+
+// percent converts a fraction to a percentage with one decimal.
+func percent(fraction float64) float64 { return math.Round(1000*fraction) / 10 }
 
 // askMoves requests the state of the shard moves from the leader, without waiting for an election.
 // It returns nil for a single process with one disk, or if no leader responds.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"sync"
@@ -10,9 +9,7 @@ import (
 	"minikv/coordinator"
 	"minikv/coordinator/meta"
 	"minikv/coordinator/repair"
-	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
-	"minikv/internal/findings"
 	"minikv/internal/layout"
 	"minikv/internal/metaquery"
 	"minikv/internal/object"
@@ -40,59 +37,6 @@ type repairer struct {
 	metadata metadataCheck
 }
 
-// findingOfKind maps the kinds of problems that create no missing row, and that repair therefore
-// cannot fix, to the finding under which they are recorded for the status.
-var findingOfKind = map[string]string{"dangling": findings.References, "checksum": findings.Checksums}
-
-func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, progress ops.Progress) (*ops.VerifyAnswer, error) {
-	var metadata *ops.VerifyMetadata
-	// The metadata files are checked first, because reading rows from a damaged database table ends
-	// the process.
-	if q.Deep {
-		var err error
-		if metadata, err = r.metadata.run(ctx, q, progress); err != nil || metadata.Stopped {
-			return &ops.VerifyAnswer{Metadata: metadata}, err
-		}
-	}
-	found, totals := findings.Set{}, progress.Throttled()
-	result, err := r.coord.Verify(ctx, repair.VerifyOptions{Deep: q.Deep, Rate: q.BytesPerSecond, Repair: q.Repair},
-		func(p repair.Problem) error {
-			if name := findingOfKind[p.Kind]; name != "" {
-				found.Add(name, p.Text)
-			}
-			return progress(ops.VerifyEvent{Problem: &ops.VerifyProblem{Kind: p.Kind, Blob: p.Blob, Volume: p.Volume, Text: p.Text}})
-		},
-		func(v repair.Verified) error { return totals(ops.VerifyEvent{Progress: verifyAnswer(&v)}) })
-	complete := err == nil
-	store := findings.Store{Read: r.coord.Read, Do: func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
-		return upkeep.Propose(ctx, r.coord, ops.Verify.Name, c)
-	}}
-	// Findings are recorded even after an error, but only a complete check clears earlier ones.
-	passed := map[string]bool{
-		findings.References: complete,
-		findings.Checksums:  complete && q.Deep && result.Unchecked == 0,
-	}
-	recordErr := found.Record(ctx, store, func(name string) bool { return passed[name] })
-	if err := cmp.Or(err, recordErr); err != nil {
-		return nil, err
-	}
-	a := verifyAnswer(&result)
-	missing, err := r.missing(ctx)
-	a.UnderReplicated = int64(missing)
-	a.Metadata = metadata
-	metadataSound := metadata == nil || metadata.Unchecked+metadata.Damaged+metadata.Repaired == 0
-	a.Sound = a.Sound && metadataSound
-	return a, err
-}
-
-func verifyAnswer(v *repair.Verified) *ops.VerifyAnswer {
-	return &ops.VerifyAnswer{
-		Sound: v.Sound(), Phase: v.Phase, Objects: v.Objects, Parts: v.Parts, Dangling: v.Dangling, Sums: v.Sums, SumsUnread: v.SumsUnread,
-		WrongSums: v.WrongSums, Runs: v.Runs, Blobs: v.Blobs, Replicas: v.Replicas, Bytes: v.Bytes, Unchecked: v.Unchecked, Bad: v.Bad,
-		Lost: v.Lost, Held: v.Held, Orphans: v.Orphans, Dying: v.Dying, Reported: v.Reported,
-	}
-}
-
 // missing returns the number of missing replicas that wait for repair.
 func (r repairer) missing(ctx context.Context) (uint64, error) {
 	stats, err := metaquery.Stats(ctx, r.coord.Read)
@@ -113,6 +57,20 @@ func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, progress ops
 		return nil, err
 	}
 	r.coord.RepairNow()
+	a, err := r.followRepairs(ctx, began, func(a *ops.RepairAnswer) (bool, error) {
+		return false, progress(ops.RepairEvent{Progress: a})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return a, r.countUnreachable(ctx, a)
+}
+
+// followRepairs calls report with the repairs since began, until none is missing, until there has
+// been no progress for idleMax, or until report is done.
+func (r repairer) followRepairs(
+	ctx context.Context, began repair.Stats, report func(*ops.RepairAnswer) (done bool, _ error),
+) (*ops.RepairAnswer, error) {
 	t := time.NewTicker(ops.ProgressEvery)
 	defer t.Stop()
 	last, moved := began, time.Now()
@@ -130,10 +88,10 @@ func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, progress ops
 			last, moved = now, time.Now()
 		}
 		if n == 0 || time.Since(moved) > idleMax {
-			return a, r.countUnreachable(ctx, a)
+			return a, nil
 		}
-		if err := progress(ops.RepairEvent{Progress: a}); err != nil {
-			return nil, err
+		if done, err := report(a); done || err != nil {
+			return a, err
 		}
 		select {
 		case <-t.C:

@@ -12,6 +12,7 @@ import (
 
 	"minikv/coordinator/member"
 	"minikv/coordinator/meta"
+	"minikv/coordinator/register"
 	"minikv/internal/buildinfo"
 	"minikv/internal/config"
 	"minikv/internal/errs"
@@ -332,6 +333,8 @@ func statusVolumes(ctx context.Context, v View, l *metapb.Layout) []ops.StatusVo
 				}
 				s.Blobs, s.Bytes = st.Blobs, st.Bytes
 				s.Used, s.Free = st.SegmentBytes, st.DiskFree
+				disk := register.DiskOf(&coordpb.NodeVolume{DiskTotal: st.DiskTotal, DiskFree: st.DiskFree, DiskUsed: st.DiskUsed})
+				s.DiskPercent = percent(disk.Fill())
 				s.Damaged = st.Damaged
 				s.InDoubt = st.InDoubt
 				s.InDoubtEpoch = st.InDoubtEpoch

@@ -17,6 +17,8 @@ export interface Bucket extends Rights {
   Versioning?: "Enabled" | "Suspended" | "Disabled";
   ObjectLock?: boolean;
   Encryption?: "none" | "AES256" | "aws:kms" | "aws:kms:dsse";
+  /** The ARN of the default KMS key, if its use needs a permission. */
+  KMSKey?: string;
   Usage?: { Objects: number; Bytes: number; UploadBytes?: number; QuotaBytes?: number; QuotaObjects?: number };
 }
 

@@ -205,6 +205,8 @@ export type BucketWorker = {
   parked?: number;
   omitted?: number;
   pair?: Pair;
+  delivered_ms?: number;
+  bucket_deleted?: boolean;
 };
 
 export type Change = {
@@ -1516,6 +1518,7 @@ export type RestoreRequest = {
   lifecycle?: boolean;
   all_accounts?: boolean;
   group?: string;
+  with_new?: boolean;
   keys?: Array<string>;
   prefixes?: Array<string>;
   own?: boolean;
@@ -1820,6 +1823,7 @@ export type StatusVolume = {
   used: number;
   free: number;
   capacity: number;
+  disk_percent: number;
   full: boolean;
   slow?: boolean;
   space_lacking?: number;
@@ -2012,6 +2016,7 @@ export type TracedRequest = {
   client: string;
   status: number;
   code?: string;
+  message?: string;
   aborted?: boolean;
   duration_ms: number;
   first_byte_ms?: number;
@@ -2104,6 +2109,7 @@ export type UnpairRequest = {
 
 export type VerifyAnswer = {
   sound: boolean;
+  repaired?: boolean;
   phase?: string;
   objects: number;
   parts: number;

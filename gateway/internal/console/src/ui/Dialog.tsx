@@ -53,11 +53,12 @@ interface DialogProps {
   impact?: ComponentChildren;
   footer?: ComponentChildren;
   onSubmit?: (event: Event) => void;
+  onInput?: () => void;
   children: ComponentChildren;
 }
 
 export function Dialog(props: DialogProps) {
-  const { title, wide, locked, focus, impact, footer, onSubmit, children, class: name = "" } = props;
+  const { title, wide, locked, focus, impact, footer, onSubmit, onInput, children, class: name = "" } = props;
   const close = useCloseDialog();
   const ref = useRef<HTMLDialogElement>(null);
   const id = useId();
@@ -91,7 +92,7 @@ export function Dialog(props: DialogProps) {
       onClose={onClose}
       onInput={noteTyping}
     >
-      <Content class="dialog-content" onSubmit={onSubmit}>
+      <Content class="dialog-content" onSubmit={onSubmit} onInput={onInput}>
         <header>
           <h2 id={id}>{title}</h2>
           {!locked && <Button kind="quiet" icon={X} label="Close" onClick={close} />}
@@ -142,6 +143,7 @@ export function FormDialog({
       wide={wide}
       impact={impact}
       locked={form.busy}
+      onInput={form.edited}
       onSubmit={(event) => (unconfirmed ? event.preventDefault() : form.submit(event))}
       footer={
         <>

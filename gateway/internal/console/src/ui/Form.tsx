@@ -31,7 +31,9 @@ export function useSubmit({ onSubmit, done }: Submit, onSuccess?: () => void) {
     // A failed request may have taken effect too.
     reloadAll();
   };
-  return { ...state, submit };
+  // An error is about the input that was submitted.
+  const edited = () => state.error !== undefined && setState({ busy: false });
+  return { ...state, submit, edited };
 }
 
 interface Props extends Submit {
@@ -47,7 +49,7 @@ interface Props extends Submit {
 export function Form({ submit = "Save", command, needs, actions, children, ...action }: Props) {
   const form = useSubmit(action);
   return (
-    <form class="form stack" onSubmit={form.submit}>
+    <form class="form stack" onSubmit={form.submit} onInput={form.edited}>
       {children}
       <ErrorNotice error={form.error} />
       <div class="row wrap">

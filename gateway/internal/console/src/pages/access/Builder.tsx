@@ -5,7 +5,8 @@ import { visible } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { Button } from "../../ui/Button";
 import { Checkbox, Field, Input } from "../../ui/Field";
-import { type Grant, newGrant, normalized, rights } from "./grants";
+import { type Grant, keyStatements, newGrant, normalized, rights } from "./grants";
+import { many } from "./policy";
 import "./access.css";
 
 const labels = { read: "Read", write: "Write", delete: "Delete" };
@@ -20,8 +21,15 @@ function Scope({ grant: { bucket, folder } }: { grant: Grant }) {
   return <span class="wraps">Everything in {bucket === "*" ? "all buckets" : visible(`${bucket}/${folder}`)}</span>;
 }
 
+interface Props {
+  value: Grant[];
+  onChange: (value: Grant[]) => void;
+  /** Whether the form also allows the buckets' default KMS keys. */
+  withKeys?: boolean;
+}
+
 /** Edits what may be done in which buckets and folders. */
-export function Builder({ value, onChange }: { value: Grant[]; onChange: (value: Grant[]) => void }) {
+export function Builder({ value, onChange, withKeys }: Props) {
   const buckets = useQuery(listBuckets, []);
   return (
     <div class="stack tight">
@@ -63,6 +71,12 @@ export function Builder({ value, onChange }: { value: Grant[]; onChange: (value:
                   />
                 ))}
               </div>
+              {keyStatements([grant], buckets.data ?? []).map(({ Action, Resource }) => (
+                <p class={withKeys ? "hint wraps" : "warn small wraps"} key={Resource}>
+                  New objects there have a KMS key. {withKeys ? "The user also gets" : "Add as JSON:"}{" "}
+                  {many(Action).join(" and ")} on {Resource}.
+                </p>
+              ))}
             </div>
             {value.length > 1 && (
               <Button

@@ -1,12 +1,14 @@
 // One dialog creates a user, its permissions and its password or first key.
 import { useState } from "preact/hooks";
+import { listBuckets } from "../../lib/buckets";
 import { minikv } from "../../lib/command";
+import { useQuery } from "../../lib/query";
 import { signInName } from "../../lib/session";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Checkbox, Segmented } from "../../ui/Field";
 import { Builder } from "./Builder";
 import { useCreation } from "./creation";
-import { checkedStatements, newGrant } from "./grants";
+import { checkedStatements, keyStatements, newGrant } from "./grants";
 import { type AccessKey, arn, holderOf, iam, isFromLDAP, listGroups, type User } from "./iam";
 import { showNewKey } from "./NewKey";
 import { useLoginProfile } from "./Password";
@@ -41,10 +43,13 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
   const withPassword = credential === "password";
   const groups = mode === "groups" ? chosen.groups : [];
   const policies = mode === "policies" ? chosen.policies : [];
-  const inline = (): [string, string][] => [
-    ...(mode === "folder" ? [["bucket-access", documentOf(checkedStatements(grants))] as [string, string]] : []),
-    ...(managesKeys && !withPassword ? [["own-keys", documentOf([ownKeys(name)])] as [string, string]] : []),
-  ];
+  const buckets = useQuery(listBuckets, []).data;
+  const inline = (known = buckets ?? []): [string, string][] =>
+    Object.entries({
+      "bucket-access": mode === "folder" ? checkedStatements(grants) : [],
+      "bucket-kms-keys": mode === "folder" ? keyStatements(grants, known) : [],
+      "own-keys": managesKeys && !withPassword ? [ownKeys(name)] : [],
+    }).flatMap(([policy, statements]) => (statements.length > 0 ? [[policy, documentOf(statements)]] : []));
   const command = () => {
     const holder = { kind: "User", name } as const;
     return [
@@ -55,7 +60,7 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
     ];
   };
   const onSubmit = async () => {
-    const documents = inline();
+    const documents = inline(buckets ?? (await listBuckets()));
     const login = withPassword && profile.request(name);
     await creation.removeHalfMade();
     const holder = holderOf((await iam<{ User: User }>("CreateUser", { UserName: name })).User);
@@ -117,7 +122,7 @@ function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string 
           />
         </div>
         {mode === "folder" ? (
-          <Builder value={grants} onChange={setGrants} />
+          <Builder value={grants} onChange={setGrants} withKeys />
         ) : (
           <Picker
             key={mode}

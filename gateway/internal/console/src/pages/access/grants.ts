@@ -1,6 +1,7 @@
 // The policy builder's model: what may be done in which folders, and the policy that says so.
 
 import { attempt, isS3URI, parseAddress, parseFolder } from "../../lib/address";
+import type { Bucket } from "../../lib/buckets";
 import { documentOf, many, type Statement, statementsOf } from "./policy";
 
 export interface Grant {
@@ -76,6 +77,18 @@ export function statementsFor(grants: Grant[]): Statement[] {
         .filter((right) => grant[right])
         .map((right) => allow(capitalized(right), actions[right], `${bucket}/${keys}`)),
     ];
+  });
+}
+
+/** The permissions on the buckets' default KMS keys, without which the grants do not work. */
+export function keyStatements(grants: Grant[], buckets: Bucket[]): Statement[] {
+  return grants.flatMap(({ bucket, read, write }) => {
+    const name = parseAddress(bucket).bucket;
+    const keys = buckets.flatMap((b) => (name === "*" || b.Name === name ? (b.KMSKey ?? []) : []));
+    const Action = write ? ["kms:Decrypt", "kms:GenerateDataKey"] : ["kms:Decrypt"];
+    return read || write
+      ? [...new Set(keys)].map((Resource): Statement => ({ Effect: "Allow", Action, Resource }))
+      : [];
   });
 }
 

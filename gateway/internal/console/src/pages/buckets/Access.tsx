@@ -32,10 +32,16 @@ import { SettingsTab } from "./SettingsTab";
 
 const pretty = (text: string): string => JSON.stringify(JSON.parse(text), null, 2);
 
+const useBucket = (bucket: string) => useQuery((signal) => findBucket(bucket, signal), [bucket]);
+
+const closedByKey =
+  "New objects are encrypted with the bucket's KMS key, so nobody can download or upload them without credentials.";
+
 function MakePublic({ current }: { current: Current<string> }) {
   const [folder, setFolder] = useState("");
   const [listing, setListing] = useState(false);
   const restricted = useAccessRules(current.bucket).data?.block?.RestrictPublicBuckets;
+  const key = useBucket(current.bucket).data?.KMSKey;
   const next = (stored: string | undefined) => {
     const policy = parsePolicy(stored);
     const prefix = parseFolder(current.bucket, folder);
@@ -59,9 +65,10 @@ function MakePublic({ current }: { current: Current<string> }) {
           This has no effect while Block Public Access limits a public bucket policy to this account.
         </Notice>
       )}
+      {key && <Notice tone="warn">{closedByKey} For public objects, use SSE-S3 as the default encryption.</Notice>}
       <p>
         Anyone who can reach {session().s3_url} can then download the objects without credentials, including those that
-        are added later.
+        are added later{key && ", unless they have a KMS key"}.
       </p>
       <Field label="Folder" hint="Leave it empty for the whole bucket." error={error}>
         <Input value={folder} onChange={setFolder} placeholder="Whole bucket" />
@@ -302,7 +309,7 @@ function aclSummary(acl: docs.ACL | undefined) {
 
 function Policy({ bucket }: { bucket: string }) {
   const query = useSetting(bucket, docs.policy);
-  const info = useQuery((signal) => findBucket(bucket, signal), [bucket]);
+  const info = useBucket(bucket);
   const current = query.data;
   const needs = { action: docs.policy.action, resource: bucket };
   const open = (Edit: typeof EditPolicy) => () => current && openDialog(<Edit current={current} />);
@@ -314,8 +321,12 @@ function Policy({ bucket }: { bucket: string }) {
     if (openings.length > 0) {
       return (
         <>
-          <Status tone={openings.some(isWrite) ? "bad" : "warn"}>{openingsText(openings)}</Status>
+          <Status tone={openings.some(isWrite) ? "bad" : "warn"}>
+            {openingsText(openings)}
+            {info.data?.KMSKey && ", except objects with a KMS key"}
+          </Status>
           <span class="muted">Public by its {[...new Set(openings.map((o) => o.by))].join(" and ")}</span>
+          {info.data?.KMSKey && <span class="muted">{closedByKey}</span>}
         </>
       );
     }

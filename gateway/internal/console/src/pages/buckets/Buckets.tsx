@@ -15,10 +15,11 @@ import { Menu } from "../../ui/Menu";
 import { Card, Page } from "../../ui/Page";
 import { Empty, Loaded, NoMatch } from "../../ui/States";
 import { type Column, Table } from "../../ui/Table";
-import { Meter, Name, Size, Time } from "../../ui/Values";
+import { Badge, Meter, Name, Time } from "../../ui/Values";
 import { DeletedBuckets } from "../history/DeletedBuckets";
 import { BucketBadges } from "./BucketPage";
 import { createBucket } from "./CreateBucket";
+import { listSpace, type Space } from "./space";
 import { bucketTabs } from "./tabs";
 import "./buckets.css";
 
@@ -39,10 +40,26 @@ function OpenByName() {
   );
 }
 
-function BucketName({ bucket }: { bucket: Bucket }) {
+/** For the store's root, the list also has the buckets of other accounts, which it cannot open. */
+type Row = Bucket & { space?: Space; closed?: boolean };
+
+async function listRows(signal: AbortSignal): Promise<Row[]> {
+  const listed = listBuckets(signal);
+  const [buckets, spaces] = await Promise.all([listed, listSpace(signal, listed)]);
+  const rows = new Map(buckets.map((b): [string, Row] => [b.Name, b]));
+  for (const space of spaces) {
+    const other = { Name: space.name, List: false, Read: false, Write: false, closed: true };
+    rows.set(space.name, { ...(rows.get(space.name) ?? other), space });
+  }
+  return [...rows.values()].sort((a, b) => sizeOf(b) - sizeOf(a));
+}
+
+const sizeOf = (row: Row): number => row.space?.size ?? -1;
+
+function BucketName({ bucket }: { bucket: Row }) {
   return (
     <div class="bucket-name">
-      <a class="row" href={href(["buckets", bucket.Name])}>
+      <a class="row" href={bucket.closed ? bucket.space?.link : href(["buckets", bucket.Name])}>
         <Icon icon={Database} />
         {bucket.Name}
       </a>
@@ -60,7 +77,7 @@ function BucketName({ bucket }: { bucket: Bucket }) {
 function Quota({ bucket: { Name: name, Usage: usage } }: { bucket: Bucket }) {
   if (!usage?.QuotaBytes && !usage?.QuotaObjects) return null;
   const share = Math.max(
-    usage.Bytes / (usage.QuotaBytes || Infinity),
+    (usage.Bytes + (usage.UploadBytes ?? 0)) / (usage.QuotaBytes || Infinity),
     usage.Objects / (usage.QuotaObjects || Infinity),
   );
   const limits = [
@@ -95,12 +112,13 @@ function BucketMenu({ name }: { name: string }) {
   );
 }
 
-const columns: Column<Bucket>[] = [
+const columns: Column<Row>[] = [
   { title: "Name", sort: (b) => b.Name, cell: (b) => <BucketName bucket={b} /> },
   {
     title: "Features",
     cell: (b) => (
       <div class="row wrap features">
+        {b.space?.account && <Badge>Account {b.space.account}</Badge>}
         <BucketBadges bucket={b} />
       </div>
     ),
@@ -108,14 +126,14 @@ const columns: Column<Bucket>[] = [
   {
     title: "Objects",
     numeric: true,
-    sort: (b) => b.Usage?.Objects ?? -1,
-    cell: (b) => b.Usage && count(b.Usage.Objects),
+    sort: (b) => b.space?.objects ?? -1,
+    cell: (b) => b.space && count(b.space.objects),
   },
   {
-    title: "Size",
+    title: "Space",
     numeric: true,
-    sort: (b) => b.Usage?.Bytes ?? -1,
-    cell: (b) => b.Usage && <Size value={b.Usage.Bytes} />,
+    sort: sizeOf,
+    cell: (b) => b.space && <span title={b.space.parts}>{bytes(b.space.size)}</span>,
   },
   { title: "Quota", optional: true, cell: (b) => <Quota bucket={b} /> },
   {
@@ -126,12 +144,12 @@ const columns: Column<Bucket>[] = [
   },
   {
     title: "",
-    cell: (b) => <BucketMenu name={b.Name} />,
+    cell: (b) => !b.closed && <BucketMenu name={b.Name} />,
   },
 ];
 
 export function Buckets() {
-  const query = useQuery(listBuckets, [], { poll: 15_000 });
+  const query = useQuery(listRows, [], { poll: 15_000 });
   const filter = param("filter");
   const needs = useCreatePermission(
     "s3:CreateBucket",
@@ -144,7 +162,12 @@ export function Buckets() {
     </Button>
   );
   return (
-    <Page title="Buckets" description="The buckets that you can use." command={minikv(["buckets"])} actions={create}>
+    <Page
+      title="Buckets"
+      description="Space includes versions, history and incomplete uploads."
+      command={minikv(["buckets"])}
+      actions={create}
+    >
       <div class="toolbar">
         <Filter label="Filter buckets" value={filter} onChange={(value) => setParams({ filter: value })} />
         <Button kind="quiet" icon={FolderOpen} onClick={() => openDialog(<OpenByName />)}>

@@ -165,8 +165,11 @@ function EditRedirect({ current, rule, withRule }: RuleProps<Website, RoutingRul
       />
     </Field>
   );
-  const next = (stored: Website | undefined) =>
-    withRule({ Condition: Object.values(condition).some(Boolean) ? condition : undefined, Redirect: redirect }, stored);
+  const next = (stored: Website | undefined) => {
+    if (!Object.values(redirect).some(Boolean)) throw new Error("Fill in at least one field under Redirect.");
+    const Condition = Object.values(condition).some(Boolean) ? condition : undefined;
+    return withRule({ Condition, Redirect: redirect }, stored);
+  };
   return (
     <EditDialog title={rule ? "Edit redirect rule" : "Add redirect rule"} partial current={current} next={next}>
       <fieldset class="group columns fields">

@@ -88,10 +88,15 @@ function Records({ target }: { target: string }) {
   const end = () => (Number.isNaN(Date.parse(`${until}Z`)) ? new Date() : new Date(`${until}Z`));
   const match = (r: AuditRecord) =>
     !!views[view]?.(r) &&
-    [r.caller, r.access_key, targetOf(r), operationOf(r), r.address, r.request_id]
+    [r.caller, r.access_key, targetOf(r), operationOf(r), r.address, r.request_id, `status=${r.status}`, r.code]
       .join(" ")
       .toLowerCase()
-      .includes(search.toLowerCase().replace(/^s3:\/\//, ""));
+      .includes(
+        search
+          .trim()
+          .toLowerCase()
+          .replace(/^s3:\/\//, ""),
+      );
   const query = useQuery(
     (signal) => readAudit(target, end(), match, depth, signal),
     [target, until, search, view, depth],

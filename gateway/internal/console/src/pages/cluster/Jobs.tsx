@@ -33,7 +33,7 @@ const titles: Record<string, string> = {
   "repo/backup": "Backup",
 };
 
-/** Returns a job's figures so far. The first two summarize it. */
+/** Returns a job's figures so far. The first three summarize it. */
 function figures({ operation, result, progress }: JobInfo): [string, string][] {
   const data = result ?? progress;
   if (!data) return [];
@@ -41,13 +41,13 @@ function figures({ operation, result, progress }: JobInfo): [string, string][] {
     const v = data as VerifyAnswer;
     return [
       ["Objects checked", count(v.objects)],
-      ["Bad replicas", count(v.bad)],
+      [v.repaired ? "Replicas repaired" : "Bad replicas", count(v.bad)],
+      ["Data read", bytes(v.bytes_read)],
       ["Replicas checked", count(v.replicas)],
       ["Replicas not reachable", count(v.unchecked)],
       ["Blobs without an intact replica", count(v.lost)],
       ["Objects without data", count(v.dangling)],
       ["Wrong checksums", count(v.checksums_wrong)],
-      ["Data read", bytes(v.bytes_read)],
     ];
   }
   if (operation === "verify/contents") {
@@ -97,8 +97,20 @@ function figures({ operation, result, progress }: JobInfo): [string, string][] {
   ];
 }
 
-function JobState({ job: { state, problems } }: { job: JobInfo }) {
+/** Words a finding of any kind of job. */
+function findingText(finding: unknown): string {
+  if (typeof finding === "string") return finding;
+  const { kind, blob, volume, bucket, key, text, cause, reason, error } = finding as Record<string, string | undefined>;
+  if (blob) return `The replica of blob ${blob} on volume ${volume} was ${kind ?? reason}.`;
+  const subject = key ? [bucket, key].filter(Boolean).join("/") : volume && error && `Volume ${volume}`;
+  const problem = text ?? cause ?? error ?? reason;
+  return problem ? [subject || kind, problem].filter(Boolean).join(": ") : JSON.stringify(finding);
+}
+
+function JobState({ job: { state, problems, operation, result } }: { job: JobInfo }) {
   if (state === "running") return <Status tone="info">Running</Status>;
+  if (operation === "verify" && (result as VerifyAnswer | undefined)?.repaired)
+    return <Status tone="good">Repaired</Status>;
   if (state === "finished")
     return <Status tone={problems ? "warn" : "good"}>{problems ? "Found problems" : "Finished"}</Status>;
   return <Status tone={state === "failed" ? "bad" : "warn"}>{state.charAt(0).toUpperCase() + state.slice(1)}</Status>;
@@ -125,7 +137,7 @@ const took = ({ started, ended }: JobInfo) =>
 export function JobTable({ jobs, selected, empty }: { jobs: JobInfo[]; selected?: string; empty?: ComponentChildren }) {
   const summary = (job: JobInfo) =>
     figures(job)
-      .slice(0, 2)
+      .slice(0, 3)
       .map(([label, value]) => `${label}: ${value}`)
       .join(" · ");
   return (
@@ -173,14 +185,6 @@ function Cancel({ id }: { id: string }) {
 
 export function JobDrawer({ id }: { id: string }) {
   const query = useQuery(async (signal) => (await op("job/list", { id }, signal)).jobs[0], [id], { poll: 1000 });
-  const finding = (f: unknown) =>
-    visible(
-      typeof f === "string"
-        ? f
-        : Object.entries(f as object)
-            .map(([name, value]) => `${name}=${value}`)
-            .join(" "),
-    );
   return (
     <Drawer
       title={titles[query.data?.operation ?? ""] ?? "Job"}
@@ -209,7 +213,9 @@ export function JobDrawer({ id }: { id: string }) {
                     `, of which ${count(job.findings?.length ?? 0)} are shown`}
                 </h3>
               )}
-              {job.findings && <CodeBlock text={job.findings.map(finding).join("\n")} label="Copy findings" />}
+              {job.findings && (
+                <CodeBlock text={job.findings.map((f) => visible(findingText(f))).join("\n")} label="Copy findings" />
+              )}
               {job.state === "running" && (
                 <div>
                   <Button needs="root" onClick={() => openDialog(<Cancel id={id} />)}>

@@ -1,9 +1,10 @@
 // The dialogs that change the cluster's nodes and its Raft group.
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { minikv, quote } from "../../lib/command";
 import { exactBytes, parseCapacity, plural } from "../../lib/format";
-import type { StatusAnswer } from "../../lib/ops.gen";
+import { messageOf } from "../../lib/http";
+import type { NodeVolume, StatusAnswer, StatusNode } from "../../lib/ops.gen";
 import { CodeBlock } from "../../ui/Command";
 import { Dialog, FormDialog } from "../../ui/Dialog";
 import { Checkbox, Field, Input } from "../../ui/Field";
@@ -66,15 +67,31 @@ export function Drain({ node }: { node: string }) {
   );
 }
 
-export function Remove({ node, shards }: { node: string; shards: number }) {
+/** Removes a node's coordinator, if it has one. A member that is down may be known only by its address. */
+async function removeCoordinator({ node, address }: StatusNode): Promise<void> {
+  try {
+    const { members } = await op("raft/list");
+    const member = members.find((m) => m.node === node || (address && m.address === address));
+    if (member) await op("raft/remove", { member: member.incarnation });
+  } catch (error) {
+    throw new Error(`${node} has no volumes any more, but its coordinator still votes. ${messageOf(error)}`);
+  }
+}
+
+export function Remove({ of, volumes }: { of: StatusNode; volumes: NodeVolume[] }) {
+  const { node } = of;
   const [force, setForce] = useState(false);
+  const shards = volumes.reduce((sum, v) => sum + v.shards, 0);
+  const volumesLeft = useRef(volumes.length > 0 || !of.roles?.includes("coordinator") || of.roles.includes("volume"));
   const remove = async () => {
-    const { lost } = await op("node/remove", { node, force });
+    const lost = volumesLeft.current ? (await op("node/remove", { node, force })).lost : undefined;
+    volumesLeft.current = false;
     if (lost?.blobs)
       toast(
         `${plural(lost.blobs, "blob")} existed only on ${node}. Run a verification to list the damaged objects.`,
         "bad",
       );
+    await removeCoordinator(of);
   };
   return (
     <FormDialog
@@ -82,7 +99,7 @@ export function Remove({ node, shards }: { node: string; shards: number }) {
       submit="Remove node"
       danger
       confirm={node}
-      done={`Removed ${node}. Stop its process.`}
+      done={of.up ? `Removed ${node}. Stop its process.` : `Removed ${node}.`}
       onSubmit={remove}
       command={minikv(["node", "remove", node], { force })}
     >

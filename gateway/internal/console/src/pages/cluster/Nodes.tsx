@@ -22,10 +22,10 @@ import "./cluster.css";
 
 const needs = "root";
 
-function NodeMenu({ node, volumes }: { node: string; volumes: NodeVolume[] }) {
+function NodeMenu({ of, volumes }: { of: StatusNode; volumes: NodeVolume[] }) {
+  const { node } = of;
   const [first] = volumes;
   const inService = volumes.some((v) => v.state === "in");
-  const shards = volumes.reduce((sum, v) => sum + v.shards, 0);
   return (
     <Menu
       label={`Actions for ${node}`}
@@ -50,7 +50,7 @@ function NodeMenu({ node, volumes }: { node: string; volumes: NodeVolume[] }) {
           icon: Trash2,
           danger: true,
           needs,
-          run: () => openDialog(<Remove node={node} shards={shards} />),
+          run: () => openDialog(<Remove of={of} volumes={volumes} />),
         },
       ]}
     />
@@ -136,8 +136,7 @@ function NodeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolum
         },
         {
           title: "",
-          cell: (n) =>
-            isCluster(status) && <NodeMenu node={n.node} volumes={placed.filter((v) => v.node === n.node)} />,
+          cell: (n) => isCluster(status) && <NodeMenu of={n} volumes={placed.filter((v) => v.node === n.node)} />,
         },
       ]}
     />

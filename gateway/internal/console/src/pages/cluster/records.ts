@@ -92,8 +92,9 @@ export async function readAudit(
 
 const reads = [
   /^(\w+[:/])?(Get|List|Head|Check|Simulate|Describe)/,
-  /^(admin:)?(get|head|range|find|zip|console-ticket|status|settings|top|trace|log|replicate\/(verify|wait))$/,
-  /\/(list|status|show|history|levels|plan|jobs|deleted|diff|changes|stat|usage|targets|find|zip)$/,
+  /^(admin:)?(get|head|range|find|zip|console-ticket|status|settings|top|trace|log|watch|metrics|replicate\/(verify|wait))$/,
+  /\/(list|status|show|history|levels|plan|jobs|deleted|diff|changes|stat|usage|targets|find|zip|mark|losses)$/,
+  /^(admin|MinIOAdmin):\w*(Info|info|Status|Trace|Log|Prometheus)$/,
 ];
 
 /** Whether an operation of any API changes nothing. */

@@ -42,7 +42,7 @@ function Waiting({ bucket, rule }: { bucket: string; rule: Rule }) {
   if (!worker?.lag_changes) return null;
   return (
     <Impact tone="warn">
-      <strong>{plural(worker.lag_changes, "change waits", "changes wait")} for this target.</strong> {effect}
+      <strong>Up to {plural(worker.lag_changes, "change waits", "changes wait")} for this target.</strong> {effect}
     </Impact>
   );
 }

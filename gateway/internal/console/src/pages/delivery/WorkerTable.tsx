@@ -4,15 +4,16 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
-import { count, duration, plural, visible } from "../../lib/format";
+import { count, duration, exactTime, plural, visible } from "../../lib/format";
 import type { BucketWorker } from "../../lib/ops.gen";
+import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { FormDialog, openDialog } from "../../ui/Dialog";
 import { Choice } from "../../ui/Field";
 import { Menu } from "../../ui/Menu";
 import { Notice } from "../../ui/States";
 import { type Column, Table } from "../../ui/Table";
-import { Status } from "../../ui/Values";
+import { Badge, Status, Time } from "../../ui/Values";
 
 const needs = "root";
 
@@ -27,6 +28,9 @@ function Skip({ worker: w }: { worker: BucketWorker }) {
   const [which, setWhich] = useState<"oldest" | "all">("oldest");
   const { bucket, worker } = w;
   const all = which === "all";
+  const oldest = useQuery((signal) => op("worker/list", { bucket, worker }, signal), [], { poll: 3000 }).data
+    ?.oldest?.[0];
+  const about = oldest ? `That of ${visible(oldest.key)} at ${exactTime(oldest.time_ms)}.` : "";
   return (
     <FormDialog
       title="Skip changes"
@@ -42,7 +46,7 @@ function Skip({ worker: w }: { worker: BucketWorker }) {
         value={which}
         onChange={setWhich}
         options={[
-          ["oldest", "Only the oldest", "For a change that the target always refuses."],
+          ["oldest", "Only the oldest", `For a change that the target always refuses. ${about}`],
           ["all", "All that are pending", `${plural(w.lag_changes, "change")} at present.`],
         ]}
       />
@@ -122,7 +126,14 @@ const bucketColumns: Column<BucketWorker>[] = [
   {
     title: "Bucket",
     sort: (w) => w.bucket,
-    cell: (w) => <a href={href(["buckets", w.bucket, isNotifier(w) ? "notifications" : "replication"])}>{w.bucket}</a>,
+    cell: (w) =>
+      w.bucket_deleted ? (
+        <span>
+          {w.bucket} <Badge>Deleted</Badge>
+        </span>
+      ) : (
+        <a href={href(["buckets", w.bucket, isNotifier(w) ? "notifications" : "replication"])}>{w.bucket}</a>
+      ),
   },
   { title: "Kind", sort: (w) => w.worker, cell: (w) => (isNotifier(w) ? "Notifications" : "Replication") },
 ];
@@ -134,7 +145,17 @@ const columns: Column<BucketWorker>[] = [
     title: "Lag",
     numeric: true,
     sort: (w) => w.lag_seconds,
-    cell: (w) => <span class="nowrap">{lagText(w.lag_changes, w.lag_seconds)}</span>,
+    cell: (w) => (
+      <span class="nowrap" title="Changes that no rule selects count until the worker has passed them.">
+        {w.lag_changes > 0 && "Up to "}
+        {lagText(w.lag_changes, w.lag_seconds)}
+      </span>
+    ),
+  },
+  {
+    title: "Last delivery",
+    sort: (w) => w.delivered_ms ?? 0,
+    cell: (w) => (w.delivered_ms ? <Time value={w.delivered_ms} /> : <span class="muted">None recorded</span>),
   },
   { title: "Lost", numeric: true, sort: (w) => w.lost, cell: (w) => count(w.lost) },
   { title: "Skipped", numeric: true, cell: (w) => count(w.skipped) },
@@ -147,7 +168,7 @@ export function WorkerTable(props: { workers: BucketWorker[]; withBucket?: boole
     <Table
       label="Workers"
       rows={props.workers}
-      rowKey={(w) => `${w.bucket} ${w.worker}`}
+      rowKey={(w) => `${w.bucket} ${w.worker} ${w.bucket_deleted}`}
       columns={props.withBucket ? [...bucketColumns, ...columns] : columns}
       empty={props.empty}
     />

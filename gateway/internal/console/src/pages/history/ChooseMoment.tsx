@@ -56,11 +56,16 @@ export function ChooseMoment({ bucket, folder = "" }: { bucket: string; folder?:
   const reachable = Object.entries(shortcuts).filter(([, ms]) => opened - ms >= (oldest ?? 0));
   const time = typed ?? inputTime(opened - (reachable.slice(0, 2).at(-1)?.[1] ?? 0));
   const moment = () => snapshot || momentOf(new Date(time));
+  const browse = async () => {
+    if (!snapshot && Date.parse(time) > Date.now())
+      throw new Error("That time is in the future. Choose an earlier one.");
+    navigate(href(["buckets", bucket], { prefix: folder, at: moment() }));
+  };
   return (
     <FormDialog
       title="Browse the past"
       submit="Browse"
-      onSubmit={async () => navigate(href(["buckets", bucket], { prefix: folder, at: moment() }))}
+      onSubmit={browse}
       command={() => aws(["s3", "ls", `s3://${aliasOf(bucket, moment())}/${folder}`])}
     >
       <p>

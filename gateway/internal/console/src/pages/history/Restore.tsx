@@ -23,6 +23,7 @@ import { runAction } from "../../ui/Toast";
 import { Facts, Meter, Name, Size, Status, Time } from "../../ui/Values";
 import { useDebounced } from "../access/useDebounced";
 import { sentence } from "../cluster/Health";
+import { useCreatedInGroup } from "./CreatedInGroup";
 import { useDeletedSince } from "./DeletedSince";
 import { callerName } from "./groups";
 import { isOn, momentOf, momentText, periodText, targetOf, undoRight, useSoftDelete } from "./state";
@@ -230,7 +231,17 @@ function commandOf(request: Request): string[] {
   const command = (prefix?: string, exact?: boolean) => {
     const target = targetOf(bucket, prefix);
     if (request.undelete) return minikv(["undelete", target], { since: to, exact, yes: true });
-    return minikv(["undo", "restore", target], { to, group, key, user, lifecycle, exact, partial, yes: true });
+    return minikv(["undo", "restore", target], {
+      to,
+      group,
+      key,
+      user,
+      lifecycle,
+      exact,
+      partial,
+      "with-new": request.with_new,
+      yes: true,
+    });
   };
   if (!keys) return [command(request.prefix, request.exact)];
   return [...keys.map((name) => command(name, true)), ...prefixes.map((prefix) => command(prefix))];
@@ -257,7 +268,9 @@ function Restore({ title, base, about, latest = false, onStart }: Options & { ti
   const [who, setWho] = useState("");
   const [partial, setPartial] = useState(false);
   const named = by === "access_key" || by === "user";
+  const created = useCreatedInGroup(base, all);
   const request: Request = { ...base, ...(by && { [by]: named ? who.trim() : true }), ...(partial && { partial }) };
+  if (created.included) request.with_new = true;
   if (deleted.since) request.to = momentOf(new Date(deleted.since));
   // A plan reads every changed key, so it waits until the user has stopped typing.
   const wanted = named && !who.trim() ? "" : JSON.stringify(request);
@@ -284,7 +297,7 @@ function Restore({ title, base, about, latest = false, onStart }: Options & { ti
     );
   };
   const start = async () => {
-    if (!query.data) throw new Error("The preview is not ready. Check it, and submit again.");
+    if (!query.data || created.pending) throw new Error("The preview is not ready. Check it, and submit again.");
     if (query.data.unmatched)
       throw new Error("No change in that time matches. Choose one of the callers in the preview.");
     if (plan && !plan.recreate && changesOf(plan.counts) === 0 && !query.data.settings)
@@ -326,6 +339,7 @@ function Restore({ title, base, about, latest = false, onStart }: Options & { ti
         </Notice>
       )}
       {choosesSince && deleted.fields}
+      {created.field}
       {!base.undelete && !base.access_key && !base.group && (
         <>
           <div class="columns fields">
@@ -356,7 +370,7 @@ function Restore({ title, base, about, latest = false, onStart }: Options & { ti
           )}
         </>
       )}
-      <Loaded query={query} rows={3}>
+      <Loaded query={created.pending ? { reload: query.reload } : query} rows={3}>
         {(answer) =>
           answer && (
             <>

@@ -46,9 +46,9 @@ function Group({ bucket, prefix, group }: Props & { group: ChangeGroup }) {
       {
         about: (
           <p>
-            This reverts <GroupTitle group={group} /> at {exactTime(first)}. New objects, the bucket's settings and all
-            other changes stay. Objects that are already back, or have changed since, stay as they are, so the preview
-            may count fewer.
+            This reverts <GroupTitle group={group} /> at {exactTime(first)}. The bucket's settings and all other changes
+            stay. Objects that are already back, or have changed since, stay as they are, so the preview may count
+            fewer.
           </p>
         ),
       },

@@ -22,7 +22,8 @@ export function Requests() {
   const [paused, setPaused] = useState(false);
   const { bucket, key } = parseAddress(isS3URI(param("prefix")) ? param("prefix") : param("bucket"));
   const prefix = isS3URI(param("prefix")) ? key : key + param("prefix");
-  const typed = { bucket, prefix, caller: param("caller"), operation: param("operation"), node: param("node") };
+  const [caller, operation] = [param("caller").trim(), param("operation").trim()];
+  const typed = { bucket, prefix, caller, operation, node: param("node") };
   const filter = useSettled(
     Object.fromEntries(Object.entries(typed).map(([name, value]) => [name, value || undefined])),
   );

@@ -5,7 +5,7 @@ import { bytes, duration, exactTime, visible } from "../../lib/format";
 import type { TracedRequest, TraceEvent } from "../../lib/ops.gen";
 import { param, setParams } from "../../lib/router";
 import { user } from "../../lib/session";
-import { Checkbox, Select } from "../../ui/Field";
+import { Checkbox, Input, Select } from "../../ui/Field";
 import { Card, Drawer } from "../../ui/Page";
 import { Empty, Loaded, NoMatch, Notice } from "../../ui/States";
 import { type Column, Table } from "../../ui/Table";
@@ -21,6 +21,17 @@ const shows: Record<string, { label: string; errors?: boolean; slower?: number }
   "100ms": { label: "Slower than 100 ms", slower: 100 },
   "1s": { label: "Slower than 1 s", slower: 1000 },
 };
+
+const reasonOf = (r: TracedRequest): string => r.denied?.text ?? [r.code, r.message].filter(Boolean).join(": ");
+
+const callerText = (r: TracedRequest): string =>
+  callerName(r.caller, user().account) || (r.access_key ? `Refused key ${visible(r.access_key)}` : "");
+
+/** Whether a request has a status, an error or an ID. */
+function hasResult(r: TracedRequest, typed: string): boolean {
+  const text = typed.trim().toLowerCase().replace(/^\w+=/, "");
+  return String(r.status) === text || `${r.request_id} ${reasonOf(r)}`.toLowerCase().includes(text);
+}
 
 function Result({ request: r }: { request: TracedRequest }) {
   if (r.aborted) return <Status tone="warn">{r.status || ""} Aborted</Status>;
@@ -41,6 +52,7 @@ function Details({ request: r, onClose }: { request: TracedRequest; onClose: () 
         rows={[
           ["Result", <Result key="result" request={r} />],
           !!r.code && ["Error code", code(r.code)],
+          !!r.message && ["Message", visible(r.message)],
           !!r.bucket && ["Bucket", code(r.bucket)],
           !!r.key && ["Key", code(r.key)],
           !!r.path && ["Path", code(r.path)],
@@ -69,17 +81,20 @@ export function Trace({ filter, paused, frame }: TabProps) {
   const show = Object.hasOwn(shows, param("show")) ? param("show") : "";
   const { errors, slower } = shows[show] ?? {};
   const withConsole = param("console") !== "";
+  const result = param("result");
+  const isHidden = (r: TracedRequest) => (!withConsole && isConsoleCall(r)) || !hasResult(r, result);
   const [open, setOpen] = useState<TracedRequest>();
   const query = useLines<TraceEvent, TracedRequest>(
     "trace",
     { ...filter, errors, slower_ms: slower },
     paused || !!open,
     ({ request: r }) => r && [r.request_id, r],
-    (r) => !withConsole && isConsoleCall(r),
+    isHidden,
   );
   const flags = { errors, slower: slower && `${slower}ms` };
-  const filtered = show !== "" || Object.values(filter).some(Boolean);
-  const clear = () => setParams(Object.fromEntries([...Object.keys(filter), "show"].map((name) => [name, undefined])));
+  const filtered = show !== "" || result !== "" || Object.values(filter).some(Boolean);
+  const clear = () =>
+    setParams(Object.fromEntries([...Object.keys(filter), "show", "result"].map((name) => [name, undefined])));
   const columns: Column<TracedRequest>[] = [
     {
       title: "Operation",
@@ -97,11 +112,11 @@ export function Trace({ filter, paused, frame }: TabProps) {
         (resourceOf(r) || r.code) && (
           <div class="stack two-lines">
             <span class="clamped">{visible(resourceOf(r))}</span>
-            {(r.denied || r.code) && <span class="muted small">{visible(r.denied?.text ?? r.code ?? "")}</span>}
+            {(r.denied || r.code) && <span class="muted small">{visible(reasonOf(r))}</span>}
           </div>
         ),
     },
-    { title: "Caller", width: 150, cell: (r) => callerName(r.caller, user().account) || undefined },
+    { title: "Caller", width: 150, cell: (r) => callerText(r) && <span class="wraps">{callerText(r)}</span> },
     { title: "Gateway", optional: true, cell: (r) => <span class="nowrap">{r.node}</span> },
     { title: "Size", optional: true, numeric: true, cell: (r) => bytes(r.bytes_in + r.bytes_out) },
     { title: "Duration", numeric: true, cell: (r) => duration(r.duration_ms / 1000) },
@@ -113,6 +128,12 @@ export function Trace({ filter, paused, frame }: TabProps) {
     gateways: query.data?.nodes?.watching,
     controls: (
       <>
+        <Input
+          label="Status, error or request ID"
+          placeholder="Status, error or ID"
+          value={result}
+          onChange={(value) => setParams({ result: value })}
+        />
         <Select
           label="Show"
           value={show}
@@ -136,7 +157,7 @@ export function Trace({ filter, paused, frame }: TabProps) {
                 <Table
                   label="Requests"
                   columns={open ? columns.slice(0, 4) : columns}
-                  rows={lines.rows.map(([, r]) => r).filter((r) => withConsole || !isConsoleCall(r))}
+                  rows={lines.rows.map(([, r]) => r).filter((r) => !isHidden(r))}
                   rowKey={(r) => r.request_id}
                   selected={open?.request_id}
                   empty={

@@ -3,7 +3,7 @@
 import { aws, type Flags, minikv, quote } from "../../lib/command";
 import type { Pair } from "../../ui/Field";
 import { objectsOf, type Selection } from "./bulk/selection";
-import { destinationOf, type Transfer } from "./bulk/transfer";
+import { destinationOf, goesIntoSubfolder, type Transfer } from "./bulk/transfer";
 import type { FindRequest } from "./find";
 import { fromHeader } from "./headers";
 import { folderOf, nameOf } from "./keys";
@@ -66,6 +66,7 @@ function recursive(prefix: string, folder = folderOf(prefix)): Flags {
 }
 
 export function transferCommands(selection: Selection, transfer: Transfer): string[] {
+  if (goesIntoSubfolder(selection, transfer)) throw new Error("No command transfers a folder into its own subfolder.");
   const command = (key: string, flags?: Flags) => {
     const ends = [s3URI(selection.bucket, key), s3URI(transfer.bucket, destinationOf(transfer, key))];
     // aws s3 mv would take an object out of its KMS key.

@@ -98,10 +98,6 @@ function DiskTable({ disks, nodes }: { disks: Disk[]; nodes: string[] }) {
   const placed = useQuery(async (signal) => (several ? (await op("node/list", {}, signal)).volumes : []), [several], {
     poll: 5000,
   });
-  // Only the planner's figure counts other programs' files, and leaves out what the file system reserves.
-  const balance = useQuery((signal) => op("rebalance/status", {}, signal), [], { poll: 5000 });
-  const percent = (d: Disk) =>
-    balance.data?.volumes?.find((v) => v.volume === d.number)?.disk_percent ?? (100 * d.used) / (d.used + d.free || 1);
   const state = (d: Disk) => {
     const { slow, damaged } = volumes.find((v) => v.number === d.number) ?? {};
     const missing = placed.data?.find((p) => p.volume === d.number)?.missing;
@@ -130,13 +126,19 @@ function DiskTable({ disks, nodes }: { disks: Disk[]; nodes: string[] }) {
       <code class="muted wraps">{visible(d.path)}</code>
     </div>
   );
-  const space = (d: Disk) =>
-    d.health === "up" && (
+  const space = (d: Disk) => {
+    const volume = volumes.find((v) => v.number === d.number && v.up);
+    if (d.health !== "up") return undefined;
+    return (
       <div class="row space">
-        <Meter value={percent(d)} max={100} label={`Space in use on ${nameOf(d)}`} warn />
-        <span class="small nowrap">{bytes(d.free)} free</span>
+        {volume && <Meter value={volume.disk_percent} max={100} label={`Space in use on ${nameOf(d)}`} warn />}
+        <span class="small nowrap">
+          {volume && `${Math.round(volume.disk_percent)}% full, `}
+          {bytes(d.free)} free
+        </span>
       </div>
     );
+  };
   return (
     <Table
       label="Disks"

@@ -1,12 +1,13 @@
 // Shows what a copy, move or rename affects, and starts it only after the user could see that.
 
 import type { Bucket } from "../../../lib/buckets";
-import { count, plural } from "../../../lib/format";
+import { count, plural, visible } from "../../../lib/format";
 import { useQuery } from "../../../lib/query";
 import { Impact } from "../../../ui/Impact";
 import { Name } from "../../../ui/Values";
 import { useDebounced } from "../../access/useDebounced";
 import { useTableWarning } from "../../tables/warning";
+import { hasCode, listCurrent } from "../store";
 import { startJob } from "./JobDialog";
 import type { Job, JobSpec } from "./job";
 import { pathsOf, type Selection } from "./selection";
@@ -66,6 +67,13 @@ function Effects({ survey }: { survey: Survey }) {
   );
 }
 
+/** Other errors are left to the transfer, because a user may write where it may not list. */
+async function requireBucket({ bucket, to }: Transfer): Promise<void> {
+  await listCurrent({ bucket, prefix: to, limit: 1 }).catch((error: unknown) => {
+    if (hasCode(error, "NoSuchBucket", "InvalidBucketName")) throw new Error(`There is no bucket ${visible(bucket)}.`);
+  });
+}
+
 export function useTransfer(selection: Selection, transfer: Transfer, bucket?: Bucket) {
   const problem = transferProblem(selection, transfer);
   const keepsACLs = transfer.move && transfer.bucket === selection.bucket && !hasVersions(bucket);
@@ -77,6 +85,7 @@ export function useTransfer(selection: Selection, transfer: Transfer, bucket?: B
 
   const start = async (spec: Omit<JobSpec, "work">) => {
     if (problem) throw new Error(problem);
+    if (transfer.bucket !== selection.bucket) await requireBucket(transfer);
     await tables.confirmed();
     const { exposed, stillPublic, existing, undoable } = shown ?? (await look());
     if (!shown && (exposed.length + stillPublic.length > 0 || (existing.length > 0 && !undoable))) {

@@ -20,7 +20,7 @@ import { listCurrent } from "../store";
 import { hasVersions, useTransfer } from "./Effects";
 import { knownTotal, Summary } from "./Summary";
 import type { Selection } from "./selection";
-import type { Transfer } from "./transfer";
+import { goesIntoSubfolder, type Transfer } from "./transfer";
 
 interface Props {
   selection: Selection;
@@ -42,12 +42,16 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
   const address = parseAddress(isS3URI(to.folder) ? to.folder : to.bucket);
   const typed = attempt(() => (isS3URI(to.folder) ? "" : parseNewFolder(address.bucket, to.folder)));
   const folder = asFolder(address.key) + (typed.value ?? "");
-  const example = (selection.entries[0]?.key ?? selection.prefixes[0] ?? "").slice(selection.folder.length);
-  const transfer: Transfer = { move, bucket: address.bucket, from: selection.folder, to: folder };
+  const first = selection.entries[0]?.key ?? selection.prefixes[0] ?? "";
+  const [name, setName] = useState(first.slice(selection.folder.length));
+  const isNamed = !move && selection.entries.length === 1 && selection.prefixes.length === 0;
+  const ends = isNamed ? { from: first, to: folder + name } : { from: selection.folder, to: folder };
+  const transfer: Transfer = { move, bucket: address.bucket, ...ends };
   const keepsAll = move && transfer.bucket === selection.bucket && bucket?.Versioning === "Disabled";
   const { start, effects } = useTransfer(selection, transfer, bucket);
   const submit = async () => {
-    if (typed.error) throw new Error(typed.error);
+    const problem = typed.error || (isNamed && keyProblem(transfer.to));
+    if (problem) throw new Error(problem);
     const [doing, did] = move ? ["Moving", "Moved"] : ["Copying", "Copied"];
     await start({ doing, did, total: knownTotal(totals), onSuccess });
   };
@@ -70,7 +74,7 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
             onChange={(name) => setTo({ bucket: name, folder: "" })}
           />
         </Field>
-        <Field label="To folder" error={typed.error} hint={`Gives ${visible(`${address.bucket}/${folder}${example}`)}`}>
+        <Field label="To folder" error={typed.error} hint={`Gives ${visible(`${address.bucket}/${folder}${name}`)}`}>
           <Input
             value={to.folder}
             placeholder="The top of the bucket"
@@ -78,6 +82,12 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
           />
         </Field>
       </div>
+      {isNamed && (
+        <Field label="Name of the copy">
+          <Input required value={name} onChange={setName} />
+        </Field>
+      )}
+      {goesIntoSubfolder(selection, transfer) && <Notice>What is already in {visible(folder)} stays as it is.</Notice>}
       <FolderPicker
         bucket={transfer.bucket}
         folder={address.key ? folder : folderOf(parseKey(address.bucket, to.folder.replace(/^\//, "")))}

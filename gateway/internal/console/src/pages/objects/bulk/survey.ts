@@ -9,8 +9,8 @@ import { justBefore } from "../list/backwards";
 import { getACL, isPublicRead } from "../object/acl";
 import { inParallel } from "../parallel";
 import { listCurrent } from "../store";
-import { type Selection, walkObjects } from "./selection";
-import { destinationOf, scopesOf, type Transfer } from "./transfer";
+import type { Selection } from "./selection";
+import { destinationOf, scopesOf, type Transfer, walkSources } from "./transfer";
 import { undoPeriod } from "./undo";
 
 /** The lists have keys of the destination. */
@@ -57,7 +57,7 @@ export async function surveyTransfer(
   };
   const may = (action: string, resource = bucket) => isAllowed({ action, resource });
   const sources: string[] = [];
-  for await (const entries of walkObjects(selection, signal)) {
+  for await (const entries of walkSources(selection, transfer, signal)) {
     if (sources.push(...entries.map(({ key }) => key)) > keysMax) break;
   }
   if (sources.splice(keysMax).length > 0) gaps.push("Only the first 1,000 objects were checked.");

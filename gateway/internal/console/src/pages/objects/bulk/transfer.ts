@@ -4,6 +4,7 @@
 import { ApiError, messageOf } from "../../../lib/http";
 import { s3 } from "../../../lib/s3";
 import { copyObject } from "../copy";
+import { folderOf } from "../keys";
 import { type Entry, type Head, hasCode, hasStatus, headObject, type ObjectRef } from "../store";
 import type { Job } from "./job";
 import { keyKeeper } from "./kms";
@@ -20,11 +21,26 @@ export interface Transfer {
 
 export const destinationOf = ({ from, to }: Transfer, key: string): string => to + key.slice(from.length);
 
+/** Whether the contents of the open folder go into one of its subfolders, whose own objects then stay. */
+export function goesIntoSubfolder({ bucket, folder, prefixes }: Selection, transfer: Transfer): boolean {
+  const withoutName = (prefix: string) => folderOf(prefix) === folder;
+  const covers = (prefix: string) => withoutName(prefix) && transfer.to.startsWith(prefix);
+  return transfer.bucket === bucket && transfer.from === folder && transfer.to !== folder && prefixes.some(covers);
+}
+
+/** Yields the objects that a transfer copies or moves, a page at a time. */
+export async function* walkSources(selection: Selection, transfer: Transfer, signal?: AbortSignal) {
+  const isInward = goesIntoSubfolder(selection, transfer);
+  for await (const entries of walkObjects(selection, signal)) {
+    yield isInward ? entries.filter(({ key }) => !key.startsWith(transfer.to)) : entries;
+  }
+}
+
 /** Says why the transfer makes no sense, or returns "". */
 export function transferProblem(selection: Selection, transfer: Transfer): string {
   if (transfer.bucket !== selection.bucket) return "";
   if (transfer.from === transfer.to) return "The destination is the same as the source.";
-  if (selection.prefixes.some((prefix) => transfer.to.startsWith(prefix))) {
+  if (!goesIntoSubfolder(selection, transfer) && selection.prefixes.some((prefix) => transfer.to.startsWith(prefix))) {
     return `A folder cannot be ${transfer.move ? "moved" : "copied"} into itself. Choose a destination outside the selection.`;
   }
   return "";
@@ -49,6 +65,7 @@ export async function runTransfer(
   const [removed, written] = [changes.at(-2), changes.at(-1)];
   const sameBucket = transfer.bucket === selection.bucket;
   const selected = new Set(selection.entries.map((entry) => entry.key));
+  const checksOverlap = sameBucket && !goesIntoSubfolder(selection, transfer);
   let canRename = transfer.move && sameBucket && !versioned;
   const keepKey = keyKeeper();
 
@@ -89,7 +106,7 @@ export async function runTransfer(
     const source = { bucket: selection.bucket, key };
     const to = destinationOf(transfer, key);
     const destination = { bucket: transfer.bucket, key: to };
-    if (sameBucket && (selected.has(to) || selection.prefixes.some((prefix) => to.startsWith(prefix)))) {
+    if (checksOverlap && (selected.has(to) || selection.prefixes.some((prefix) => to.startsWith(prefix)))) {
       throw new Error("Its destination is itself part of the selection. Choose another folder.");
     }
     const isFolderMarker = key.endsWith("/") && size === 0;
@@ -114,7 +131,7 @@ export async function runTransfer(
       }
       throw error;
     });
-  for await (const entries of walkObjects(selection, job.signal)) await job.each(entries, recorded);
+  for await (const entries of walkSources(selection, transfer, job.signal)) await job.each(entries, recorded);
 }
 
 const isRefusal = (error: unknown) => error instanceof ApiError && error.status >= 400 && error.status < 500;

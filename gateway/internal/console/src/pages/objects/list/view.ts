@@ -71,7 +71,7 @@ export function searchRequest({ bucket, folder, order }: View, fields: SearchFie
   return {
     bucket,
     prefix: folder,
-    name: fields.name || undefined,
+    name: fields.name.trim() || undefined,
     min_size: fields.larger ? parseBytes(fields.larger) : undefined,
     max_size: fields.smaller ? parseBytes(fields.smaller) : undefined,
     modified_after: startOf(fields.after),

@@ -30,7 +30,8 @@ const copyable = (label: string, value: string): [string, VNode] => [
 
 export function Overview({ object, head }: { object: ObjectRef; head: Head }) {
   const { headers, size } = head;
-  const exposure = useQuery((signal) => exposureOf(object, signal), [object]).data;
+  const kmsKey = headers.get("x-amz-server-side-encryption-aws-kms-key-id");
+  const exposure = useQuery((signal) => exposureOf(object, kmsKey, signal), [object, kmsKey]).data;
   const version = headers.get("x-amz-version-id");
   const expiry = expiryOf(headers);
   const composite = headers.get("x-amz-checksum-type") === "COMPOSITE";
@@ -41,14 +42,14 @@ export function Overview({ object, head }: { object: ObjectRef; head: Head }) {
   return (
     <>
       {(exposure === "acl" || exposure === "policy") && (
-        <Notice tone="warn" title="This object is public">
+        <Notice tone="warn" title={kmsKey ? "This object may be public" : "This object is public"}>
           <p>
             {exposure === "acl" ? (
               <a href={withParams({ tab: "access" })}>Its ACL</a>
             ) : (
               <a href={href(["buckets", object.bucket, "access"])}>The bucket policy</a>
             )}{" "}
-            lets anyone download it without credentials.
+            lets anyone download it without credentials{kmsKey && ", unless its KMS key needs a permission"}.
           </p>
         </Notice>
       )}

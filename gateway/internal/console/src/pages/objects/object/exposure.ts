@@ -1,5 +1,6 @@
 // Whether an object can be downloaded without credentials.
 
+import { findBucket } from "../../../lib/buckets";
 import { isAllowed } from "../../../lib/permissions";
 import { checkAnonymous, type Decision } from "../../access/policy";
 import { accessBlock, policy } from "../../buckets/documents";
@@ -24,8 +25,10 @@ async function policyDecision(
   return result?.MissingContextValues && !result.Allowed ? undefined : result?.Decision;
 }
 
-export async function exposureOf(object: ObjectRef, signal?: AbortSignal): Promise<Exposure> {
+/** kmsKey is the ARN of the object's KMS key, if it has one. */
+export async function exposureOf(object: ObjectRef, kmsKey: string | null, signal?: AbortSignal): Promise<Exposure> {
   const { bucket, key, versionId } = object;
+  if (kmsKey && kmsKey === (await findBucket(bucket, signal))?.KMSKey) return "none";
   const action = versionId ? "s3:GetObjectVersion" : "s3:GetObject";
   const [decision, acl] = await Promise.all([
     policyDecision(object, action, signal),

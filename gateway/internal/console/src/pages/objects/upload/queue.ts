@@ -1,6 +1,7 @@
 // The uploads of this tab: their order, pauses, retries and totals. It lasts across pages.
 
 import { signal } from "@preact/signals";
+import { messageOf } from "../../../lib/http";
 import { reloadAll } from "../../../lib/query";
 import { keyProblem } from "../keys";
 import { hasCode, hasStatus } from "../store";
@@ -252,8 +253,17 @@ function settle(item: Item, outcome: Outcome, signal: AbortSignal): void {
 
 /** Decides whether a failed attempt is repeated, and waits until it is time for that. */
 async function recover(item: Item, error: unknown, signal: AbortSignal): Promise<void> {
-  if (hasStatus(error, 507) || hasCode(error, "QuotaExceeded")) {
+  if (hasStatus(error, 507)) {
     pauseAll(error);
+    trayOpen.value = true;
+    return;
+  }
+  if (hasCode(error, "QuotaExceeded")) {
+    // Its parts would go on filling the quota.
+    if (item.multipart) await discardMultipart(item.batch.id, item.multipart);
+    item.multipart = undefined;
+    if (signal.aborted) return;
+    setState(item, "failed", new Error(`${item.batch.bucket} has no room: ${messageOf(error)}`));
     trayOpen.value = true;
     return;
   }

@@ -1,6 +1,7 @@
 // One attempt to upload one file. An attempt can be broken off at any point: the next one asks the
 // store what has arrived, and sends only the rest.
 
+import { attempt as tryTo } from "../../../lib/address";
 import {
   abortMultipart,
   completeMultipart,
@@ -73,10 +74,17 @@ async function lookUp({ batch, key, file, uncertain }: Upload, signal: AbortSign
   }
 }
 
-const typeOf = (file: File): Record<string, string> => (file.type ? { "Content-Type": file.type } : {});
+/** Browsers read a text without a charset as Windows-1252, so one with UTF-8 characters gets it. */
+async function typeOf(file: File): Promise<Record<string, string>> {
+  if (!file.type.startsWith("text/")) return file.type ? { "Content-Type": file.type } : {};
+  const start = await file.slice(0, singleBytesMax).arrayBuffer();
+  const text = tryTo(() => new TextDecoder("utf-8", { fatal: true }).decode(start, { stream: true })).value;
+  const needsCharset = text !== undefined && text.length < start.byteLength;
+  return { "Content-Type": needsCharset ? `${file.type}; charset=utf-8` : file.type };
+}
 
 async function putWhole({ batch, key, file }: Upload, attempt: Attempt, conditions: Record<string, string>) {
-  const headers = { ...conditions, ...typeOf(file), "x-amz-checksum-crc32": await checksumOf(file) };
+  const headers = { ...conditions, ...(await typeOf(file)), "x-amz-checksum-crc32": await checksumOf(file) };
   await send({ bucket: batch.bucket, key, headers, body: file, ...attempt });
 }
 
@@ -132,7 +140,7 @@ async function openMultipart(upload: Upload, signal: AbortSignal): Promise<[Mult
       await abortMultipart(upload.multipart).catch(() => {});
     }
   }
-  upload.multipart = await createMultipart(batch.bucket, key, typeOf(file));
+  upload.multipart = await createMultipart(batch.bucket, key, await typeOf(file));
   await journal.put("multiparts", { id, batch: batch.id, ...upload.multipart });
   return [upload.multipart, new Map()];
 }

@@ -1,1 +1,0 @@
-import{a}from"./chunk-WQXPZO34.js";import"./chunk-LOVAD277.js";import"./chunk-COBUJFJH.js";import"./chunk-7U2KMG6H.js";import"./chunk-PUZEUGRB.js";import"./chunk-CVOBAMSN.js";import"./chunk-QJABUIWD.js";import"./chunk-XXGMDTT4.js";import"./chunk-XOIS3SGR.js";import"./chunk-OITLBZCP.js";export{a as createBucket};

@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-EMLFKKQI.js";import"./chunk-5U4MOYFQ.js";import"./chunk-JIRRJAO5.js";import"./chunk-J6YKLUDD.js";import"./chunk-UVF3EYYM.js";import"./chunk-YXDSVHHH.js";import"./chunk-CVOBAMSN.js";import"./chunk-WQWEXPVM.js";import"./chunk-QJABUIWD.js";import"./chunk-XXGMDTT4.js";import"./chunk-OITLBZCP.js";export{a as HowToGrow,b as Nodes};

@@ -1,1 +1,0 @@
-import{a,b,c}from"./chunk-3NDVD5AY.js";import"./chunk-KYOBFA6A.js";import"./chunk-CVOBAMSN.js";import"./chunk-TQQJ34QW.js";import"./chunk-WQWEXPVM.js";import"./chunk-QJABUIWD.js";import"./chunk-XXGMDTT4.js";import"./chunk-OITLBZCP.js";export{c as PasswordCard,b as changePassword,a as useLoginProfile};
