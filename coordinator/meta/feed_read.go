@@ -59,7 +59,6 @@ func (v *view) changes(q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
 			return a, err
 		}
 		w.Bucket, w.Head = f.Bucket, f.Head
-		w.BucketDeleted = f.Deleted != nil
 		showPair(w, a.Bucket)
 		a.Worker, after = w, max(after, object.PositionNumber(w.Position))
 	}
@@ -147,6 +146,7 @@ func (v *view) describeLag(w *metapb.WorkerRow) error {
 		return err
 	}
 	w.Bucket, w.Head = f.Bucket, f.Head
+	w.BucketDeleted = f.Deleted != nil
 	if sent := object.PositionNumber(w.Position); sent < f.Head {
 		oldest, err := changeAt(v.s, w.BucketId, sent+1)
 		if err != nil {

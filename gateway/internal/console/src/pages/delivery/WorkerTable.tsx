@@ -128,14 +128,20 @@ const bucketColumns: Column<BucketWorker>[] = [
     sort: (w) => w.bucket,
     cell: (w) =>
       w.bucket_deleted ? (
-        <span>
+        <span class="nowrap">
           {w.bucket} <Badge>Deleted</Badge>
         </span>
       ) : (
-        <a href={href(["buckets", w.bucket, isNotifier(w) ? "notifications" : "replication"])}>{w.bucket}</a>
+        <a class="nowrap" href={href(["buckets", w.bucket, isNotifier(w) ? "notifications" : "replication"])}>
+          {w.bucket}
+        </a>
       ),
   },
-  { title: "Kind", sort: (w) => w.worker, cell: (w) => (isNotifier(w) ? "Notifications" : "Replication") },
+  {
+    title: "Kind",
+    sort: (w) => w.worker,
+    cell: (w) => <span class="nowrap">{isNotifier(w) ? "Notifications" : "Replication"}</span>,
+  },
 ];
 
 const columns: Column<BucketWorker>[] = [
@@ -146,7 +152,7 @@ const columns: Column<BucketWorker>[] = [
     numeric: true,
     sort: (w) => w.lag_seconds,
     cell: (w) => (
-      <span class="nowrap" title="Changes that no rule selects count until the worker has passed them.">
+      <span title="Changes that no rule selects count until the worker has passed them.">
         {w.lag_changes > 0 && "Up to "}
         {lagText(w.lag_changes, w.lag_seconds)}
       </span>
