@@ -193,13 +193,14 @@ func sameObject(a, b *metapb.ObjectRow) bool {
 
 // changeOf describes the change of a key from one object to another. Either from or to may be nil.
 func changeOf(key string, from, to *metapb.ObjectRow) *metapb.Change {
+	kind, row := uint32(object.ChangeModified), to
 	switch {
 	case from == nil:
-		return &metapb.Change{Key: key, Kind: object.ChangeAdded, Size: to.Size}
+		kind = object.ChangeAdded
 	case to == nil:
-		return &metapb.Change{Key: key, Kind: object.ChangeDeleted, Size: from.Size}
+		kind, row = object.ChangeDeleted, from
 	}
-	return &metapb.Change{Key: key, Kind: object.ChangeModified, Size: to.Size}
+	return &metapb.Change{Key: key, Kind: kind, Size: row.Size, Etag: string(appendETag(nil, row.Etag, row.EtagParts))}
 }
 
 // changesMax limits the changes in one answer to a query of the history.

@@ -292,3 +292,11 @@ fullTest("the console's own requests push no refusal out of Requests", async ({ 
   await anonymous(store, "last");
   await expect(page.getByRole("table", { name: "Requests" })).toContainText(/last.*refused/);
 });
+
+test("a second Enter does not make a whole bucket public", async ({ page, store }) => {
+  await open(page, store, "#/buckets/photos/access");
+  await button(page, "Make public").press("Enter");
+  await dialog(page).getByLabel("Folder").press("Enter");
+  await expect(dialog(page).getByLabel("Allow public access")).toBeFocused();
+  expect((await fetch(`${store.first.s3URL}/photos/missing`)).status).toBe(403);
+});

@@ -54,6 +54,7 @@ fullTest("the tester and the Access tab know that a KMS key refuses a request", 
   await page.goto(`${store.first.consoleURL}#/buckets/photos/access`);
   await button(page, "Make public").click();
   await expect(dialog(page)).toContainText("nobody can download or upload them without credentials");
+  await dialog(page).getByLabel("Allow public access").check();
   await submit(page);
   await expect(page.getByText("Anyone can download, except objects with a KMS key")).toBeVisible();
   for (const [key, text] of Object.entries({ sealed: "Not public", plain: "This object is public" })) {

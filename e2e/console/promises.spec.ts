@@ -157,6 +157,18 @@ test("reverting a rename leaves only the old name", async ({ page, store }) => {
   expect(await keysOf(store, "photos")).toEqual(["later", "old/1", "old/22", "other"]);
 });
 
+fullTest("a revert keeps new objects that only have the size of the deleted ones", async ({ page, store }) => {
+  await open(page, store, ["k1", "k2"]);
+  await store.s3("DELETE", "photos", "k1");
+  for (const key of ["k3", "k4"]) await store.s3("PUT", "photos", key, { body: key });
+  await store.s3("DELETE", "photos", "k2");
+  await page.goto(`${store.first.consoleURL}#/buckets/photos/history`);
+  await button(page, "Revert").click();
+  await expect(dialog(page).getByLabel("Also delete the 2 objects")).not.toBeChecked();
+  await restore(page, "Revert", "2 undeleted");
+  expect(await keysOf(store, "photos")).toEqual(["k1", "k2", "k3", "k4"]);
+});
+
 fullTest("an upload beyond a quota stores nothing, and holds up no other", async ({ page, store }) => {
   await open(page, store, ["a"]);
   await store.s3("PUT", "free");

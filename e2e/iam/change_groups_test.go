@@ -184,10 +184,28 @@ func TestAGroupWithItsNewObjectsNeedsTheRightToDeleteThem(t *testing.T) {
 	v.change(ci, "PUT", "/after", "stays")
 
 	request := fmt.Sprintf(`{"bucket":"shop","group":%q,"with_new":true}`, v.changeGroups(v.root, "").Groups[0].ID)
-	keeper := v.user("keeper", statement("Allow", `["undo:*","s3:List*","s3:Get*","s3:PutObject"]`, "*"))
+	keeper := v.user("keeper", allowAll, `{"Effect":"Deny","Action":"s3:DeleteObject","Resource":"*"}`)
 	v.expectAdmin(keeper, "403 AccessDenied", "undo/restore", request)
 	v.expectAdmin(v.root, "400 InvalidArgument", "undo/restore", `{"bucket":"shop","to":"1h","with_new":true}`)
 	v.expectAdmin(v.root, "200", "undo/restore", request)
 	v.awaitJobs()
 	v.requireBodies(map[string]string{"old/a": "a", "old/b": "b", "meanwhile": "", "before": "stays", "theirs": "stays", "after": "stays"})
+}
+
+func TestANewNameStaysIfTheOldOneCannotReturn(t *testing.T) {
+	t.Parallel()
+	v := startVictim(t)
+	v.s3("PUT", "/shop", "")
+	v.s3("PUT", "/shop/report", "only copy")
+	ci := v.user("ci", statement("Allow", `"s3:*"`, "*"))
+	rename := probe{method: "PUT", target: "/shop/renamed?renameObject", header: []string{"x-amz-rename-source", "report"}}
+	require.Equal(t, "200", v.send(rename, ci).summary())
+	v.change(v.root, "PUT", "/report", "another")
+
+	request := fmt.Sprintf(`{"bucket":"shop","group":%q,"with_new":true}`, v.changeGroups(v.root, "").Groups[0].ID)
+	for _, name := range []string{"undo/plan", "undo/restore"} {
+		got := v.send(probe{via: viaREST, method: "POST", target: "/admin/v1/" + name, body: request}, v.root)
+		require.Contains(t, got.body, "may be its only copy")
+	}
+	v.requireBodies(map[string]string{"renamed": "only copy", "report": "another"})
 }

@@ -261,7 +261,7 @@ type RestoreRequest struct {
 	AllAccounts bool `json:"all_accounts,omitempty"` // lets the store's root restore the buckets of other accounts
 
 	Group    string   `json:"group,omitempty"`    // only the changes of this group from undo/changes; replaces the moments and the caller
-	WithNew  bool     `json:"with_new,omitempty"` // with group: also delete the objects that its caller created meanwhile, such as the new names of a rename
+	WithNew  bool     `json:"with_new,omitempty"` // with group: also delete the objects that its caller created between its first and last change
 	Keys     []string `json:"keys,omitempty"`     // only these keys and those under prefixes, instead of prefix; 5,000 names and 256 KiB in all
 	Prefixes []string `json:"prefixes,omitempty"` // only keys with one of these prefixes, and those in keys
 	Own      bool     `json:"own,omitempty"`      // only changes of objects that were made with the credentials of this request
@@ -365,6 +365,7 @@ type Change struct {
 	Key       string `json:"key"`                  // object key
 	Kind      string `json:"kind"`                 // added, modified or deleted; in a plan also versions or conflict
 	Size      uint64 `json:"size"`                 // size of the object in the second state, or else in the first
+	ETag      string `json:"etag,omitempty"`       // ETag of that object, in a plan or a difference
 	TimeMs    int64  `json:"time_ms,omitempty"`    // when the key was changed
 	AccessKey string `json:"access_key,omitempty"` // access key that made the change; absent for lifecycle rules and anonymous requests
 	User      string `json:"user,omitempty"`       // user or role that made the change, as NAME:ACCOUNT

@@ -2820,6 +2820,7 @@ type Change struct {
 	By     string `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
 	// For a DeletedQuery or LossesQuery, the last moment at which the key had its object.
 	Before        []byte `protobuf:"bytes,6,opt,name=before,proto3" json:"before,omitempty"`
+	Etag          string `protobuf:"bytes,7,opt,name=etag,proto3" json:"etag,omitempty"` // of the object that size describes; set only in plans and differences
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2894,6 +2895,13 @@ func (x *Change) GetBefore() []byte {
 		return x.Before
 	}
 	return nil
+}
+
+func (x *Change) GetEtag() string {
+	if x != nil {
+		return x.Etag
+	}
+	return ""
 }
 
 type RestoresQuery struct {
@@ -3467,14 +3475,15 @@ const file_meta_history_proto_rawDesc = "" +
 	"\bconflict\x18\x05 \x01(\bR\bconflict\x12\x12\n" +
 	"\x04same\x18\x06 \x01(\bR\x04same\x12\x16\n" +
 	"\x06buried\x18\a \x01(\bR\x06buried\x12.\n" +
-	"\x13lifts_imposed_quota\x18\b \x01(\bR\x11liftsImposedQuota\"\x83\x01\n" +
+	"\x13lifts_imposed_quota\x18\b \x01(\bR\x11liftsImposedQuota\"\x97\x01\n" +
 	"\x06Change\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x17\n" +
 	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x16\n" +
-	"\x06before\x18\x06 \x01(\fR\x06before\"!\n" +
+	"\x06before\x18\x06 \x01(\fR\x06before\x12\x12\n" +
+	"\x04etag\x18\a \x01(\tR\x04etag\"!\n" +
 	"\rRestoresQuery\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\fR\x03ids\"\xa5\x01\n" +
 	"\fDeletedQuery\x12\x16\n" +

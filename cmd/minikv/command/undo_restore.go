@@ -63,7 +63,7 @@ func newUndoRestore(e *env) *cobra.Command {
 	c.Flags().StringVar(&q.To, "to", "", "the `moment` to return to")
 	c.Flags().StringVar(&q.Until, "until", "", "keep the changes from this `moment` on")
 	c.Flags().StringVar(&q.Group, "group", "", "instead of --to, revert only the group with this `id` from minikv undo changes")
-	c.Flags().BoolVar(&q.WithNew, "with-new", false, "with --group, also delete what its caller created meanwhile; this reverts a rename")
+	c.Flags().BoolVar(&q.WithNew, "with-new", false, "with --group, also delete what its caller created between the first and last change")
 	c.Flags().BoolVar(&q.Partial, "partial", false, "if the moment is no longer kept, restore the oldest one and delete nothing")
 	runRestore(e, c, q)
 	return c

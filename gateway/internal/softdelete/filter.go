@@ -101,6 +101,24 @@ func (u undo) selectGroup(q *ops.RestoreRequest, f *metapb.RestoreFilter) error 
 	return nil
 }
 
+// checkWithNew refuses to delete a group's new objects if one of its lost objects cannot return,
+// because a new object may be the only copy of that one.
+func (u undo) checkWithNew(q ops.RestoreRequest) error {
+	if !q.WithNew {
+		return nil
+	}
+	q.WithNew = false
+	plan, err := u.plan(&q)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(plan.Buckets, func(b ops.BucketPlan) bool { return b.Counts.Conflicts > 0 }) {
+		return u.fail(errs.Conflict, "an object of this group cannot return, because its key has changed since, "+
+			"and a new object may be its only copy: revert the group without deleting its new objects")
+	}
+	return nil
+}
+
 // mark returns the present as a moment, if the caller could start a restore of the
 // request's keys to it.
 func (u undo) mark(q *ops.UndoMarkRequest) (*ops.UndoMarkAnswer, error) {

@@ -351,6 +351,9 @@ func addCounts(to *ops.RestoreCounts, n *metapb.RestoreCounts) {
 
 func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 	a, left := &ops.RestorePlan{Buckets: []ops.BucketPlan{}}, planTotalMax
+	if err := u.checkWithNew(*q); err != nil {
+		return nil, err
+	}
 	if err := u.narrow(q); err != nil {
 		return nil, err
 	}
@@ -370,6 +373,9 @@ func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 }
 
 func (u undo) restore(q *ops.RestoreRequest) (a *ops.RestoreJobs, err error) {
+	if err := u.checkWithNew(*q); err != nil {
+		return nil, err
+	}
 	if err := u.narrow(q); err != nil {
 		return nil, err
 	}

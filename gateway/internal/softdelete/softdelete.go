@@ -330,7 +330,7 @@ func appendChanges(dst []ops.Change, changes []*metapb.Change) []ops.Change {
 	for _, c := range changes {
 		key, user := object.CutActor(c.By)
 		dst = append(dst, ops.Change{
-			Key: c.Key, Kind: changeKinds[c.Kind], Size: c.Size, TimeMs: c.TimeMs,
+			Key: c.Key, Kind: changeKinds[c.Kind], Size: c.Size, ETag: c.Etag, TimeMs: c.TimeMs,
 			AccessKey: key, User: user, Lifecycle: c.By == object.LifecycleActor,
 		})
 	}

@@ -213,6 +213,7 @@ export type Change = {
   key: string;
   kind: string;
   size: number;
+  etag?: string;
   time_ms?: number;
   access_key?: string;
   user?: string;

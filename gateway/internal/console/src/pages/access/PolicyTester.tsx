@@ -48,10 +48,10 @@ export function PolicyTester(props: Props) {
   const [principal, setPrincipal] = useState("");
   const [pairs, setPairs] = useState<Pair[]>([]);
   const names = useQuery(vocabulary, [], { manual: true });
-  const buckets = useQuery(
-    async (s) => (draft?.bucket ? [draft.bucket] : (await listBuckets(s)).map((b) => b.Name)),
-    [],
-  );
+  const buckets = useQuery(listBuckets, []).data;
+  const bucketNames = draft?.bucket ? [draft.bucket] : buckets?.map((b) => b.Name);
+  const key = buckets?.find((b) => resource.replace("arn:aws:s3:::", "").startsWith(`${b.Name}/`))?.KMSKey;
+  const needsKey = !!draft && !!key && /^s3:(Get|Put)Object$/i.test(action);
 
   const context = pairs.filter(([key]) => key);
   const Context: Record<string, string[]> = Object.create(null);
@@ -100,7 +100,7 @@ export function PolicyTester(props: Props) {
               onChange={setResource}
               mono
               placeholder={`${draft?.bucket ?? "bucket"}/folder/file`}
-              suggestions={buckets.data?.map((name) => `${name}/`)}
+              suggestions={bucketNames?.map((name) => `${name}/`)}
             />
           </Field>
         )}
@@ -124,6 +124,12 @@ export function PolicyTester(props: Props) {
       <div class="policy-result stack tight" role="status">
         <ErrorNotice error={check.error} retry={check.reload} />
         {result && <Result result={result} document={draft?.document} />}
+        {result?.Allowed && needsKey && (
+          <Notice tone="warn">
+            This bucket has a KMS key. The request also needs kms:Decrypt or kms:GenerateDataKey on {key}, which was not
+            tested.
+          </Notice>
+        )}
         {check.data && !check.data.Valid && <Notice tone="warn">Correct the errors of the policy to test it.</Notice>}
         {!request && (
           <p class="muted small">

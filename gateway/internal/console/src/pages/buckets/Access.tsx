@@ -55,9 +55,9 @@ function MakePublic({ current }: { current: Current<string> }) {
     return JSON.stringify({ ...policy, Statement: [...policy.Statement, ...added.slice(0, listing ? 2 : 1)] }, null, 2);
   };
   const { value: policy, error } = attempt(() => next(current.value));
-  const impact = (
-    <PublicImpact explicit bucket={current.bucket} openings={widened({ policy: current.value }, { policy })} />
-  );
+  const openings = widened({ policy: current.value }, { policy });
+  const isFolder = openings.every(({ keys }) => keys !== "*");
+  const impact = <PublicImpact explicit={isFolder} bucket={current.bucket} openings={openings} />;
   return (
     <EditDialog title="Make public" submit="Make public" partial current={current} next={next} impact={impact}>
       {restricted && (
@@ -88,6 +88,7 @@ function describeOpening(statement: Statement): string {
 function MakePrivate({ current }: { current: Current<string> }) {
   const open = useMemo(() => parsePolicy(current.value).Statement.filter(allowsEveryone), []);
   const [removed, setRemoved] = useState(open);
+  const staying = open.filter((statement) => !removed.includes(statement));
   const next = (stored: string | undefined) => {
     if (removed.length === 0) throw new Error("Choose what to make private.");
     const policy = parsePolicy(stored);
@@ -105,6 +106,11 @@ function MakePrivate({ current }: { current: Current<string> }) {
             onChange={(on) => setRemoved(open.filter((other) => (other === statement ? on : removed.includes(other))))}
           />
         ))}
+      {staying.length > 0 && (
+        <Notice tone="warn">
+          This stays, also for the keys that a removed statement names. {staying.map(describeOpening).join(". ")}
+        </Notice>
+      )}
       <p>This removes {plural(removed.length, "statement")} from the bucket policy:</p>
       <CodeBlock text={JSON.stringify(removed, null, 2)} />
       <p class="hint">Objects with a public ACL stay public. To prevent that, turn on Block Public Access.</p>

@@ -119,7 +119,7 @@ function EditEncryption({ current }: { current: Current<docs.Encryption> }) {
           [
             kms ? algorithm : "aws:kms",
             "With a named key (SSE-KMS)",
-            "Disabling the key makes its objects unreadable.",
+            "Users then need kms:GenerateDataKey and kms:Decrypt on the key. Disabling the key makes its objects unreadable.",
           ],
         ]}
       />

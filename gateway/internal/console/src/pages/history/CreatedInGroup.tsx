@@ -6,9 +6,9 @@ import type { BucketPlan, RestoreRequest } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
 import { Checkbox } from "../../ui/Field";
 
-const sizesOf = ({ changes }: BucketPlan, kind: string): string =>
+const etagsOf = ({ changes }: BucketPlan, kind: string): string =>
   changes
-    .flatMap((change) => (change.kind === kind ? change.size : []))
+    .flatMap((change) => (change.kind === kind ? (change.etag ?? change.key) : []))
     .sort()
     .join();
 
@@ -16,8 +16,8 @@ const sizesOf = ({ changes }: BucketPlan, kind: string): string =>
 function looksLikeRename(withNew: BucketPlan, without: BucketPlan): boolean {
   const { deleted, undeleted } = withNew.counts;
   const isComplete = withNew.changes.length >= deleted + undeleted;
-  const sameSizes = !isComplete || sizesOf(withNew, "added") === sizesOf(withNew, "deleted");
-  return deleted === undeleted && undeleted === without.counts.undeleted && sameSizes;
+  const sameObjects = isComplete && etagsOf(withNew, "added") === etagsOf(withNew, "deleted");
+  return deleted === undeleted && undeleted === without.counts.undeleted && sameObjects;
 }
 
 /** Offers to delete the objects that a group's caller created meanwhile. That is the default for a rename. */

@@ -66,7 +66,7 @@ function recursive(prefix: string, folder = folderOf(prefix)): Flags {
 }
 
 export function transferCommands(selection: Selection, transfer: Transfer): string[] {
-  if (goesIntoSubfolder(selection, transfer)) throw new Error("No command transfers a folder into its own subfolder.");
+  if (goesIntoSubfolder(selection, transfer)) return ["# No command transfers a folder into its own subfolder."];
   const command = (key: string, flags?: Flags) => {
     const ends = [s3URI(selection.bucket, key), s3URI(transfer.bucket, destinationOf(transfer, key))];
     // aws s3 mv would take an object out of its KMS key.

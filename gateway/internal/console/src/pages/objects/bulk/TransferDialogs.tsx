@@ -37,7 +37,7 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
   const placeOf = (bucket: string, folder: string) => ({ bucket, folder: folderText(bucket, folder) });
   const [to, setTo] = useState(placeOf(home ?? selection.bucket, selection.folder));
   const buckets = useQuery(listBuckets, []);
-  const totals = useTotals(selection);
+  const selected = useTotals(selection);
   const asFolder = (text: string) => (text === "" || text.endsWith("/") ? text : `${text}/`);
   const address = parseAddress(isS3URI(to.folder) ? to.folder : to.bucket);
   const typed = attempt(() => (isS3URI(to.folder) ? "" : parseNewFolder(address.bucket, to.folder)));
@@ -47,13 +47,15 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
   const isNamed = !move && selection.entries.length === 1 && selection.prefixes.length === 0;
   const ends = isNamed ? { from: first, to: folder + name } : { from: selection.folder, to: folder };
   const transfer: Transfer = { move, bucket: address.bucket, ...ends };
+  const isInward = goesIntoSubfolder(selection, transfer);
+  const totals = isInward ? undefined : selected;
   const keepsAll = move && transfer.bucket === selection.bucket && bucket?.Versioning === "Disabled";
   const { start, effects } = useTransfer(selection, transfer, bucket);
   const submit = async () => {
     const problem = typed.error || (isNamed && keyProblem(transfer.to));
     if (problem) throw new Error(problem);
     const [doing, did] = move ? ["Moving", "Moved"] : ["Copying", "Copied"];
-    await start({ doing, did, total: knownTotal(totals), onSuccess });
+    await start({ doing, did, total: totals && knownTotal(totals), onSuccess });
   };
   const verb = move ? "Move" : "Copy";
   return (
@@ -87,7 +89,7 @@ export function TransferDialog({ selection, bucket, home, move, onSuccess }: Pro
           <Input required value={name} onChange={setName} />
         </Field>
       )}
-      {goesIntoSubfolder(selection, transfer) && <Notice>What is already in {visible(folder)} stays as it is.</Notice>}
+      {isInward && <Notice>What is already in {visible(folder)} stays as it is.</Notice>}
       <FolderPicker
         bucket={transfer.bucket}
         folder={address.key ? folder : folderOf(parseKey(address.bucket, to.folder.replace(/^\//, "")))}

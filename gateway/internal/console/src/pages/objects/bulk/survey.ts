@@ -77,7 +77,11 @@ export async function surveyTransfer(
     if (results.length < keys.length || results.some((result) => !result.Allowed && result.MissingContextValues)) {
       gaps.push("Conditions of the bucket policy may make objects at the destination public.");
     }
-    return keys.filter((_, i) => results[i]?.Allowed);
+    const allowed = keys.filter((_, i) => results[i]?.Allowed);
+    if (allowed.length > 0 && (await findBucket(bucket, signal))?.KMSKey) {
+      gaps.push("That does not apply to an object with a KMS key, which new objects of this bucket get by default.");
+    }
+    return allowed;
   };
 
   const byACL = async () => {

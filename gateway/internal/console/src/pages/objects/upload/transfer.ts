@@ -78,7 +78,9 @@ async function lookUp({ batch, key, file, uncertain }: Upload, signal: AbortSign
 async function typeOf(file: File): Promise<Record<string, string>> {
   if (!file.type.startsWith("text/")) return file.type ? { "Content-Type": file.type } : {};
   const start = await file.slice(0, singleBytesMax).arrayBuffer();
-  const text = tryTo(() => new TextDecoder("utf-8", { fatal: true }).decode(start, { stream: true })).value;
+  const text = tryTo(() =>
+    new TextDecoder("utf-8", { fatal: true }).decode(start, { stream: start.byteLength < file.size }),
+  ).value;
   const needsCharset = text !== undefined && text.length < start.byteLength;
   return { "Content-Type": needsCharset ? `${file.type}; charset=utf-8` : file.type };
 }
