@@ -8,7 +8,6 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/rest"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -32,7 +31,7 @@ type onDemandStore struct {
 }
 
 func (d *onDemandStore) create(ctx context.Context, ask objects.Ask) error {
-	if d.exists.Load() {
+	if !ask.InRESTBucket || d.exists.Load() {
 		return nil
 	}
 	name := string(ask.Bucket)
@@ -119,7 +118,7 @@ func (r diskFullStore) Batch(ctx context.Context, ask objects.Ask, ops []objects
 }
 
 func (r diskFullStore) translateError(ask objects.Ask, err error) error {
-	if errs.Is(err, errs.NoSuchBucket) && r.g.restBucketLacksSpace.Load() && ask.Bucket == object.Bucket(r.g.opt.RESTBucket) {
+	if errs.Is(err, errs.NoSuchBucket) && r.g.restBucketLacksSpace.Load() && ask.InRESTBucket {
 		return errs.WrapKind("gateway.roomless", errs.StorageFull, err)
 	}
 	return err

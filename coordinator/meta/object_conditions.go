@@ -43,6 +43,8 @@ func checkWrite(c *metapb.Conditions, cur *metapb.ObjectRow) error {
 		return preconditionFailed(object.IfUnmodifiedSince)
 	case c.IfModifiedSinceS != nil && modifiedSeconds(cur) <= *c.IfModifiedSinceS:
 		return preconditionFailed(object.IfModifiedSince)
+	case len(c.IfRevision) > 0 && !bytes.Equal(c.IfRevision, cur.Version):
+		return preconditionFailed(object.IfRevision)
 	}
 	return nil
 }
@@ -84,7 +86,8 @@ func checkSource(c *metapb.Conditions, row *metapb.ObjectRow) error {
 func preconditionFailed(c object.Condition) error { return refuse(errs.Precondition, "%s", c) }
 
 func needsVersion(c *metapb.Conditions) bool {
-	return c.IfMatchAny || len(c.IfMatch) > 0 || c.IfMatchSize != nil || c.IfMatchModifiedS != nil
+	matches := c.IfMatchAny || len(c.IfMatch) > 0 || c.IfMatchSize != nil || c.IfMatchModifiedS != nil
+	return matches || len(c.IfRevision) > 0
 }
 
 // modifiedSeconds returns the modification time of an object in whole Unix seconds, the precision

@@ -88,8 +88,13 @@ func clusterHistory(t *testing.T, f *harness.Fleet, seed uint64, weights hist.We
 		defer close(done)
 		w.Run(ctx, r, stores)
 	}()
+	checkLeases := func() {}
+	if weights != rareWrites {
+		checkLeases = startLeases(ctx, t, seed, gateways, !*faultMachines)
+	}
 	faults := newNemesis(t, f, seed).run(ctx)
 	<-done
+	checkLeases()
 	awaitService(t, f)
 	w.Settle(t.Context(), r, stores[0])
 	h := r.History()

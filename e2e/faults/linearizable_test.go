@@ -79,8 +79,10 @@ func oneHistory(t *testing.T, n *harness.Node, seed uint64, weights hist.Weights
 		defer close(done)
 		w.Run(ctx, r, stores)
 	}()
+	checkLeases := startLeases(ctx, t, seed, []*harness.Node{n}, true)
 	kills := killRepeatedly(ctx, n, rand.New(rand.NewPCG(seed, 1)))
 	<-done
+	checkLeases()
 	w.Settle(t.Context(), r, stores[0])
 	h := r.History()
 	require.Greater(t, h.Acknowledged(), linearizableAcknowledgedMin, "too little happened: %v", h.Stats())

@@ -172,3 +172,12 @@ func PoolOf(n *Node) (ops.Pool, error) {
 	}
 	return a.Pools[0], nil
 }
+
+// PutRevision writes a key through the REST API, and returns its new revision.
+func PutRevision(t *testing.T, n *Node, bucket, key string) string {
+	t.Helper()
+	var put struct{ Revision string }
+	require.NoError(t, json.Unmarshal([]byte(RESTAsRoot(t, n, http.MethodPut, "/kv/"+key+"?bucket="+bucket, "value")), &put))
+	require.Len(t, put.Revision, 24)
+	return put.Revision
+}

@@ -184,16 +184,17 @@ var restPermissions = map[string]wantResponses{
 // restVariants lists the different queries or bodies that one REST route accepts. Each is sent in
 // its own request, so that the refusal of one cannot hide that another is allowed.
 var restVariants = map[string][]string{
-	"GET /range":                  {"?include_values=true", "?versions=true"},
+	"GET /range":                  {"?include_values=true", "?versions=true", "?bucket=bkt"},
 	"GET /watch":                  {"?follow=false"},
 	"POST /admin/v1/objects/find": {`{"bucket":"bkt"}`},
 	"POST /admin/v1/objects/zip":  {`{"bucket":"bkt","keys":["k"]}`, `{"bucket":"bkt","prefixes":[""]}`},
 	"POST /batch": {
 		`[{"op":"get","key":"k"}]`, `[{"op":"put","key":"k","value":"x"}]`, `[{"op":"delete","key":"k"}]`,
-		`[{"op":"move","from":"k","key":"m"}]`,
+		`[{"op":"move","from":"k","key":"m"}]`, `[{"op":"put","key":"k","value":"x","ttl":"1h"}]`,
 	},
-	"GET /{key}":    {"", "?version=null"},
-	"DELETE /{key}": {"", "?version=null"},
+	"GET /{key}":    {"", "?version=null", "?bucket=bkt"},
+	"PUT /{key}":    {"", "?bucket=bkt&ttl=1h"},
+	"DELETE /{key}": {"", "?version=null", "?bucket=bkt"},
 }
 
 // openToAll holds the responses of a REST route that needs no credentials.

@@ -120,3 +120,22 @@ func (s drSite) putWithCustomerKey(bucket string) {
 	})
 	require.NoError(s.t, err)
 }
+
+func TestRevisionsAfterAPromotionExceedThoseOfLostWrites(t *testing.T) {
+	t.Parallel()
+	a, b := startDRPair(t, "")
+	harness.PutRevision(t, a.Node, "photos", "lock")
+	a.wait()
+	refused := b.CLI(t, "put", "lock", "x", "--bucket", "photos")
+	require.Contains(t, refused.Err, "is a standby and read-only")
+	a.holdBack()
+	var lost string
+	for range 300 {
+		lost = harness.PutRevision(t, a.Node, "photos", "lock")
+	}
+	a.Kill()
+	b.replicate(0, "promote photos")
+	promoted := harness.PutRevision(t, b.Node, "photos", "lock")
+	require.Greater(t, promoted, lost)
+	require.Zero(t, b.CLI(t, "put", "lock", "x", "--bucket", "photos", "--if-revision", promoted).Code)
+}

@@ -34,6 +34,7 @@ func sendBatch(t *testing.T, n *harness.Node, ops []batchOp) (results []map[stri
 	require.NoError(t, json.Unmarshal([]byte(harness.RESTAsRoot(t, n, http.MethodPost, "/batch", string(body))), &response))
 	for _, result := range response.Results {
 		versions = append(versions, fmt.Sprint(result["version"]))
+		delete(result, "revision")
 		delete(result, "version")
 		delete(result, "modified")
 	}

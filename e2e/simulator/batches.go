@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// pickRESTBucket chooses the bucket of the REST API, which is the only one that gets batches. It is
-// a bucket of the model, unless the clients of contention.go need the REST API.
+// pickRESTBucket chooses the bucket of the REST API. It is a bucket of the model, unless the
+// clients of contention.go need it.
 func (p *plan) pickRESTBucket(rng *rand.Rand) string {
 	if p.has(contention) {
 		return restBucket
@@ -30,7 +30,9 @@ func (p *plan) pickRESTBucket(rng *rand.Rand) string {
 	return pick(rng, names)
 }
 
-func takesBatches(b *bucket) bool { return b.name == b.plan.restBucket }
+func takesBatches(b *bucket) bool {
+	return b.name == b.plan.restBucket || b.name == "versioned" || b.name == "limited"
+}
 
 // putBatch writes several small objects atomically (I5). Most such batches are packed. They cannot
 // set user metadata, so their common content type maps each ETag to its serial number.
@@ -57,7 +59,7 @@ func (b *bucket) putBatch() {
 	}
 	body, err := json.Marshal(puts)
 	b.must(err, "encoding a batch")
-	b.write(request{rest: true, method: http.MethodPost, target: "batch", body: body}, effects...)
+	b.write(request{rest: true, method: http.MethodPost, target: "batch?bucket=" + b.name, body: body}, effects...)
 }
 
 // batchSerial returns the serial number of an object that putBatch has written, or "".

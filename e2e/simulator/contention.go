@@ -3,6 +3,7 @@ package simulator
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -10,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"minikv/e2e/history"
+	"minikv/e2e/history/leases"
 	"minikv/e2e/history/s3store"
 )
 
@@ -22,6 +24,7 @@ const restBucket = "minikv"
 type sharedKeyRun struct {
 	load     history.Workload
 	recorder *history.Recorder
+	leases   leases.History // of other clients, which compete for a lock
 }
 
 // runSharedKeys runs clients that share keys until ctx is done, and returns their recorded history.
@@ -36,11 +39,20 @@ func (s *sim) runSharedKeys(ctx context.Context, seed uint64) *sharedKeyRun {
 	}
 	c.recorder = history.NewRecorder(keys, nil)
 	var stores []history.Store
+	var gateways []leases.Gateway
 	for i := range 4 {
 		all := s.home.all()
 		stores = append(stores, s.historyStoreAt(all[i%len(all)]))
+		gateways = append(gateways, leases.Gateway{HTTP: s.http, URL: all[i%len(all)].restURL()})
 	}
+	locking := leases.Workload{
+		Seed: seed, Bucket: restBucket, Prefix: "leases/" + c.load.Prefix, Pause: 600 * time.Millisecond, Timeout: c.load.Timeout,
+		AccessKey: root.accessKey, SecretKey: root.secretKey,
+	}
+	var clients sync.WaitGroup
+	clients.Go(func() { c.leases = locking.Run(ctx, gateways[:2]) })
 	c.load.Run(ctx, c.recorder, stores)
+	clients.Wait()
 	return c
 }
 
@@ -61,4 +73,6 @@ func (s *sim) checkSharedKeys(c *sharedKeyRun) {
 	h := c.recorder.History()
 	s.must(history.Check(h, 0), "the clients that share keys")
 	s.add("checked: operations for linearizability", len(h.Entries))
+	s.must(c.leases.Check(!s.clocksJump()), "the clients that compete for a lock")
+	s.add("checked: writes with revisions and leases", c.leases.Writes())
 }

@@ -1,6 +1,10 @@
 package objects
 
-import "minikv/proto/metapb"
+import (
+	"encoding/hex"
+
+	"minikv/proto/metapb"
+)
 
 // withConditionKeys returns a copy of the authorization request that overrides the condition keys
 // for which value reports true.
@@ -23,6 +27,8 @@ func (a Ask) withPreconditions(c *metapb.Conditions) Ask {
 		switch {
 		case key == "s3:if-match" && c.GetIfMatchAny(), key == "s3:if-none-match" && c.GetIfNoneMatchAny():
 			return []string{"*"}, true
+		case key == "s3:if-match" && len(c.GetIfRevision()) > 0 && len(c.GetIfMatch()) == 0:
+			return []string{hex.EncodeToString(c.IfRevision)}, true
 		case key == "s3:if-match":
 			return c.GetIfMatch(), true
 		}

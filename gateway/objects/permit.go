@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/iam/policy"
@@ -56,6 +57,10 @@ type Ask struct {
 	// Terms, if not nil, carries the request's Requester Pays agreement, and receives the bucket's
 	// billing and logging settings.
 	Terms *Terms
+
+	// InRESTBucket is set for the bucket of the REST API, where a time to live needs no permission of
+	// its own. Elsewhere it needs s3:DeleteObject.
+	InRESTBucket bool
 
 	object *objectAccess // the object at Key; nil if it has not been read
 	owner  string        // overrides the object's owner, for a new object or an upload
@@ -339,8 +344,8 @@ func (o *Objects) authorizeExtras(ctx context.Context, p *Permit, acl *iam.ACL, 
 }
 
 // extraActions returns the additional actions that a write needs for its preconditions and tags. A
-// precondition on an ETag, size or time reveals information about the object, so it requires
-// s3:GetObject.
+// precondition on an ETag, revision, size or time reveals information about the object, so it
+// requires s3:GetObject.
 func extraActions(c *metapb.Conditions, tags []*metapb.Pair) (too []iam.Action) {
 	if comparesObject(c) {
 		too = append(too, iam.GetObject)
@@ -357,12 +362,17 @@ func comparesObject(c *metapb.Conditions) bool {
 	}
 	comparesETag := len(c.IfMatch)+len(c.IfNoneMatch) > 0
 	comparesTime := c.IfMatchModifiedS != nil || c.IfModifiedSinceS != nil || c.IfUnmodifiedSinceS != nil
-	return comparesETag || comparesTime || c.IfMatchSize != nil
+	return comparesETag || comparesTime || c.IfMatchSize != nil || len(c.IfRevision) > 0
 }
 
-// needsObject reports whether the preconditions include If-Match, which makes a write fail with
-// errs.NoSuchKey if its key has no object.
-func needsObject(c *metapb.Conditions) bool { return c.GetIfMatchAny() || len(c.GetIfMatch()) > 0 }
+// needsObject reports whether the preconditions include If-Match or a revision, which make a write
+// fail with errs.NoSuchKey if its key has no object.
+func needsObject(c *metapb.Conditions) bool {
+	return c.GetIfMatchAny() || len(c.GetIfMatch()) > 0 || len(c.GetIfRevision()) > 0
+}
+
+// deletesByTTL reports whether a put with this time to live needs s3:DeleteObject.
+func (a *Ask) deletesByTTL(ttl time.Duration) bool { return ttl > 0 && !a.InRESTBucket }
 
 // ref returns a command's reference to the bucket, with the ID and revision that the permit was
 // granted for.

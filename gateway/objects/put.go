@@ -92,6 +92,9 @@ func (o *Objects) admitPut(ctx context.Context, req *PutRequest) (err error) {
 		return err
 	}
 	extras := append(extraActions(req.Conditions, req.Tags), lockActions(req.Lock)...)
+	if req.ask.deletesByTTL(req.TTL) {
+		extras = append(extras, iam.DeleteObject)
+	}
 	if err := o.authorizeExtras(ctx, &req.Permit, req.ACL, extras...); err != nil {
 		return err
 	}

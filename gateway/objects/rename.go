@@ -91,6 +91,7 @@ type move struct {
 	from, to                     object.Key
 	originalKey                  object.Key // the object's key before any earlier moves of the same batch
 	conditions, sourceConditions *metapb.Conditions
+	expires                      bool // the same batch has given the object a time to live
 }
 
 // authorize authorizes a move: writing the new key, and reading and deleting the old one. Without
@@ -113,8 +114,8 @@ func (m move) authorize(ask Ask, b bucketAccess) error {
 	return m.authorizeTagsAndACL(ask, b)
 }
 
-// authorizeTagsAndACL authorizes the tags and the ACL that a moved object keeps, as if a PUT to the
-// new key had them in its headers. It reads the object only if the decision depends on it.
+// authorizeTagsAndACL authorizes the tags, the ACL and the time to live that a moved object keeps,
+// as if a PUT to the new key had them. It reads the object only if the decision depends on it.
 func (m move) authorizeTagsAndACL(ask Ask, b bucketAccess) (failed error) {
 	var source objectAccess
 	row := func() *metapb.ObjectRow {
@@ -135,6 +136,7 @@ func (m move) authorizeTagsAndACL(ask Ask, b bucketAccess) (failed error) {
 		ask.owner = b.ownerOf(row().GetOwner())
 	}
 	tagged := func() bool { return len(row().GetTags()) > 0 }
+	expires := func() bool { return m.expires || row().GetExpiresMs() != 0 }
 	for _, need := range []struct {
 		action  iam.Action
 		key     object.Key
@@ -144,6 +146,7 @@ func (m move) authorizeTagsAndACL(ask Ask, b bucketAccess) (failed error) {
 		{iam.GetObjectTagging, m.from, tagged},
 		{iam.PutObjectTagging, m.to, tagged},
 		{iam.PutObjectACL, m.to, func() bool { return row().GetAcl() != nil }},
+		{iam.DeleteObject, m.to, func() bool { return !ask.InRESTBucket && expires() }},
 	} {
 		// The trial is not reported to Heard: a refusal counts only if the object needs the action.
 		trial := ask

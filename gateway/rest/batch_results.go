@@ -3,6 +3,7 @@ package rest
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -62,9 +63,10 @@ func (c *call) encodeResults(ops []objects.BatchOp, res *objects.BatchResult) ([
 	return e.w.Buf, nil
 }
 
-// estimateSize returns a size that the response exceeds only with version IDs or many escapes.
+// estimateSize returns a size that the response exceeds only with version IDs, times to live or
+// many escapes.
 func (e *resultEncoder) estimateSize() (size int) {
-	const resultBytes, objectBytes = 128, 48 // for the names, and for the fields of bounded length
+	const resultBytes, objectBytes = 168, 48 // for the names, and for the fields of bounded length
 	left := e.left
 	for i, r := range e.res.Results {
 		size += resultBytes + len(e.ops[i].Key)
@@ -90,7 +92,7 @@ func (e *resultEncoder) result(i int) error {
 		e.name("found")
 		e.w.Bool(r.Found)
 	} else {
-		e.written(r.GetPut())
+		e.written(op, r.GetPut())
 	}
 	if op.Get && r.Found {
 		if err := e.object(i); err != nil {
@@ -114,8 +116,11 @@ func opName(op *objects.BatchOp) string {
 }
 
 // written adds the object that a put or a move has created.
-func (e *resultEncoder) written(p *metapb.PutResult) {
-	e.summary(p.GetSize(), digest.ETagOf(p.GetEtag(), p.GetEtagParts()), p.GetModifiedMs())
+func (e *resultEncoder) written(op *objects.BatchOp, p *metapb.PutResult) {
+	e.summary(p.GetSize(), digest.ETagOf(p.GetEtag(), p.GetEtagParts()), p.GetModifiedMs(), p.GetVersion())
+	if op.Put != nil && op.Put.TTL > 0 {
+		e.text("expires", isoTime(p.GetModifiedMs()+op.Put.TTL.Milliseconds()))
+	}
 	if p.GetVersioning() != metapb.Versioning_UNVERSIONED {
 		e.text("version", object.VersionID(p))
 	}
@@ -129,7 +134,10 @@ func (e *resultEncoder) object(i int) error {
 	}
 	e.left -= uint64(len(value))
 	row := e.res.Results[i].Row
-	e.summary(row.GetSize(), objects.RowETag(row), row.GetModifiedMs())
+	e.summary(row.GetSize(), objects.RowETag(row), row.GetModifiedMs(), row.GetVersion())
+	if ms := row.GetExpiresMs(); ms != 0 && e.ops[i].Version == "" {
+		e.text("expires", isoTime(ms))
+	}
 	e.text("content_type", row.GetAttributes().GetContentType())
 	switch {
 	case omitted != "":
@@ -158,13 +166,15 @@ func (e *resultEncoder) readValue(i int) (value []byte, omitted string, err erro
 	return value, omitted, err
 }
 
-func (e *resultEncoder) summary(size uint64, etag digest.ETag, modifiedMs int64) {
+func (e *resultEncoder) summary(size uint64, etag digest.ETag, modifiedMs int64, revision []byte) {
 	e.name("size")
 	e.w.UInt64(size)
 	e.w.RawStr(`,"etag":"`)
 	e.w.Buf = etag.Append(e.w.Buf)
 	e.w.RawStr(`","modified":"`)
 	e.w.Buf = s3.AppendTime(e.w.Buf, modifiedMs)
+	e.w.RawStr(`","revision":"`)
+	e.w.Buf = hex.AppendEncode(e.w.Buf, revision)
 	e.w.RawStr(`"`)
 }
 

@@ -67,7 +67,7 @@ func FuzzBatchResults(f *testing.F) {
 		written := &item{Size: it.Size, ETag: it.ETag, Modified: it.Modified}
 		compare(objects.BatchOp{Put: new(objects.BatchPut)}, &metapb.BatchOpResult{Put: put}, nil, batchResult{Op: "put", item: written})
 		put.Versioning, put.Version = metapb.Versioning_ENABLED, make([]byte, object.VersionLen)
-		written.Version = object.VersionID(put)
+		written.Version, written.Revision = object.VersionID(put), revisionOf(put)
 		compare(objects.BatchOp{From: "from"}, &metapb.BatchOpResult{Put: put}, nil, batchResult{Op: "move", item: written})
 	})
 }

@@ -75,6 +75,10 @@ func (in *batchOp) scanField(d *jx.Decoder, name []byte) error {
 		in.IfMatch = new(value)
 	case "if_none_match":
 		in.IfNoneMatch = new(value)
+	case "if_revision":
+		in.IfRevision = new(value)
+	case "ttl":
+		in.TTL = new(value)
 	case "version":
 		in.Version = new(value)
 	default:

@@ -85,7 +85,7 @@ func TestBatchErrorsNameTheField(t *testing.T) {
 		`[{"op":"put","key":"k","value":5}]`:            `The body is not a batch: value is a string, not number.`,
 		`[{"op":"put","key":["k"]}]`:                    `The body is not a batch: key is a string, not array.`,
 		`[5]`:                                           `The body is not a batch: an operation is an object, not number.`,
-		`[{"op":"get","key":"k","content_type":"a/b"}]`: `Only a put has a value or a content_type.`,
+		`[{"op":"get","key":"k","content_type":"a/b"}]`: `Only a put has a value, a content_type or a ttl.`,
 	} {
 		require.Contains(t, f.do("POST", "/batch", body).text, `"`+want, body)
 	}

@@ -131,8 +131,10 @@ func (c *call) Names() (bucket, key string) {
 	if !c.onObjects() {
 		return "", ""
 	}
-	return string(cmp.Or(c.bucket, c.s.cfg.Bucket)), string(c.key)
+	return string(c.bucketName()), string(c.key)
 }
+
+func (c *call) bucketName() object.Bucket { return cmp.Or(c.bucket, c.s.cfg.Bucket) }
 
 // Describe implements request.Handler.
 func (c *call) Describe(r audit.Record) audit.Record {
@@ -177,6 +179,10 @@ func (c *call) ask(action iam.Action, key object.Key) objects.Ask {
 				return []string{prefix}
 			}
 			return nil
+		case "s3:if-match":
+			if revision := c.query[ifRevisionParam]; revision != "" && c.HTTP.Header["If-Match"] == nil {
+				return []string{revision}
+			}
 		case "s3:max-keys":
 			return c.maxKeys()
 		case "s3:objectcreationoperation":
@@ -185,7 +191,7 @@ func (c *call) ask(action iam.Action, key object.Key) objects.Ask {
 		return c.ConditionKey(name)
 	}
 	return objects.Ask{
-		Who: c.Account, Action: action, Bucket: cmp.Or(c.bucket, c.s.cfg.Bucket), Key: key,
+		Who: c.Account, Action: action, Bucket: c.bucketName(), Key: key, InRESTBucket: c.bucketName() == c.s.cfg.Bucket,
 		Terms: &c.Terms, Accounts: c.s.cfg.Directory, Heard: c.Trail.Object, Facts: conditionValues,
 	}
 }
@@ -208,5 +214,7 @@ func (c *call) allow(action iam.Action) (objects.Permit, error) {
 	if err := c.authenticate(); err != nil {
 		return objects.Permit{}, err
 	}
-	return c.s.cfg.Store.Allow(c.ctx(), c.ask(action, c.key))
+	ask := c.ask(action, c.key)
+	ask.Version = c.query[versionParam]
+	return c.s.cfg.Store.Allow(c.ctx(), ask)
 }

@@ -91,6 +91,9 @@ func errorOf(err error) *Error {
 	}
 	x := s3.ErrorOf(err)
 	e := &Error{Code: string(x.Code), Message: x.Message, status: x.Status, header: x.Header}
+	if object.RefusalOf(err).Condition == object.IfRevision {
+		e.Message = "The key has another revision than that of if_revision."
+	}
 	if errs.Is(err, errs.LimitExceeded) || errs.Is(err, errs.EntityTooLarge) {
 		e.Code, e.status = "EntityTooLarge", http.StatusRequestEntityTooLarge
 	}

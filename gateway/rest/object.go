@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"minikv/gateway/door"
 	"minikv/gateway/iam"
@@ -24,18 +25,21 @@ type putResponse struct {
 	ETag     string `json:"etag"`
 	Size     uint64 `json:"size"`
 	Modified string `json:"modified"`
+	Revision string `json:"revision"`
 	Expires  string `json:"expires,omitempty"`
 	Version  string `json:"version,omitempty"`
 }
 
 func putObject(c *call) error {
-	params, err := c.params("ttl")
+	params, err := c.params(bucketParam, "ttl", ifRevisionParam)
 	if err != nil {
 		return err
 	}
-	ttl, err := parseTTL(params)
-	if err != nil {
-		return err
+	var ttl time.Duration
+	if text, given := params["ttl"]; given {
+		if ttl, err = parseTTL(text); err != nil {
+			return err
+		}
 	}
 	permit, err := c.allow(iam.PutObject)
 	if err != nil {
@@ -53,14 +57,27 @@ func putObject(c *call) error {
 	}
 	etag := digest.ETagOf(res.Etag, res.EtagParts)
 	c.w.Header()["ETag"] = []string{etag.Quoted()}
+	c.w.Header()[object.RevisionHeader] = []string{revisionOf(res)}
+	if object.HidesMD5(res.Seal) {
+		c.setOpaqueETag(res.Checksum)
+	}
 	answer := putResponse{
 		Key: string(c.key), ETag: etag.String(), Size: res.Size, Modified: isoTime(res.ModifiedMs),
-		Version: c.setVersionHeader(res.Versioning, res),
+		Revision: revisionOf(res), Version: c.setVersionHeader(res.Versioning, res),
 	}
 	if ttl > 0 {
 		answer.Expires = isoTime(res.ModifiedMs + ttl.Milliseconds())
 	}
 	return c.json(http.StatusOK, answer)
+}
+
+// setOpaqueETag tells the client that the ETag is not the MD5 of the data, and gives it the
+// object's checksum to verify instead.
+func (c *call) setOpaqueETag(sum *metapb.Checksum) {
+	c.w.Header()[object.OpaqueETagHeader] = []string{"true"}
+	if whole := objects.DigestChecksum(sum); whole.Type == digest.FullObject {
+		s3.SetChecksumHeader(c.w.Header(), whole)
+	}
 }
 
 // putRequest builds a write request from the conditions, metadata and checksums in the request's
@@ -130,7 +147,7 @@ var putOperation = func() *s3.Operation {
 }()
 
 func getObject(c *call) error {
-	version, err := c.version()
+	version, err := c.version(bucketParam, versionParam)
 	if err != nil {
 		return err
 	}
@@ -196,6 +213,7 @@ func (g *getter) choose(obj *objects.Object) (off, n uint64, err error) {
 	h := c.w.Header()
 	h["ETag"] = []string{etag.Quoted()} // a 304 response also needs ETag and Last-Modified
 	h["Last-Modified"] = []string{s3.FormatHTTPTime(obj.Row.ModifiedMs)}
+	h[object.RevisionHeader] = []string{revisionOf(obj.Row)}
 	if err := g.cond.Check(etag, obj.Row.ModifiedMs); err != nil {
 		return 0, 0, err
 	}
@@ -232,15 +250,18 @@ func (g *getter) setHeaders(obj *objects.Object) int {
 	h["Content-Length"] = []string{strconv.FormatUint(g.rng.Length, 10)}
 	// The sandbox keeps stored HTML from running scripts in the origin of this server.
 	h["Content-Security-Policy"] = []string{"sandbox; default-src 'none'"}
-	if !g.partial {
-		return http.StatusOK
+	if g.partial {
+		h["Content-Range"] = []string{g.rng.ContentRange(obj.Size)}
+		return http.StatusPartialContent
 	}
-	h["Content-Range"] = []string{g.rng.ContentRange(obj.Size)}
-	return http.StatusPartialContent
+	if !object.HasMD5ETag(obj.Row) {
+		g.c.setOpaqueETag(obj.Row.Checksum)
+	}
+	return http.StatusOK
 }
 
 func deleteObject(c *call) error {
-	version, err := c.version()
+	version, err := c.version(bucketParam, versionParam, ifRevisionParam)
 	if err != nil {
 		return err
 	}
@@ -273,9 +294,9 @@ func deleteObject(c *call) error {
 const versionParam = "version"
 
 // version returns the request's version parameter, or "" if the request is for the latest version.
-// It refuses all other parameters.
-func (c *call) version() (string, error) {
-	params, err := c.params(versionParam)
+// It refuses all parameters other than names.
+func (c *call) version(names ...string) (string, error) {
+	params, err := c.params(names...)
 	if v, given := params[versionParam]; err == nil && given && v == "" {
 		err = badRequest("The parameter %q is empty.", versionParam)
 	}
@@ -293,8 +314,8 @@ func (c *call) setVersionHeader(v metapb.Versioning, version object.Versioned) s
 	return text
 }
 
-// writeConditions parses the If-Match and If-None-Match headers of a write. It returns nil if there
-// are none.
+// writeConditions parses the If-Match and If-None-Match headers of a write, and its parameter
+// if_revision. It returns nil if there are none.
 func (c *call) writeConditions() (*metapb.Conditions, error) {
 	h := c.HTTP.Header
 	for _, name := range []string{"If-Modified-Since", "If-Unmodified-Since", "If-Range"} {
@@ -306,5 +327,13 @@ func (c *call) writeConditions() (*metapb.Conditions, error) {
 		return nil, badRequest("If-None-Match cannot be empty. Give an ETag or *, or leave the header out.")
 	}
 	r, err := s3.ParseReadConditions(h)
-	return objects.ConditionsOf(&r), err
+	cond := objects.ConditionsOf(&r)
+	revision, given := c.query[ifRevisionParam]
+	if err != nil || !given {
+		return cond, err
+	}
+	if cond, err = withRevision(cond, revision); err != nil {
+		return nil, err
+	}
+	return cond, c.checkRevisionLevel(cond)
 }

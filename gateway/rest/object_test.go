@@ -38,7 +38,7 @@ func TestPutGetHeadDelete(t *testing.T) {
 	a := f.do("PUT", "/a/b", "hello", "Content-Type", "text/plain", "X-Amz-Meta-Colour", "red", "X-Amz-Storage-Class", "STANDARD_IA")
 	require.Equal(t, 200, a.StatusCode, a.text)
 	require.Equal(t, tag("hello"), a.Header.Get("ETag"))
-	require.JSONEq(t, `{"key":"a/b","etag":"5d41402abc4b2a76b9719d911017c592","size":5,"modified":"2023-11-14T22:13:20.000Z"}`, a.text)
+	require.JSONEq(t, `{"key":"a/b","etag":"5d41402abc4b2a76b9719d911017c592","size":5,"modified":"2023-11-14T22:13:20.000Z","revision":""}`, a.text)
 
 	a = f.do("GET", "/a/b", "")
 	require.Equal(t, 200, a.StatusCode)

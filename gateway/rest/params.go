@@ -10,7 +10,7 @@ import (
 
 // params returns the request's query parameters and stores them in c.query. Each of names may
 // appear at most once. Any other parameter is an error (R4), except for x-id and those of a
-// presigned URL.
+// presigned URL. The parameter bucket also sets c.bucket.
 func (c *call) params(names ...string) (map[string]string, error) {
 	out := make(map[string]string, len(names))
 	presigned := sigv4.Classify(c.req) == sigv4.AuthPresignedV4
@@ -34,8 +34,17 @@ func (c *call) params(names ...string) (map[string]string, error) {
 		}
 	}
 	c.query = out
-	return out, nil
+	name, given := out[bucketParam]
+	if !given {
+		return out, nil
+	}
+	var err error
+	c.bucket, err = s3.CheckBucket(name)
+	return out, err
 }
+
+// bucketParam selects another bucket than the API's own.
+const bucketParam = "bucket"
 
 func (c *call) noParams() error {
 	_, err := c.params()

@@ -69,7 +69,7 @@ type Config struct {
 	// Store may be nil. Until Open provides one, the server then serves only liveness checks, metrics
 	// and admin operations.
 	Store  Store
-	Bucket object.Bucket // the bucket that the API serves
+	Bucket object.Bucket // the bucket of requests that name none
 	// S3Port, if not empty, is named in the error for S3 clients that connect to the REST port by
 	// mistake.
 	S3Port string

@@ -7,13 +7,13 @@ import (
 	"minikv/internal/object"
 )
 
-// dropsSlashes reads whether the API's bucket drops leading slashes.
+// dropsSlashes reads whether the request's bucket drops leading slashes.
 func (c *call) dropsSlashes() (bool, error) {
 	store := c.s.objects.Load()
 	if store == nil {
 		return false, nil
 	}
-	return store.DropsSlashes(c.ctx(), c.s.cfg.Bucket)
+	return store.DropsSlashes(c.ctx(), c.bucketName())
 }
 
 // resolveKey replaces the key in the request's path with the stored key that it means.

@@ -9,13 +9,8 @@ import (
 // ttlMax is the longest time to live of an object, in days (100 years).
 const ttlMax = 36500
 
-// parseTTL parses the ttl parameter, an object's time to live such as 90m or 30d. It returns 0 if
-// the parameter is missing.
-func parseTTL(params map[string]string) (time.Duration, error) {
-	s, given := params["ttl"]
-	if !given {
-		return 0, nil
-	}
+// parseTTL parses an object's time to live, such as 90m or 30d.
+func parseTTL(s string) (time.Duration, error) {
 	d, err := units.ParseDuration(s)
 	if err != nil {
 		return 0, badRequest("ttl: %v.", err)

@@ -55,7 +55,7 @@ func parseVersions(p map[string]string) (*metapb.ListVersionsQuery, error) {
 		return nil, err
 	}
 	if req.query.Start != "" || req.query.End != "" || req.query.Reverse || req.values {
-		return nil, badRequest("The versions parameter can only be combined with prefix, limit and cursor.")
+		return nil, badRequest("The versions parameter can only be combined with bucket, prefix, limit and cursor.")
 	}
 	q := &metapb.ListVersionsQuery{Prefix: req.query.Prefix, Limit: req.query.Limit}
 	if marker, key, ok := parseMarkerCursor(cursor); ok {

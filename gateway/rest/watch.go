@@ -20,14 +20,9 @@ func watchChanges(c *call) error {
 	if err := c.identify(); err != nil {
 		return err
 	}
-	q, err := c.params("bucket", "prefix", "after", "follow")
+	q, err := c.params(bucketParam, "prefix", "after", "follow")
 	if err != nil {
 		return err
-	}
-	if name, given := q["bucket"]; given {
-		if c.bucket, err = object.ParseBucket(name); err != nil {
-			return newError(http.StatusBadRequest, "InvalidBucketName", "")
-		}
 	}
 	follow, given := q["follow"]
 	if given && follow != "true" && follow != "false" {
@@ -119,6 +114,7 @@ func describeChange(c *metapb.ChangeRow, feed [16]byte, bucket string) *changest
 	}
 	if event.HasObject(c) {
 		out.Size = &c.Size
+		out.Revision = revisionOf(c)
 		out.ETag = digest.ETagOf(c.Etag, c.EtagParts).String()
 		out.StorageClass = c.Attributes.GetStorageClass()
 	}

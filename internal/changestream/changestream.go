@@ -39,6 +39,7 @@ type Change struct {
 	Latest       bool              `json:"latest"`              // true if the change concerns the key's newest version
 	Size         *uint64           `json:"size,omitempty"`      // nil for a removed version or a delete marker
 	ETag         string            `json:"etag,omitempty"`
+	Revision     string            `json:"revision,omitempty"`
 	StorageClass string            `json:"storage_class,omitempty"`
 	Version      string            `json:"version,omitempty"`
 	DeleteMarker bool              `json:"delete_marker,omitempty"`

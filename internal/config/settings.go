@@ -167,7 +167,7 @@ var settings = []*setting{
 		usage: "domains under which the S3 port serves buckets as static websites (BUCKET.DOMAIN)",
 		set:   fieldSetter(func(c *Config) *[]string { return &c.WebsiteDomains }, parseDomains)},
 	{key: "rest-bucket", typ: "string", def: DefaultRESTBucket, group: groupBuckets, allowed: allowedBucket,
-		usage: "bucket that the REST API reads and writes; created at startup and owned by root",
+		usage: "bucket of the REST requests that name none; created at startup and owned by root",
 		set:   fieldSetter(func(c *Config) *string { return &c.RESTBucket }, parseBucket)},
 	{key: "rest-bucket-on-demand", typ: "bool", def: "false", group: groupBuckets, allowed: allowedBool,
 		usage: "create rest-bucket on its first request instead of at startup",

@@ -55,6 +55,7 @@ const (
 	IfUnmodifiedSince       Condition = "If-Unmodified-Since"
 	IfMatchSize             Condition = "x-amz-if-match-size"
 	IfMatchModified         Condition = "x-amz-if-match-last-modified-time"
+	IfRevision              Condition = "if_revision"
 	SourceIfMatch           Condition = "x-amz-copy-source-if-match"
 	SourceIfNoneMatch       Condition = "x-amz-copy-source-if-none-match"
 	SourceIfModifiedSince   Condition = "x-amz-copy-source-if-modified-since"
@@ -64,6 +65,7 @@ const (
 var conditions = map[Condition]bool{
 	IfMatch: true, IfNoneMatch: true, IfModifiedSince: true, IfUnmodifiedSince: true, IfMatchSize: true, IfMatchModified: true,
 	SourceIfMatch: true, SourceIfNoneMatch: true, SourceIfModifiedSince: true, SourceIfUnmodifiedSince: true,
+	IfRevision: true,
 }
 
 // BadVersion is the error message for a malformed version id.

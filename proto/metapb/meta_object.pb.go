@@ -1557,6 +1557,7 @@ type Conditions struct {
 	IfMatchSize        *uint64                `protobuf:"varint,6,opt,name=if_match_size,json=ifMatchSize,proto3,oneof" json:"if_match_size,omitempty"`
 	IfModifiedSinceS   *int64                 `protobuf:"varint,7,opt,name=if_modified_since_s,json=ifModifiedSinceS,proto3,oneof" json:"if_modified_since_s,omitempty"`
 	IfUnmodifiedSinceS *int64                 `protobuf:"varint,8,opt,name=if_unmodified_since_s,json=ifUnmodifiedSinceS,proto3,oneof" json:"if_unmodified_since_s,omitempty"`
+	IfRevision         []byte                 `protobuf:"bytes,9,opt,name=if_revision,json=ifRevision,proto3" json:"if_revision,omitempty"` // the ObjectRow.version that the object must have
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1645,6 +1646,13 @@ func (x *Conditions) GetIfUnmodifiedSinceS() int64 {
 		return *x.IfUnmodifiedSinceS
 	}
 	return 0
+}
+
+func (x *Conditions) GetIfRevision() []byte {
+	if x != nil {
+		return x.IfRevision
+	}
+	return nil
 }
 
 // NewObject is the metadata of the object that a write creates.
@@ -6402,7 +6410,7 @@ const file_meta_object_proto_rawDesc = "" +
 	"\fConfirmation\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\rR\avolumes\x12\x1a\n" +
 	"\bcounters\x18\x02 \x03(\rR\bcounters\x12\x18\n" +
-	"\x04late\x18\x03 \x03(\rB\x04\x88\xb5\x18\x17R\x04late\"\xbd\x03\n" +
+	"\x04late\x18\x03 \x03(\rB\x04\x88\xb5\x18\x17R\x04late\"\xe4\x03\n" +
 	"\n" +
 	"Conditions\x12)\n" +
 	"\x11if_none_match_any\x18\x01 \x01(\bR\x0eifNoneMatchAny\x12\"\n" +
@@ -6413,7 +6421,9 @@ const file_meta_object_proto_rawDesc = "" +
 	"\x13if_match_modified_s\x18\x05 \x01(\x03H\x00R\x10ifMatchModifiedS\x88\x01\x01\x12'\n" +
 	"\rif_match_size\x18\x06 \x01(\x04H\x01R\vifMatchSize\x88\x01\x01\x122\n" +
 	"\x13if_modified_since_s\x18\a \x01(\x03H\x02R\x10ifModifiedSinceS\x88\x01\x01\x126\n" +
-	"\x15if_unmodified_since_s\x18\b \x01(\x03H\x03R\x12ifUnmodifiedSinceS\x88\x01\x01B\x16\n" +
+	"\x15if_unmodified_since_s\x18\b \x01(\x03H\x03R\x12ifUnmodifiedSinceS\x88\x01\x01\x12%\n" +
+	"\vif_revision\x18\t \x01(\fB\x04\x88\xb5\x18\x19R\n" +
+	"ifRevisionB\x16\n" +
 	"\x14_if_match_modified_sB\x10\n" +
 	"\x0e_if_match_sizeB\x16\n" +
 	"\x14_if_modified_since_sB\x18\n" +

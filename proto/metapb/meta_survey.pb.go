@@ -1983,6 +1983,9 @@ func (s *Survey) inConditions(x *Conditions) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.IfRevision) > 0 {
+		s.needs(25)
+	}
 }
 
 func (s *Survey) inNewObject(x *NewObject) {

@@ -8,16 +8,16 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -30,7 +30,9 @@ import (
 	"minikv/sigv4"
 
 	"minikv/internal/certs"
+	"minikv/internal/digest"
 	"minikv/internal/httpclient"
+	"minikv/internal/object"
 )
 
 // Config configures a Client.
@@ -57,7 +59,7 @@ type Client struct {
 	token  string
 	http   *http.Client
 
-	version string // version ID for Get and Delete; empty for the latest
+	query url.Values // the parameters that With has added
 }
 
 // New returns a Client for cfg. It does not connect to the server.
@@ -182,18 +184,20 @@ func escapeKey(key string) string {
 func (c *Client) keyURL(key string) *url.URL {
 	u := *c.base
 	u.Path, u.RawPath = "/kv/"+key, "/kv/"+escapeKey(key)
-	if c.version != "" {
-		u.RawQuery = url.Values{"version": {c.version}}.Encode()
-	}
+	u.RawQuery = c.query.Encode()
 	return &u
 }
 
-// At returns a copy of c whose Get and Delete address the given version ID. An empty version means
-// the latest one.
-func (c *Client) At(version string) *Client {
-	at := *c
-	at.version = version
-	return &at
+// With returns a copy of c whose Put, Get, Delete and JSON also send a query parameter. If value is
+// empty, it returns c.
+func (c *Client) With(name, value string) *Client {
+	if value == "" {
+		return c
+	}
+	with := *c
+	with.query = url.Values{name: {value}}
+	maps.Copy(with.query, c.query)
+	return &with
 }
 
 // do signs and sends a request. It returns a response with a status of 300 or above as an *Error,
@@ -261,16 +265,18 @@ type Stored struct {
 	ETag string `json:"etag"`
 	Size int64  `json:"size"`
 
-	Version string `json:"version,omitempty"` // empty if the bucket is not versioned
+	Revision string `json:"revision,omitempty"`
+	Expires  string `json:"expires,omitempty"` // empty without a time to live
+	Version  string `json:"version,omitempty"` // empty if the bucket is not versioned
 }
 
 // Put uploads size bytes from r to key, or all of r if size is -1. It returns ErrDamaged if the
-// ETag in the response is not the MD5 of the bytes that were sent.
+// response describes other bytes than were sent.
 func (c *Client) Put(ctx context.Context, key string, r io.Reader, size int64, header http.Header) (*Stored, error) {
 	if size > 0 {
 		r = io.LimitReader(r, size) // a file may have grown since its size was read
 	}
-	sum := &requestBody{hashingReader: hashingReader{r: r, h: md5.New()}, done: make(chan struct{})}
+	sum := &requestBody{hashingReader: hashingReader{r: r, h: newHasher()}, done: make(chan struct{})}
 	resp, err := c.do(ctx, http.MethodPut, c.keyURL(key), sum, size, header)
 	if err != nil {
 		return nil, err
@@ -283,11 +289,11 @@ func (c *Client) Put(ctx context.Context, key string, r io.Reader, size int64, h
 			return nil, ctx.Err()
 		}
 	}
-	etag := strings.Trim(resp.Header.Get("ETag"), `"`)
-	if got := hex.EncodeToString(sum.h.Sum(nil)); etag != got {
-		return nil, fmt.Errorf("%w: sent %s, stored %s", ErrDamaged, got, etag)
+	if err := sum.verify(resp.Header); err != nil {
+		return nil, err
 	}
-	return &Stored{key, etag, sum.n, resp.Header.Get("x-amz-version-id")}, nil
+	stored := new(Stored)
+	return stored, json.NewDecoder(resp.Body).Decode(stored)
 }
 
 // Object is the response to a download. The caller must close Body.
@@ -297,17 +303,17 @@ type Object struct {
 	Body   io.ReadCloser
 }
 
-// Get downloads an object. If the response has the whole object and its ETag is a plain MD5, the
-// body returns ErrDamaged instead of io.EOF when the data does not match that ETag.
+// Get downloads an object. If the response has the whole object, the body returns ErrDamaged
+// instead of io.EOF when the data does not match its ETag or checksum.
 func (c *Client) Get(ctx context.Context, key string, header http.Header) (*Object, error) {
 	resp, err := c.do(ctx, http.MethodGet, c.keyURL(key), nil, 0, header)
 	if err != nil {
 		return nil, err
 	}
 	o := &Object{Header: resp.Header, Size: resp.ContentLength, Body: resp.Body}
-	etag := strings.Trim(resp.Header.Get("ETag"), `"`)
-	if resp.StatusCode == http.StatusOK && len(etag) == 32 {
-		o.Body = &verifyingBody{hashingReader{r: resp.Body, h: md5.New()}, resp.Body, etag}
+	inParts := len(etagOf(resp.Header)) != 2*md5.Size
+	if resp.StatusCode == http.StatusOK && !inParts {
+		o.Body = &verifyingBody{hashingReader{r: resp.Body, h: newHasher()}, resp.Body, resp.Header}
 	}
 	return o, nil
 }
@@ -324,7 +330,10 @@ func (c *Client) Delete(ctx context.Context, key string, header http.Header) err
 // JSON sends a request to path and decodes the JSON response into out.
 func (c *Client) JSON(ctx context.Context, method, path string, query url.Values, body io.Reader, size int64, out any) error {
 	u := *c.base
-	u.Path, u.RawQuery = path, query.Encode()
+	all := url.Values{}
+	maps.Copy(all, c.query)
+	maps.Copy(all, query)
+	u.Path, u.RawQuery = path, all.Encode()
 	header := http.Header{}
 	if body != nil {
 		header.Set("Content-Type", "application/json")
@@ -359,19 +368,38 @@ func (c *Client) Download(ctx context.Context, path string, request any) (*Objec
 	return &Object{Header: resp.Header, Size: resp.ContentLength, Body: resp.Body}, nil
 }
 
-// hashingReader hashes and counts the bytes that are read from r.
+// hashingReader hashes the bytes that are read from r.
 type hashingReader struct {
 	r io.Reader
-	h hash.Hash
-	n int64
+	h *digest.Hasher
+}
+
+func newHasher() *digest.Hasher {
+	return digest.NewHasher(digest.Options{MD5: true, Checksums: digest.SetOf(digest.CRC64NVME)})
 }
 
 func (s *hashingReader) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
-	s.h.Write(p[:n])
-	s.n += int64(n)
+	_, _ = s.h.Write(p[:n]) // never fails
 	return n, err
 }
+
+// verify returns ErrDamaged unless the bytes that were read match the ETag in h. If that is no MD5,
+// as with a KMS key, it compares the CRC64NVME checksum, if h has one.
+func (s *hashingReader) verify(h http.Header) error {
+	sums := s.h.Sums()
+	got, want := sums.ETag().String(), etagOf(h)
+	if h.Get(object.OpaqueETagHeader) != "" {
+		got = sums.Checksum(digest.CRC64NVME).String()
+		want = cmp.Or(h.Get(digest.CRC64NVME.Header()), got)
+	}
+	if got != want {
+		return fmt.Errorf("%w: transferred %s, stored %s", ErrDamaged, got, want)
+	}
+	return nil
+}
+
+func etagOf(h http.Header) string { return strings.Trim(h.Get("ETag"), `"`) }
 
 // requestBody is a request body that is hashed while it is sent. net/http may still read it after
 // the response has arrived, to find the end of the body, so the hash is only safe to use once the
@@ -393,13 +421,13 @@ func (s *requestBody) Close() error {
 type verifyingBody struct {
 	hashingReader
 	io.Closer
-	etag string
+	header http.Header
 }
 
 func (c *verifyingBody) Read(p []byte) (int, error) {
 	n, err := c.hashingReader.Read(p)
-	if err == io.EOF && hex.EncodeToString(c.h.Sum(nil)) != c.etag {
-		return n, ErrDamaged
+	if err == io.EOF {
+		return n, cmp.Or(c.verify(c.header), io.EOF)
 	}
 	return n, err
 }

@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"minikv/internal/digest"
+	"minikv/internal/object"
 )
 
 const helloTag = `"5d41402abc4b2a76b9719d911017c592"`
@@ -27,8 +30,10 @@ func TestPutAndGetDetectETagMismatch(t *testing.T) {
 		w.Header().Set("ETag", helloTag)
 		if r.Method == http.MethodGet {
 			io.WriteString(w, body)
+			return
 		}
 		io.Copy(io.Discard, r.Body)
+		_, _ = io.WriteString(w, "{}")
 	})
 	_, err := c.Put(t.Context(), "k", strings.NewReader("hello"), 5, nil)
 	require.NoError(t, err)
@@ -41,6 +46,24 @@ func TestPutAndGetDetectETagMismatch(t *testing.T) {
 		_, err = io.ReadAll(o.Body)
 		require.ErrorIs(t, err, want)
 	}
+}
+
+func TestAChecksumReplacesAnOpaqueETag(t *testing.T) {
+	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("ETag", `"00000000000000000000000000000000"`)
+		w.Header().Set(object.OpaqueETagHeader, "true")
+		w.Header().Set(digest.CRC64NVME.Header(), digest.Of(digest.CRC64NVME, []byte("hello")).String())
+		_, _ = io.WriteString(w, "{}")
+	})
+	for text, want := range map[string]error{"hello": nil, "hallo": ErrDamaged} {
+		_, err := c.Put(t.Context(), "k", strings.NewReader(text), 5, nil)
+		require.ErrorIs(t, err, want)
+	}
+	o, err := c.Get(t.Context(), "k", nil)
+	require.NoError(t, err)
+	_, err = io.ReadAll(o.Body)
+	require.ErrorIs(t, err, ErrDamaged)
 }
 
 // lateReader returns first immediately, and rest only after release is closed.
@@ -67,7 +90,7 @@ func TestPutHashesWholeBodyDespiteEarlyResponse(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.ReadFull(r.Body, make([]byte, 5))
 		w.Header().Set("ETag", helloTag)
-		w.WriteHeader(http.StatusOK)
+		_, _ = io.WriteString(w, `{"size":5}`)
 		_ = http.NewResponseController(w).Flush()
 		close(answered)
 	})

@@ -3,7 +3,10 @@ package command
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
 	"minikv/gateway/identity"
@@ -11,8 +14,27 @@ import (
 )
 
 // keyValueHelp ends the help of put, get, delete, range and batch.
-const keyValueHelp = "\n\nThis is a key-value command. It always uses the REST API's bucket (the setting rest-bucket, " +
-	"minikv by default), and a key never names a bucket. For other buckets, use minikv ls, cp, cat and rm."
+const keyValueHelp = "\n\nThis is a key-value command, and a key never names a bucket. Without --bucket, it uses the " +
+	"REST API's bucket (the setting rest-bucket, minikv by default). For files and folders, use minikv ls, cp, cat and rm."
+
+// keyConnection has the flags with which a key-value command finds its bucket.
+type keyConnection struct {
+	connection
+	bucket string
+}
+
+func (k *keyConnection) add(c *cobra.Command, e *env) {
+	k.connection.add(c, e)
+	c.Flags().StringVar(&k.bucket, "bucket", "", "bucket of the keys (default: the REST API's bucket)")
+}
+
+func (k *keyConnection) open() (*client.Client, error) {
+	cl, err := k.connection.open()
+	if err != nil {
+		return nil, err
+	}
+	return cl.With("bucket", k.bucket), nil
+}
 
 const (
 	hintTimeout    = 2 * time.Second // a hint must not hold up its command
@@ -21,8 +43,8 @@ const (
 
 // hintAtBucket tells a user at a terminal that a key which looks like BUCKET/KEY names no bucket,
 // and that the command instead would. Scripts get no hint, and cause no request for one.
-func (e *env) hintAtBucket(ctx context.Context, cl *client.Client, instead string, keys ...string) {
-	if !isTerminal(e.err) {
+func (k *keyConnection) hintAtBucket(ctx context.Context, e *env, cl *client.Client, instead string, keys ...string) {
+	if k.bucket != "" || !isTerminal(e.err) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, hintTimeout)
@@ -47,4 +69,13 @@ func bucketExists(ctx context.Context, cl *client.Client, name string) bool {
 	type page struct{ Buckets []identity.AccessibleBucket }
 	a, err := callIAM[page](ctx, cl, "ListAccessibleBuckets", request{"Prefix": name, "MaxItems": 1})
 	return err == nil && len(a.Buckets) > 0 && a.Buckets[0].Name == name
+}
+
+// hintAtFile tells a user at a terminal that a value which names a file is only text.
+func (e *env) hintAtFile(value string) {
+	_, err := os.Stat(value)
+	namesInput := err == nil || value == "-"
+	if namesInput && isTerminal(e.err) {
+		fmt.Fprintf(e.err, "minikv: hint: the value is the text %q; to upload a file, use --file\n", value)
+	}
 }

@@ -16,20 +16,22 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/internal/objects"
+	"minikv/internal/object"
 )
 
 func newPut(e *env) *cobra.Command {
 	var (
-		conn                                    connection
+		conn                                    keyConnection
 		file, contentType, ifMatch, ifNoneMatch string
+		ifRevision, ttl                         string
 	)
 	c := &cobra.Command{
-		Use:     "put KEY",
-		Short:   "Write a key of the REST bucket; for S3 objects, use cp",
-		Example: "  minikv put notes/today --file today.txt\n  tar c . | minikv put backup.tar",
-		Long: "Upload a file or standard input to a key in the REST API's bucket. The returned ETag is " +
-			"verified against the data that was sent." + keyValueHelp,
-		Args: oneKey,
+		Use:     "put KEY [VALUE]",
+		Short:   "Write a key; for files and folders, use cp",
+		Example: "  minikv put flags/beta on --bucket app --ttl 1h\n  minikv put notes/today --file today.txt\n  tar c . | minikv put backup.tar",
+		Long: "Write a value, a file or standard input to a key. What the server has stored is verified " +
+			"against the data that was sent. With --json, the output has the key's new revision." + keyValueHelp,
+		Args: keyAndValue,
 	}
 	conn.add(c, e)
 	f := c.Flags()
@@ -38,13 +40,16 @@ func newPut(e *env) *cobra.Command {
 	f.StringVar(&contentType, "content-type", "", "content type (default: derived from the file name)")
 	f.StringVar(&ifMatch, "if-match", "", "write only if the object has this ETag")
 	f.StringVar(&ifNoneMatch, "if-none-match", "", "write only if the object does not have this ETag; * writes only if it does not exist")
+	f.StringVar(&ifRevision, "if-revision", "", "write only if the key has this revision")
+	f.StringVar(&ttl, "ttl", "", "delete the key after this time, such as 30s, 24h or 7d")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		cl, err := conn.open()
 		if err != nil {
 			return err
 		}
-		e.hintAtBucket(cmd.Context(), cl, "cp FILE", args[0])
-		in, size, err := openInput(cmd.Context(), e, file)
+		conn.hintAtBucket(cmd.Context(), e, cl, "cp FILE", args[0])
+		cl = cl.With("if_revision", ifRevision).With("ttl", ttl)
+		in, size, err := openValue(cmd.Context(), e, file, args[1:])
 		if err != nil {
 			return err
 		}
@@ -70,6 +75,25 @@ func newPut(e *env) *cobra.Command {
 		return err
 	}
 	return c
+}
+
+func keyAndValue(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) == 2 && cmd.Flags().Changed("file"):
+		return usagef("%s takes either a value or --file", cmd.CommandPath())
+	case len(args) == 0 || len(args) > 2:
+		return usagef("%s takes one key and at most one value; see minikv %s --help", cmd.CommandPath(), cmd.Name())
+	}
+	return nil
+}
+
+// openValue opens the value of a put: its argument if it has one, and otherwise the file.
+func openValue(ctx context.Context, e *env, file string, value []string) (io.ReadCloser, int64, error) {
+	if len(value) == 0 {
+		return openInput(ctx, e, file)
+	}
+	e.hintAtFile(value[0])
+	return io.NopCloser(strings.NewReader(value[0])), int64(len(value[0])), nil
 }
 
 func conditions(ifMatch, ifNoneMatch string) http.Header {
@@ -121,17 +145,17 @@ type fileInput struct {
 
 func newGet(e *env) *cobra.Command {
 	var (
-		conn    connection
+		conn    keyConnection
 		output  string
 		span    string
 		version string
 	)
 	c := &cobra.Command{
 		Use:     "get KEY",
-		Short:   "Read a key of the REST bucket; for S3 objects, use cp or cat",
+		Short:   "Read a key; for files and folders, use cp or cat",
 		Example: "  minikv get notes/today --output today.txt\n  minikv get backup.tar | tar x",
-		Long: "Download an object from the REST API's bucket. The output file is created only after all " +
-			"data has arrived and matches the ETag." + keyValueHelp,
+		Long: "Download the value of a key. The output file is created only after all data has arrived " +
+			"and has been verified. With --json, the output has the key's revision." + keyValueHelp,
 		Args: oneKey,
 	}
 	conn.add(c, e)
@@ -154,8 +178,8 @@ func newGet(e *env) *cobra.Command {
 			}
 			h.Set("Range", "bytes="+span)
 		}
-		e.hintAtBucket(cmd.Context(), cl, "cat", args[0])
-		obj, err := cl.At(version).Get(cmd.Context(), args[0], h)
+		conn.hintAtBucket(cmd.Context(), e, cl, "cat", args[0])
+		obj, err := cl.With("version", version).Get(cmd.Context(), args[0], h)
 		if err != nil {
 			return err
 		}
@@ -167,6 +191,7 @@ func newGet(e *env) *cobra.Command {
 		return printJSON(e.out, map[string]any{
 			"key": args[0], "size": n, "etag": strings.Trim(obj.Header.Get("ETag"), `"`),
 			"content_type": obj.Header.Get("Content-Type"), "modified": lastModified(obj.Header), "output": output,
+			"revision": obj.Header.Get(object.RevisionHeader),
 		})
 	}
 	return c
@@ -249,27 +274,29 @@ const versionHelp = "version ID to use instead of the latest version; see minikv
 
 func newDelete(e *env) *cobra.Command {
 	var (
-		conn             connection
-		ifMatch, version string
+		conn                         keyConnection
+		ifMatch, ifRevision, version string
 	)
 	c := &cobra.Command{
 		Use:     "delete KEY",
-		Short:   "Delete a key of the REST bucket; for S3 objects, use rm",
+		Short:   "Delete a key; for files and folders, use rm",
 		Example: "  minikv delete notes/today\n  minikv delete notes/today --if-match b1946ac92492d2347c6235b4d2611184",
-		Long: "Delete an object from the REST API's bucket. Deleting a key that does not exist succeeds, " +
-			"unless --if-match is given." + keyValueHelp,
+		Long: "Delete a key. That succeeds also if the key does not exist, unless --if-match or " +
+			"--if-revision is given." + keyValueHelp,
 		Args: oneKey,
 	}
 	conn.add(c, e)
 	c.Flags().StringVar(&ifMatch, "if-match", "", "delete only if the object has this ETag; * deletes only if it exists")
+	c.Flags().StringVar(&ifRevision, "if-revision", "", "delete only if the key has this revision")
 	c.Flags().StringVar(&version, "version", "", versionHelp)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		cl, err := conn.open()
 		if err != nil {
 			return err
 		}
-		e.hintAtBucket(cmd.Context(), cl, "rm", args[0])
-		if err := cl.At(version).Delete(cmd.Context(), args[0], conditions(ifMatch, "")); err != nil {
+		conn.hintAtBucket(cmd.Context(), e, cl, "rm", args[0])
+		cl = cl.With("version", version).With("if_revision", ifRevision)
+		if err := cl.Delete(cmd.Context(), args[0], conditions(ifMatch, "")); err != nil {
 			return err
 		}
 		if e.json {

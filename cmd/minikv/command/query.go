@@ -20,6 +20,8 @@ type item struct {
 	Size        int64   `json:"size"`
 	ETag        string  `json:"etag"`
 	Modified    string  `json:"modified"`
+	Revision    string  `json:"revision,omitempty"`
+	Expires     string  `json:"expires,omitempty"`
 	ContentType string  `json:"content_type,omitempty"`
 	Value       *string `json:"value,omitempty"`
 	ValueBase64 *string `json:"value_base64,omitempty"`
@@ -38,7 +40,7 @@ type page struct {
 
 func newRange(e *env) *cobra.Command {
 	var (
-		conn               connection
+		conn               keyConnection
 		start, end, prefix string
 		limit              int
 		reverse, values    bool
@@ -46,13 +48,13 @@ func newRange(e *env) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:     "range",
-		Short:   "List the keys of the REST bucket in order",
+		Short:   "List keys in order",
 		Example: "  minikv range --prefix logs/ --reverse --limit 10\n  minikv range --start a --end b --values --json",
-		Long: "List the keys in the REST API's bucket in byte order. Each line has the key, size, " +
+		Long: "List keys in byte order. Each line has the key, size, " +
 			"modification time and ETag, separated by tabs. With --values, each line has the key and " +
 			"the value.\n\n" +
 			"With --versions, all versions are listed, newest first, and each line also has the version " +
-			"ID and one of latest, old or deleted. With --json, each line is a JSON object. Keys and " +
+			"ID and one of latest, old or deleted. With --json, each line is a JSON object, which also has the revision. Keys and " +
 			"values that contain control characters are quoted." + keyValueHelp,
 		Args: noArgs,
 	}
@@ -73,7 +75,7 @@ func newRange(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		e.hintAtBucket(cmd.Context(), cl, "ls", prefix, start, end)
+		conn.hintAtBucket(cmd.Context(), e, cl, "ls", prefix, start, end)
 		q := url.Values{}
 		for name, v := range map[string]string{"start": start, "end": end, "prefix": prefix} {
 			if v != "" {
@@ -173,6 +175,8 @@ type batchResult struct {
 	Size        *int64  `json:"size,omitempty"`
 	ETag        string  `json:"etag,omitempty"`
 	Modified    string  `json:"modified,omitempty"`
+	Revision    string  `json:"revision,omitempty"`
+	Expires     string  `json:"expires,omitempty"`
 	ContentType string  `json:"content_type,omitempty"`
 	Value       *string `json:"value,omitempty"`
 	ValueBase64 *string `json:"value_base64,omitempty"`
@@ -181,17 +185,18 @@ type batchResult struct {
 
 func newBatch(e *env) *cobra.Command {
 	var (
-		conn connection
+		conn keyConnection
 		file string
 	)
 	c := &cobra.Command{
 		Use:     "batch",
-		Short:   "Change several keys of the REST bucket atomically",
+		Short:   "Change several keys atomically",
 		Example: `  echo '[{"op":"put","key":"a","value":"1"},{"op":"delete","key":"b"}]' |` + "\n      minikv batch",
 		Long: "Run the operations in a JSON file atomically: either all of them take effect or none does.\n\n" +
 			"The file contains a list of operations, or an object with that list in \"ops\". Each " +
 			"operation has an \"op\" (put, get, delete or move) and a \"key\". Depending on the op, it also " +
-			"has \"value\" or \"value_base64\", \"from\", \"version\", \"if_match\" and \"if_none_match\"." + keyValueHelp,
+			"has \"value\" or \"value_base64\", \"ttl\", \"from\", \"version\", \"if_revision\", \"if_match\" and " +
+			"\"if_none_match\". With --json, the output has the revisions." + keyValueHelp,
 		Args: noArgs,
 	}
 	conn.add(c, e)
@@ -216,7 +221,7 @@ func newBatch(e *env) *cobra.Command {
 		if err := cl.JSON(cmd.Context(), http.MethodPost, "/batch", nil, io.LimitReader(in, batchBytesMax+1), size, &out); err != nil {
 			return err
 		}
-		e.hintAtBucket(cmd.Context(), cl, "cp, cat or rm with", namesOf(out.Results, func(r batchResult) string { return r.Key })...)
+		conn.hintAtBucket(cmd.Context(), e, cl, "cp, cat or rm with", namesOf(out.Results, func(r batchResult) string { return r.Key })...)
 		for i := range out.Results {
 			if err := printResult(e, &out.Results[i]); err != nil {
 				return err

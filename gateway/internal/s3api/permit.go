@@ -16,6 +16,7 @@ func (c *call) ask() objects.Ask {
 	ask := objects.Ask{
 		Who: c.Account, Action: c.op.Action, Bucket: c.bucket, Key: c.key, Version: c.version,
 		Expect: c.ownerCheck(expectedOwner), Facts: c.conditionValues, Accounts: c.s.directory, Terms: &c.Terms,
+		InRESTBucket: string(c.bucket) == c.s.restBucket,
 	}
 	if c.op.Level != s3.LevelObject || c.op.Action == iam.PutObject { // Bucket operations and object uploads ignore versionId.
 		ask.Version = ""
