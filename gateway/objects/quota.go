@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -40,15 +41,13 @@ func (o *Objects) checkQuota(ctx context.Context, p *Permit, size int64) error {
 
 // usageOf reads the usage of a permit's bucket and of its account. Either may be nil.
 func (o *Objects) usageOf(ctx context.Context, p *Permit) (bucket, account *metapb.UsageRow, err error) {
-	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{
-		Account: p.Bucket().Owner, Prefix: p.Bucket().Name, Limit: 1, // the bucket sorts first among the names with this prefix
-	}}})
-	for _, b := range a.GetUsage().GetBuckets() {
+	a, err := o.readUsage(ctx, p.Bucket())
+	for _, b := range a.GetBuckets() {
 		if b.Bucket.GetName() == p.Bucket().Name {
 			bucket = b.Usage
 		}
 	}
-	return bucket, a.GetUsage().GetAccount(), err
+	return bucket, a.GetAccount(), err
 }
 
 // explainQuota replaces the coordinator's refusal of a command by one that says what fills each
@@ -96,4 +95,25 @@ func quotaContents(u *metapb.UsageRow) string {
 		text += ", and snapshots " + ops.BytesText(u.SnapshotBytes)
 	}
 	return text
+}
+
+// Totals returns the number and the size of a bucket's objects, if the stored totals are exactly
+// those of a listing. Otherwise it returns nil. The caller must have authorized a listing.
+func (o *Objects) Totals(ctx context.Context, bucket *metapb.BucketRow) (*metapb.UsageRow, error) {
+	a, err := o.readUsage(ctx, bucket)
+	for _, b := range a.GetBuckets() {
+		isSame := bytes.Equal(b.Bucket.GetId(), bucket.Id) && bucket.Alias == ""
+		isPlain := b.Bucket.GetVersioning() == metapb.Versioning_UNVERSIONED && b.Bucket.GetOrigin() == 0
+		if isSame && isPlain && len(b.Usage.GetSince()) == 0 {
+			return b.Usage, nil
+		}
+	}
+	return nil, err
+}
+
+func (o *Objects) readUsage(ctx context.Context, bucket *metapb.BucketRow) (*metapb.UsageAnswer, error) {
+	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{
+		Account: bucket.Owner, Prefix: bucket.Name, Limit: 1, // the bucket sorts first among the names with this prefix
+	}}})
+	return a.GetUsage(), err
 }

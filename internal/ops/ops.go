@@ -237,6 +237,13 @@ const S3PortHeader = "X-Minikv-S3-Port"
 // The command line compares the two, because a container's ports may be mapped to other numbers.
 const StoreHeader = "X-Minikv-Store"
 
+// TotalsHeader in HeadBucket asks for the number and the size of the bucket's objects. The response
+// has them in the same header, in TotalsFormat, if the store knows them without a listing.
+const (
+	TotalsHeader = "Minikv-Totals"
+	TotalsFormat = "objects=%d, bytes=%d"
+)
+
 // S3URLHeader has the node's setting s3-url, if that is set, beside S3PortHeader.
 const S3URLHeader = "X-Minikv-S3-Url"
 

@@ -15,7 +15,8 @@ func newDu(e *env) *cobra.Command {
 		Use: "du [BUCKET[/FOLDER]...]", Short: "Add up the sizes of the objects in a folder",
 		Long: "Print the total size, the number of objects and the name of each folder, separated by tabs. Without an " +
 			"argument, do so for each of your account's buckets. On a terminal, sizes have units.\n\n" +
-			"The command lists every object, so minikv usage is faster for whole buckets.\n\n" + filterHelp,
+			"For a whole bucket that has never had versioning, the store knows the totals. Otherwise, the command lists " +
+			"every object.\n\n" + filterHelp,
 		Example: "  minikv du\n  minikv du photos --depth 1\n  minikv du photos/2026 --exclude '*' --include '*.jpg'",
 	}
 	var o objects.UsageOptions

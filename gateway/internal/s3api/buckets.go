@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
 
@@ -172,10 +174,25 @@ func (c *call) headBucket() error {
 		return err
 	}
 	c.setRegionHeader(row)
+	if err := c.setTotalsHeader(row); err != nil {
+		return err
+	}
 	c.Set("x-amz-access-point-alias", "false")
 	c.Header()["Content-Type"] = s3port.XML
 	c.SendEmpty(http.StatusOK)
 	return nil
+}
+
+// setTotalsHeader adds the totals of a bucket to the response, if the request asks for them.
+func (c *call) setTotalsHeader(b *metapb.BucketRow) error {
+	if c.Get(ops.TotalsHeader) == "" {
+		return nil
+	}
+	totals, err := c.s.objects.Totals(c.HTTP.Context(), b)
+	if totals != nil {
+		c.Set(ops.TotalsHeader, fmt.Sprintf(ops.TotalsFormat, totals.Objects, totals.Bytes))
+	}
+	return err
 }
 
 // setRegionHeader sets x-amz-bucket-region, from which clients learn which region to sign for.

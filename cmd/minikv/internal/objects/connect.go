@@ -58,7 +58,13 @@ func openAt(ctx context.Context, cfg s3client.Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{opened}, nil
+	return &Store{opened, cfg.HTTP}, nil
+}
+
+// isMinikv reports whether the server is known to be minikv.
+func (s *Store) isMinikv(ctx context.Context) bool {
+	h := checkHealth(ctx, s.send, strings.TrimSuffix(s.client.String(), "/")+s3HealthPath)
+	return h.header.Get(ops.StoreHeader) != ""
 }
 
 // DevKeys returns the well-known credentials if the S3 API at endpoint is that of a local server

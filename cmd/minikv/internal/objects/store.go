@@ -25,7 +25,10 @@ import (
 )
 
 // Store is the S3 API of a minikv store.
-type Store struct{ client *s3client.Client }
+type Store struct {
+	client *s3client.Client
+	send   s3client.HTTP
+}
 
 // Path names a bucket, an object or a prefix. If Bucket is empty, Key is the name of a local file.
 type Path struct{ Bucket, Key, Version string }

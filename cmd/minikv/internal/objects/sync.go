@@ -120,7 +120,12 @@ func (s *syncRun) deleteExtras(ctx context.Context) error {
 		return err
 	}
 	s.update(func(t *Totals) { t.Deleting = true })
-	return s.each(ctx, s.removeUnchanged, planOf(items))
+	extras := planOf(items)
+	// Other servers may ignore the conditions of a delete, so there each object is compared first.
+	if !s.job.Target.isLocal() && count > 1 && s.isMinikv(ctx) {
+		extras = s.inBatches(ctx, onlyUnchanged, extras)
+	}
+	return s.each(ctx, s.removeUnchanged, extras)
 }
 
 // listTarget returns the entries of a target by name, without the excluded ones. A folder or

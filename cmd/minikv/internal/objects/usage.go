@@ -3,11 +3,14 @@ package objects
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
 
+	"minikv/internal/ops"
 	"minikv/internal/s3client"
 )
 
@@ -34,6 +37,10 @@ type UsageOptions struct {
 // object. The total of p is the last result, after those of its subfolders in sorted order.
 func (s *Store) Usage(ctx context.Context, p Path, o UsageOptions) ([]Usage, error) {
 	total, subfolders := Usage{Path: p.String()}, map[string]Usage{}
+	isWholeBucket := p.Key == "" && !o.Filter.IsSet() && o.Depth == 0 && !o.Versions
+	if isWholeBucket && s.readTotals(ctx, p.Bucket, &total) {
+		return []Usage{total}, nil
+	}
 	var listed int64
 	err := s.listFolderOrKey(ctx, p, o.Versions, func(e s3client.Entry, name string) {
 		listed++
@@ -53,6 +60,23 @@ func (s *Store) Usage(ctx context.Context, p Path, o UsageOptions) ([]Usage, err
 	})
 	all := slices.SortedFunc(maps.Values(subfolders), func(a, b Usage) int { return strings.Compare(a.Path, b.Path) })
 	return append(all, total), err
+}
+
+// readTotals asks the store for its totals of a bucket. It reports false if the bucket must be
+// listed instead. That listing also explains any error.
+func (s *Store) readTotals(ctx context.Context, bucket string, u *Usage) bool {
+	q := s3client.Request{Method: http.MethodHead, Bucket: bucket, Header: http.Header{ops.TotalsHeader: {"true"}}}
+	resp, err := s.client.Send(ctx, q)
+	if err != nil {
+		return false
+	}
+	_ = resp.Body.Close() // it is empty
+	var objects, size int64
+	if _, err := fmt.Sscanf(resp.Header.Get(ops.TotalsHeader), ops.TotalsFormat, &objects, &size); err != nil {
+		return false
+	}
+	u.Objects, u.Size = objects, size
+	return true
 }
 
 func (u *Usage) add(e s3client.Entry) {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/aws/smithy-go"
+
+	"minikv/internal/s3client"
 )
 
 // fields holds the members of one line of JSON output.
@@ -81,8 +83,11 @@ func errorText(err error) string {
 	var (
 		api smithy.APIError
 		get *url.Error
+		own *s3client.Error
 	)
 	switch {
+	case errors.As(err, &own) && own.Message != "":
+		return own.Message
 	case errors.As(err, &api) && api.ErrorMessage() != "":
 		return api.ErrorMessage()
 	case errors.As(err, &api):

@@ -10,13 +10,11 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/internal/objects"
+	"minikv/internal/s3client"
 )
-
-const deleteBatchMax = 1000 // S3's limit on the keys in one DeleteObjects request
 
 // removal holds the flags that select the objects that rm removes.
 type removal struct {
@@ -107,21 +105,20 @@ func (s *session) printRemoved(p place, version string) {
 // versions of one key. It reports each deletion that the store refuses, such as that of a locked
 // version, and continues.
 func (s *session) removeListed(ctx context.Context, p place, r *removal, removed func(p place, version string)) error {
-	var batch []types.ObjectIdentifier
+	bucket := &s3client.Bucket{Client: p.store.client, Name: p.bucket, Around: p.store.client.Retrying}
+	var batch []s3client.Deletion
 	var failed error
 	flush := func() error {
-		if len(batch) == 0 {
-			return nil
-		}
-		out, err := p.store.s3.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &p.bucket, Delete: &types.Delete{Objects: batch}})
+		outcomes, err := bucket.DeleteMany(ctx, batch)
 		if err != nil {
 			return err
 		}
-		for _, o := range out.Deleted {
-			removed(p.at(aws.ToString(o.Key)), aws.ToString(o.VersionId))
-		}
-		for _, e := range out.Errors {
-			s.printError(fmt.Errorf("Unable to remove `%s`. %s", p.at(aws.ToString(e.Key)).arg, aws.ToString(e.Message)))
+		for i, d := range batch {
+			if outcomes[i] == nil {
+				removed(p.at(d.Key), d.Version)
+				continue
+			}
+			s.printError(fmt.Errorf("Unable to remove `%s`. %s", p.at(d.Key).arg, errorText(outcomes[i])))
 			failed = errReported
 		}
 		batch = batch[:0]
@@ -136,12 +133,12 @@ func (s *session) removeListed(ctx context.Context, p place, r *removal, removed
 		}
 		// Flush only when the next entry arrives, so that the marker for the next page is not deleted
 		// before that page is requested.
-		if len(batch) == deleteBatchMax {
+		if len(batch) == s3client.DeleteManyMax {
 			if err := flush(); err != nil {
 				return err
 			}
 		}
-		batch = append(batch, types.ObjectIdentifier{Key: &i.key, VersionId: objects.Optional(i.version)})
+		batch = append(batch, s3client.Deletion{Key: i.key, Version: i.version})
 		return nil
 	})
 	if err != nil && !errors.Is(err, errStop) {

@@ -26,14 +26,17 @@ type store struct {
 	name string
 	s3   *s3.Client
 	http *http.Client
+
+	client *s3client.Client // the owner of s3
 }
 
 // open creates the clients for an alias.
 func (s *session) open(name string, a alias) *store {
 	client := httpclient.New(httpclient.Options{Transport: s.transport(a)})
-	return &store{a, name, s3client.New(s3client.Config{
+	opened := s3client.New(s3client.Config{
 		URL: a.URL, VirtualHost: a.Path == "off", Credentials: s3client.Static(a.AccessKey, a.SecretKey, a.SessionToken), HTTP: client.Do,
-	}).SDK, client}
+	})
+	return &store{a, name, opened.SDK, client, opened}
 }
 
 // rootCAs returns the system's certificate authorities plus those in certs/CAs in the configuration
