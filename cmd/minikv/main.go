@@ -17,6 +17,7 @@ import (
 
 func main() {
 	process.LimitMemory(0, zap.NewNop()) // commands such as import also keep a container's limit
+	process.DelayCollector()
 	run := command.Main
 	if program := minio.Program(os.Args[0]); program != nil {
 		run = program

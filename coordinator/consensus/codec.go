@@ -72,6 +72,15 @@ func (codec) Encode(l *raft.Log, w io.Writer) error {
 // Decode decodes an entry into l, which keeps no reference to b. It returns errs.Corrupt if the
 // entry is malformed, and errs.Unsupported if it has an unknown version.
 func (codec) Decode(b []byte, l *raft.Log) error {
+	if err := decodeShared(b, l); err != nil {
+		return err
+	}
+	l.Data, l.Extensions = bytes.Clone(l.Data), bytes.Clone(l.Extensions)
+	return nil
+}
+
+// decodeShared is like Decode, but l refers to b.
+func decodeShared(b []byte, l *raft.Log) error {
 	const op = "consensus.Decode"
 	if len(b) < codecHeader+codecTrailer {
 		return errs.E(op, errs.Corrupt, "a log entry of %d bytes is too short", len(b))
@@ -96,10 +105,10 @@ func (codec) Decode(b []byte, l *raft.Log) error {
 		l.AppendedAt = time.Unix(0, ns)
 	}
 	if dataLen > 0 {
-		l.Data = bytes.Clone(body[codecHeader : codecHeader+dataLen])
+		l.Data = body[codecHeader : codecHeader+dataLen]
 	}
 	if extLen > 0 {
-		l.Extensions = bytes.Clone(body[codecHeader+dataLen:])
+		l.Extensions = body[codecHeader+dataLen:]
 	}
 	return nil
 }

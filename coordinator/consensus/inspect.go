@@ -59,6 +59,7 @@ type inspection struct {
 	snapshots []store // newest first
 	meta      *walState
 	segments  []segmentReport
+	verified  verifiedEntries
 }
 
 // store describes an inspected database: the live database or a snapshot.
@@ -302,12 +303,17 @@ func (in *inspection) checkLog() {
 		in.meta = &meta
 	}
 	in.Term, in.VoteTerm = stableNumber(meta, string(keyCurrentTerm)), stableNumber(meta, keyVoteTerm)
+	in.verified = verifiedEntries{}
+	var buffer []byte
 	for _, info := range meta.Segments {
-		s, synced, err := checkSegment(in.fs, dir, info, meta.Certified, mark)
+		s, synced, err := checkSegment(in.fs, dir, info, meta.Certified, mark, buffer)
+		buffer = s.data
 		r := segmentReport{SegmentInfo: info, damaged: !in.record(path.Join(logDir, segment.FileName(info)), err)}
 		entries := s.entries[:s.whole]
 		if r.damaged {
 			entries = s.entries
+		} else {
+			in.verified.add(&r, s)
 		}
 		for _, e := range slices.Backward(entries) {
 			if r.holds(e.index) {

@@ -20,15 +20,11 @@ import (
 	"minikv/internal/vfs"
 )
 
-// discardDamage inspects the directory before anything in it is changed. It refuses a directory
-// that may lack an acknowledged entry. Otherwise it discards the damaged parts, which can be
-// rebuilt.
-func (n *Node) discardDamage() error {
+// discardDamage acts on the inspection of the directory, before anything in it is changed. It
+// refuses a directory that may lack an acknowledged entry. Otherwise it discards the damaged parts,
+// which can be rebuilt.
+func (n *Node) discardDamage(in *inspection) error {
 	fs, dir := n.opts.FS, n.opts.Dir
-	in, err := inspect(fs, dir, integrity.Start)
-	if err != nil {
-		return err
-	}
 	if !in.Usable {
 		return integrity.Refuse(dir, in.Findings(fs, dir))
 	}

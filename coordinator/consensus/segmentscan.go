@@ -58,18 +58,23 @@ func (s *segmentScan) last() uint64 { return s.base + uint64(s.whole) - 1 }
 // readSegment reads and scans a segment file. The scan is never nil. After a read error, it holds
 // the data around the unreadable parts.
 func readSegment(fs vfs.FS, name string, base uint64) (*segmentScan, error) {
+	return readSegmentInto(nil, fs, name, base)
+}
+
+// readSegmentInto is like readSegment, and overwrites buffer if that is large enough.
+func readSegmentInto(buffer []byte, fs vfs.FS, name string, base uint64) (*segmentScan, error) {
 	f, err := fs.Open(name)
 	if err != nil {
 		return scanSegment(nil, base), err
 	}
 	defer f.Close()
-	data, err := readWritten(f)
+	data, err := readWritten(f, buffer)
 	return scanSegment(data, base), err
 }
 
 // readWritten reads a file, except for most of its trailing zeros, so that a mostly empty segment
 // needs little memory. It returns unreadable pages as zeros, together with the first read error.
-func readWritten(f vfs.File) (data []byte, err error) {
+func readWritten(f vfs.File, buffer []byte) (data []byte, err error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -77,6 +82,7 @@ func readWritten(f vfs.File) (data []byte, err error) {
 	const step, page = 256 << 10, 4 << 10
 	read := func(b []byte, off int64) {
 		if n, readErr := f.ReadAt(b, off); n == len(b) || readErr == io.EOF {
+			clear(b[n:])
 			return
 		}
 		for i := 0; i < len(b); i += page {
@@ -95,7 +101,11 @@ func readWritten(f vfs.File) (data []byte, err error) {
 			break
 		}
 	}
-	data = make([]byte, min(info.Size(), end+2*walFrameHeader)) // a commit frame may end with zeros
+	size := min(info.Size(), end+2*walFrameHeader) // a commit frame may end with zeros
+	if int64(cap(buffer)) <= size {
+		buffer = make([]byte, size, size+size/16) // the next segment is often a little larger
+	}
+	data = buffer[:size]
 	read(data, 0)
 	return data, err
 }

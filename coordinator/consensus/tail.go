@@ -31,10 +31,12 @@ import (
 // checkSegment reads a segment, and returns errs.Corrupt if it lacks an entry that was synced. A
 // sealed segment must contain its last entry. For the tail, three sources show that an entry was
 // synced: a later batch, the file SYNCED, and the index that META records at a clean stop. synced
-// is the highest index among them.
-func checkSegment(fs vfs.FS, dir string, info types.SegmentInfo, certified uint64, mark syncedMark) (s *segmentScan, synced uint64, err error) {
+// is the highest index among them. The scan uses buffer if that is large enough.
+func checkSegment(
+	fs vfs.FS, dir string, info types.SegmentInfo, certified uint64, mark syncedMark, buffer []byte,
+) (s *segmentScan, synced uint64, err error) {
 	name := fs.PathJoin(dir, segment.FileName(info))
-	s, err = readSegment(fs, name, info.BaseIndex)
+	s, err = readSegmentInto(buffer, fs, name, info.BaseIndex)
 	if err == nil && s.synced > s.last() { // a running coordinator may have appended during the read
 		if again, err := readSegment(fs, name, info.BaseIndex); err == nil && again.end > s.end {
 			s.synced = s.last()
@@ -69,7 +71,7 @@ func repairTail(fs vfs.FS, dir string, m *walMeta) (tailSpace, error) {
 		return tailSpace{}, nil
 	}
 	name := fs.PathJoin(dir, segment.FileName(info))
-	s, _, err := checkSegment(fs, dir, info, m.doc.Certified, readSynced(fs, dir))
+	s, _, err := checkSegment(fs, dir, info, m.doc.Certified, readSynced(fs, dir), nil)
 	if err == nil && s.data != nil {
 		err = zeroTornTail(fs, name, s)
 	}

@@ -26,7 +26,7 @@ var _ types.SegmentReader = (*unindexed)(nil)
 func openUnindexed(fs vfs.FS, dir string, info types.SegmentInfo) (types.SegmentReader, error) {
 	const op = "consensus.openUnindexed"
 	name := fs.PathJoin(dir, segment.FileName(info))
-	s, _, err := checkSegment(fs, dir, info, 0, syncedMark{})
+	s, _, err := checkSegment(fs, dir, info, 0, syncedMark{}, nil)
 	if err != nil {
 		return nil, errs.Wrap(op+": "+name, err)
 	}

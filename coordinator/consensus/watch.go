@@ -127,10 +127,9 @@ func (n *Node) barrier() {
 // including entries from before a restart. It also limits the size of the trailing entries that
 // stay in the log.
 func (n *Node) watchLogSize() {
-	inherited := n.log.bytesAtOpen
-	lastBytes, lastIndex := uint64(0), n.newestSnapshot()
+	lastIndex := n.newestSnapshot()
 	for n.awaitLogGrowth() {
-		bytes := inherited + n.log.appended.Load() - lastBytes
+		bytes := n.log.bytesSinceSnapshot()
 		if bytes < n.log.sizes.snapshotBytes() {
 			continue
 		}
@@ -141,9 +140,8 @@ func (n *Node) watchLogSize() {
 		}
 		n.measureStore()
 		// The count is reset after a failure too, so that the next attempt is not immediate.
-		lastBytes += bytes - inherited
+		n.log.snapshotted.Add(bytes)
 		lastIndex = index
-		inherited = 0
 	}
 }
 
@@ -170,13 +168,18 @@ func (n *Node) setTrailing(bytes, entries uint64) {
 	if entries > 0 {
 		keep = n.log.sizes.span() / max(1, bytes/entries)
 	}
+	keep = cmp.Or(n.opts.TrailingEntries, min(max(keep, trailingEntriesMin), trailingEntriesMax))
+	if err := n.keepTrailing(keep); err != nil {
+		n.opts.Log.Warn("cannot change the number of trailing Raft log entries", zap.Error(err))
+	}
+}
+
+func (n *Node) keepTrailing(entries uint64) error {
 	n.reloadMu.Lock()
 	defer n.reloadMu.Unlock()
 	c := n.raft.ReloadableConfig()
-	c.TrailingLogs = cmp.Or(n.opts.TrailingEntries, min(max(keep, trailingEntriesMin), trailingEntriesMax))
-	if err := n.raft.ReloadConfig(c); err != nil {
-		n.opts.Log.Warn("cannot change the number of trailing Raft log entries", zap.Error(err))
-	}
+	c.TrailingLogs = entries
+	return n.raft.ReloadConfig(c)
 }
 
 // Snapshot takes a snapshot now. If ctx ends first, Snapshot returns but the snapshot continues,

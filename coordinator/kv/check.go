@@ -1,10 +1,13 @@
 package kv
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"syscall"
@@ -214,15 +217,31 @@ func CheckTable(fs vfs.FS, name string) error {
 	blocks = slices.Concat(blocks, layout.Index, layout.ValueBlock, []block.Handle{
 		layout.TopIndex, layout.RangeDel, layout.RangeKey, layout.ValueIndex, layout.Properties, layout.MetaIndex, layout.BlobReferenceIndex,
 	})
+	blocks = slices.DeleteFunc(blocks, func(h block.Handle) bool { return h.Length == 0 })
+	slices.SortFunc(blocks, func(a, b block.Handle) int { return cmp.Compare(a.Offset, b.Offset) })
+	return checkBlocks(f, blocks)
+}
+
+// checkReadBytes is the size of the reads of checkBlocks. A block has about 4 KiB.
+const checkReadBytes = 64 << 10
+
+// checkBlocks verifies blocks that are in the order of their offsets.
+func checkBlocks(f io.ReaderAt, blocks []block.Handle) error {
+	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, math.MaxInt64), checkReadBytes)
 	var b []byte
+	var at uint64
 	for _, h := range blocks {
-		if h.Length == 0 {
-			continue
+		if h.Offset < at {
+			return errs.E("", errs.Corrupt, "the block at byte %d overlaps another", h.Offset)
 		}
-		b = slices.Grow(b[:0], int(h.Length+block.TrailerLen))[:h.Length+block.TrailerLen]
-		if n, err := f.ReadAt(b, int64(h.Offset)); n < len(b) {
+		if _, err := r.Discard(int(h.Offset - at)); err != nil {
 			return err
 		}
+		b = slices.Grow(b[:0], int(h.Length+block.TrailerLen))[:h.Length+block.TrailerLen]
+		if _, err := io.ReadFull(r, b); err != nil {
+			return err
+		}
+		at = h.Offset + uint64(len(b))
 		if block.ValidateChecksum(block.ChecksumTypeCRC32c, b, h) != nil {
 			return errs.E("", errs.Corrupt, "the block at byte %d does not match its checksum", h.Offset)
 		}

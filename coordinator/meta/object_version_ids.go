@@ -108,11 +108,11 @@ func placeByID(r getter, b *metapb.BucketRow, key string, id []byte) (versionPla
 
 // findVersion finds a version of a key. It refuses with errs.Unavailable if the key is unfinished.
 func findVersion(r getter, b *metapb.BucketRow, key string, name versionName) (p versionPlace, err error) {
-	cur, at := new(metapb.ObjectRow), objectKey(b.Id, key)
-	switch found, err := load(r, at, cur); {
+	at := objectKey(b.Id, key)
+	switch cur, err := loadObject(r, at); {
 	case err != nil:
 		return p, err
-	case found && name.matches(cur):
+	case cur != nil && name.matches(cur):
 		return versionPlace{cur, true, at}, nil
 	case b.Versioning == metapb.Versioning_UNVERSIONED:
 		return p, nil

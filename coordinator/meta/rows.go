@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/coordinator/kv"
+	"minikv/coordinator/meta/internal/codec"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -24,6 +25,17 @@ func load(r getter, key []byte, m proto.Message) (found bool, err error) {
 		return false, err
 	}
 	return true, decodeRow(v, m)
+}
+
+// loadObject is a faster load for an ObjectRow. It returns nil if the row does not exist.
+func loadObject(r getter, key []byte) (*metapb.ObjectRow, error) {
+	v, found, err := r.Get(nil, key)
+	if err != nil || !found {
+		return nil, err
+	}
+	var d codec.Decoder
+	row, err := d.ObjectRow(v)
+	return row, errs.WrapKind("meta.decodeRow", errs.Corrupt, err)
 }
 
 func decodeRow(v []byte, m proto.Message) error {

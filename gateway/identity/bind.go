@@ -3,20 +3,20 @@ package identity
 import (
 	"context"
 	"path"
-	"regexp"
 	"strings"
 
 	"minikv/gateway/iam/policy"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
 var (
-	ownerARN     = regexp.MustCompile(`^arn:aws:iam::([0-9]{12}):(user|role)(/.*/|/)([^/]+)$`)
-	ldapUserName = regexp.MustCompile(`^ldap~.*-[0-9a-f]{16}-[0-9a-f]{6}$`)
-	sessionARN   = regexp.MustCompile(`^arn:aws:sts::([0-9]{12}):assumed-role/([^/]+)/([^/]+)$`)
+	ownerARN     = lazyregexp.New(`^arn:aws:iam::([0-9]{12}):(user|role)(/.*/|/)([^/]+)$`)
+	ldapUserName = lazyregexp.New(`^ldap~.*-[0-9a-f]{16}-[0-9a-f]{6}$`)
+	sessionARN   = lazyregexp.New(`^arn:aws:sts::([0-9]{12}):assumed-role/([^/]+)/([^/]+)$`)
 )
 
 // Bind maps the ARNs of the users, roles and sessions that a policy names to their unique IDs, for

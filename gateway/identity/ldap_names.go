@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"slices"
 
+	"minikv/internal/lazyregexp"
 	"minikv/internal/ldap"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
-var notInLDAPName = regexp.MustCompile(`[^a-z0-9._]+`)
+var notInLDAPName = lazyregexp.New(`[^a-z0-9._]+`)
 
 // ldapName returns the usual name of the group with a DN, such as ldap~dev-0123456789abcdef. DNs
 // that look alike share it. The name of a user has a further suffix, because several people can

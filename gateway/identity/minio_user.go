@@ -1,18 +1,18 @@
 package identity
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"minikv/gateway/callers"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
 // chosenKeyPattern matches the access keys that clients may choose. It excludes slashes, commas and
 // equals signs, which delimit the key in a signature.
-var chosenKeyPattern = regexp.MustCompile(`^[\w+.@!#$%&'()*:;?[\]^|~-]{3,64}$`)
+var chosenKeyPattern = lazyregexp.New(`^[\w+.@!#$%&'()*:;?[\]^|~-]{3,64}$`)
 
 const (
 	chosenSecretMin = 8

@@ -1,9 +1,10 @@
 package identity
 
 import (
-	"regexp"
 	"strings"
 	"time"
+
+	"minikv/internal/lazyregexp"
 )
 
 // These are the maximum lengths of names and paths, in characters.
@@ -17,8 +18,8 @@ const (
 type Map []entry
 
 var (
-	nameForm = regexp.MustCompile(`^[\w+=,.@-]+$`)
-	pathForm = regexp.MustCompile(`^/([\x21-\x7f]+/)?$`)
+	nameForm = lazyregexp.New(`^[\w+=,.@-]+$`)
+	pathForm = lazyregexp.New(`^/([\x21-\x7f]+/)?$`)
 )
 
 func checkName(field, s string, most int) error {
@@ -35,7 +36,7 @@ func checkName(field, s string, most int) error {
 // minioNameForm matches the names that MinIO's admin API can create in addition. It lacks the slash
 // and the wildcards, with which the ARN of a name could stand for other identities, and the
 // equals sign of a DN.
-var minioNameForm = regexp.MustCompile(`^[\w+,.@!#$%&'():;[\]^|~ -]+$`)
+var minioNameForm = lazyregexp.New(`^[\w+,.@!#$%&'():;[\]^|~ -]+$`)
 
 func isMinIOName(s string, most int) bool {
 	for _, reserved := range []string{":", "arn:", LDAPPrefix, ldapNamePrefix} {

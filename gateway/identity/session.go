@@ -3,7 +3,6 @@ package identity
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/iam/policy"
 	"minikv/internal/errs"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -70,8 +70,8 @@ func (f *Factor) refuse() error {
 }
 
 var (
-	roleARN     = regexp.MustCompile(`^arn:aws:iam::([0-9]{12}):role(/.*/|/)([^/]+)$`)
-	sessionName = regexp.MustCompile(`^[\w+=,.@-]{2,64}$`)
+	roleARN     = lazyregexp.New(`^arn:aws:iam::([0-9]{12}):role(/.*/|/)([^/]+)$`)
+	sessionName = lazyregexp.New(`^[\w+=,.@-]{2,64}$`)
 )
 
 var stsActions = []Verb{

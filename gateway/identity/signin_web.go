@@ -5,12 +5,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"strings"
 	"time"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/oidc"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -126,7 +126,7 @@ func (d *Draft) providerForClaims(c *oidc.Claims, digits string) (*metapb.Identi
 	return row, err
 }
 
-var notInSessionName = regexp.MustCompile(`[^\w+=,.@-]`)
+var notInSessionName = lazyregexp.New(`[^\w+=,.@-]`)
 
 // sessionNameMax is the length of the longest session name.
 const sessionNameMax = 64

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"regexp"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/payload"
 	"minikv/gateway/s3"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -128,7 +128,7 @@ func (o *Objects) cipherOfNamedKey(ctx context.Context, r *ReplicaRequest, want 
 }
 
 // keyNameForm matches the names that a KMS key can be created with.
-var keyNameForm = regexp.MustCompile(`^[\w+=,.@-]{1,128}$`)
+var keyNameForm = lazyregexp.New(`^[\w+=,.@-]{1,128}$`)
 
 // asService returns a copy of the authorization request with iam.ReplicationService as its caller.
 // The sender needs no permission for a KMS key that the primary has chosen, because the key only

@@ -104,8 +104,8 @@ func checkEncryption(op *Operation, name, value string) error {
 // isEncryption reports whether name is a server-side encryption header, for the object itself or
 // for the source of a copy.
 func isEncryption(name string) bool {
-	name = strings.ToLower(name)
-	return strings.HasPrefix(name, HeaderEncryption) || strings.HasPrefix(name, prefixedHeader(OfSource, HeaderEncryption))
+	beginsWith := func(prefix string) bool { return strings.EqualFold(name[:min(len(name), len(prefix))], prefix) }
+	return beginsWith(HeaderEncryption) || beginsWith(OfSource+"server-side-encryption")
 }
 
 // prefixedHeader returns name with "x-amz-" replaced by prefix, or name itself if prefix is empty.

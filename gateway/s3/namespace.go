@@ -1,8 +1,9 @@
 package s3
 
 import (
-	"regexp"
 	"strings"
+
+	"minikv/internal/lazyregexp"
 )
 
 // HeaderNamespace names the namespace of a new bucket. AccountRegional is its value for the names
@@ -31,7 +32,7 @@ func CheckRegionalName(bucket, accountID, region string) error {
 		With("BucketName", bucket)
 }
 
-var regionalName = regexp.MustCompile(`^.*-(\d{12})-[a-z0-9-]+-an$`)
+var regionalName = lazyregexp.New(`^.*-(\d{12})-[a-z0-9-]+-an$`)
 
 // NamespaceAccount returns the ID of the account in whose regional namespace a name is, or "".
 func NamespaceAccount(bucket string) string {

@@ -2,9 +2,10 @@ package s3
 
 import (
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
+
+	"minikv/internal/lazyregexp"
 )
 
 // unknownOperation returns a placeholder for a request that matches no row of the operation table.
@@ -70,8 +71,8 @@ func refuseNewerOperation(op *Operation, q Query, h http.Header) error {
 
 // These expressions match names in the style of AWS's operations and subresources.
 var (
-	operationName   = regexp.MustCompile(`^[A-Z][a-z]+[A-Za-z0-9]*$`)
-	subresourceName = regexp.MustCompile(`^[a-z][A-Za-z-]{2,}$`)
+	operationName   = lazyregexp.New(`^[A-Z][a-z]+[A-Za-z0-9]*$`)
+	subresourceName = lazyregexp.New(`^[a-z][A-Za-z-]{2,}$`)
 )
 
 func isMissingOperation(name string) bool {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"minikv/internal/lazyregexp"
 	"minikv/internal/units"
 )
 
@@ -48,7 +48,7 @@ func init() {
 	settings = slices.Insert(settings, at, acmeSettings...)
 }
 
-var qualifiedName = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$`)
+var qualifiedName = lazyregexp.New(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$`)
 
 func parseACMEDomains(s string) (names []string, _ error) {
 	if units.IsOff(s) {

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,8 @@ import (
 	"github.com/knadh/koanf/providers/posflag"
 	"github.com/knadh/koanf/v2"
 	"github.com/spf13/pflag"
+
+	"minikv/internal/lazyregexp"
 )
 
 const (
@@ -28,7 +29,7 @@ var clientEnv = []string{
 
 // foreignEnv matches the MINIKV_* variables that are not settings. Tests set some of them, and
 // Kubernetes and Docker links set the others for a service named minikv or minikv-something.
-var foreignEnv = regexp.MustCompile(`^MINIKV_(BIN|TEST_.*|([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?))$`)
+var foreignEnv = lazyregexp.New(`^MINIKV_(BIN|TEST_.*|([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?))$`)
 
 // isForeignEnv reports whether Kubernetes, Docker or a test has set a variable. Their variables
 // that end in _PORT hold URLs, except for _SERVICE_PORT and those that linkPart matches. Any other
@@ -41,7 +42,7 @@ func isForeignEnv(name, value string) bool {
 	return !needsURL || strings.Contains(value, "://")
 }
 
-var linkPart = regexp.MustCompile(`_PORT_[0-9]+_(TCP|UDP|SCTP)_PORT$`)
+var linkPart = lazyregexp.New(`_PORT_[0-9]+_(TCP|UDP|SCTP)_PORT$`)
 
 // AddFlags adds --config and the flag of every setting but the secret ones.
 func AddFlags(fs *pflag.FlagSet) {

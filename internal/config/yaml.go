@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"minikv/internal/lazyregexp"
 	"minikv/internal/saved"
 )
 
@@ -68,7 +69,7 @@ func findOddSpace(b []byte) error {
 
 var (
 	errorLine = regexp.MustCompile(`^yaml: line ([0-9]+): `)
-	tabIndent = regexp.MustCompile(`^[ -]*\t[ \t]*[^\s]`)
+	tabIndent = lazyregexp.New(`^[ -]*\t[ \t]*[^\s]`)
 )
 
 // explainYAML adds the most likely cause to an error of the YAML parser, whose messages are about

@@ -3,12 +3,13 @@ package ldap
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	goldap "github.com/go-ldap/ldap/v3"
+
+	"minikv/internal/lazyregexp"
 )
 
 // activeDirectoryAttributes are requested for every user. Other servers ignore them.
@@ -77,7 +78,7 @@ func integerOf(entry *goldap.Entry, attribute string) (int64, error) {
 }
 
 // memberItem matches the test of membership in the group filter, with or without a matching rule.
-var memberItem = regexp.MustCompile(`\((?i:member|uniqueMember|memberUid)(:[\w.:-]*)?=[^()]*%[ds][^()]*\)`)
+var memberItem = lazyregexp.New(`\((?i:member|uniqueMember|memberUid)(:[\w.:-]*)?=[^()]*%[ds][^()]*\)`)
 
 // withTokenGroups widens a group filter's test of membership to the groups that Active Directory
 // has computed for an entry. Only those include the primary group and the groups that contain it.

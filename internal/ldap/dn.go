@@ -1,12 +1,12 @@
 package ldap
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	goldap "github.com/go-ldap/ldap/v3"
 
+	"minikv/internal/lazyregexp"
 	"minikv/internal/ldap/lettercase"
 )
 
@@ -14,9 +14,9 @@ import (
 const dnBytesMax = 2048
 
 var (
-	attributeType = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*$`)
+	attributeType = lazyregexp.New(`^[A-Za-z0-9][\w.-]*$`)
 	// berValue matches a value in BER encoding, whose length field could demand gigabytes of memory.
-	berValue = regexp.MustCompile(`= *#`)
+	berValue = lazyregexp.New(`= *#`)
 )
 
 // parseDN parses a DN and folds its values. It returns nil if text is not a DN.

@@ -4,14 +4,14 @@ package ldap
 // finds out whether that hides groups.
 
 import (
-	"regexp"
-
 	goldap "github.com/go-ldap/ldap/v3"
+
+	"minikv/internal/lazyregexp"
 )
 
 // routineReferral matches the partitions to which every search from the root of an Active Directory
 // domain refers. They have no security groups.
-var routineReferral = regexp.MustCompile(`(?i)^ldaps?://[^/]*/(DC=DomainDnsZones|DC=ForestDnsZones|(CN=Schema,)?CN=Configuration),DC=`)
+var routineReferral = lazyregexp.New(`(?i)^ldaps?://[^/]*/(DC=DomainDnsZones|DC=ForestDnsZones|(CN=Schema,)?CN=Configuration),DC=`)
 
 // Referral returns the URL of the first referral that a search for a user's groups has met on this
 // connection, or "". If there is one, the caller must call CheckNotReferred for each group that

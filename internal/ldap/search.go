@@ -2,11 +2,12 @@ package ldap
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	goldap "github.com/go-ldap/ldap/v3"
+
+	"minikv/internal/lazyregexp"
 )
 
 // entriesMax limits the result of a search, and so the groups of a user. A longer result is an
@@ -18,7 +19,7 @@ var noAttributes = []string{"1.1"}
 
 // notAGroup matches the classes of entries that are mistaken for groups. A policy on such an entry
 // would apply to nobody.
-var notAGroup = regexp.MustCompile(`(?i)^(organizationalUnit|organization|container|domain|person|inetOrgPerson|account)$`)
+var notAGroup = lazyregexp.New(`(?i)^(organizationalUnit|organization|container|domain|person|inetOrgPerson|account)$`)
 
 // Group returns the directory's spelling of a group's DN, or "" if the group base has no such
 // group.

@@ -7,10 +7,12 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"minikv/internal/lazyregexp"
 )
 
 var (
-	configTarget = regexp.MustCompile(`^\s*notify_([a-z]{1,32})(?::([\w.-]{1,80}))?(?:\s|$)`)
+	configTarget = lazyregexp.New(`^\s*notify_([a-z]{1,32})(?::([\w.-]{1,80}))?(?:\s|$)`)
 	configKey    = regexp.MustCompile(`\s([a-z_]+)=`)
 )
 

@@ -11,12 +11,12 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"minikv/internal/lazyregexp"
 	"minikv/internal/units"
 )
 
@@ -141,12 +141,12 @@ func withScheme(address, scheme string) string {
 func ValidName(name string) bool { return namePattern.MatchString(name) }
 
 var (
-	namePattern    = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,80}$`)
-	topicPattern   = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,249}$`)
-	subjectPattern = regexp.MustCompile(`^[^\s.*>]+(\.[^\s.*>]+)*$`)
-	versionPattern = regexp.MustCompile(`^[0-9]{1,2}(\.[0-9]{1,2}){1,3}$`)
-	regionPattern  = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
-	accountPattern = regexp.MustCompile(`^([0-9]{12}|\*)$`)
+	namePattern    = lazyregexp.New(`^[A-Za-z0-9_.-]{1,80}$`)
+	topicPattern   = lazyregexp.New(`^[A-Za-z0-9_.-]{1,249}$`)
+	subjectPattern = lazyregexp.New(`^[^\s.*>]+(\.[^\s.*>]+)*$`)
+	versionPattern = lazyregexp.New(`^[0-9]{1,2}(\.[0-9]{1,2}){1,3}$`)
+	regionPattern  = lazyregexp.New(`^[a-z0-9-]{1,63}$`)
+	accountPattern = lazyregexp.New(`^([0-9]{12}|\*)$`)
 )
 
 // field describes a key of a target in notify.targets.

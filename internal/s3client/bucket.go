@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Bucket is a client for one bucket of a server. Its methods succeed only if the response has the
@@ -183,7 +185,7 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 }
 
 // usualETag matches an ETag that is an MD5 sum, optionally followed by a part count.
-var usualETag = regexp.MustCompile(`^[0-9a-fA-F]{32}(-\d+)?$`)
+var usualETag = lazyregexp.New(`^[0-9a-fA-F]{32}(-\d+)?$`)
 
 // PlainETag removes the quotes of an ETag.
 func PlainETag(etag string) string { return strings.Trim(etag, `"`) }

@@ -6,10 +6,11 @@ import (
 	"encoding/xml"
 	"fmt"
 	"net/http"
-	"regexp"
 	"time"
 
 	smithytime "github.com/aws/smithy-go/time"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Properties reads and writes the subresources (such as tags and retention) of one object or of the
@@ -28,7 +29,7 @@ func (b *Bucket) Properties(of Entry, h http.Header) Properties { return Propert
 
 // alternativeRoot matches the root element names that other servers use instead of the names that
 // AWS uses.
-var alternativeRoot = regexp.MustCompile(`(Configuration|Output|Result|Response|Retention|LegalHold)$`)
+var alternativeRoot = lazyregexp.New(`(Configuration|Output|Result|Response|Retention|LegalHold)$`)
 
 // Read returns the text of a subresource, or nil if it is not set. It returns ErrUnsupported if the
 // server does not implement the subresource. That includes servers that ignore the query parameter

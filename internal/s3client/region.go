@@ -7,10 +7,11 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Open returns a client after it has detected the server's region and whether the server needs
@@ -34,7 +35,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 }
 
 // awsS3 matches the host names of AWS's S3, also those for FIPS, IPv6, VPC endpoints and China.
-var awsS3 = regexp.MustCompile(`^(.*\.vpce-[^.]+\.)?s3(-fips)?(\.dualstack)?(?:[.-]([a-z]{2}(?:-[a-z]+)+-\d+))?(\.vpce)?\.amazonaws\.com(\.cn)?$`)
+var awsS3 = lazyregexp.New(`^(.*\.vpce-[^.]+\.)?s3(-fips)?(\.dualstack)?(?:[.-]([a-z]{2}(?:-[a-z]+)+-\d+))?(\.vpce)?\.amazonaws\.com(\.cn)?$`)
 
 // AWSHost returns the region in an AWS S3 host name, or "" if there is none. public is true for the
 // general endpoints of AWS, which are interchangeable. Any other host, such as a VPC endpoint or a
@@ -49,7 +50,7 @@ func AWSHost(host string) (region string, public bool) {
 
 // expectedRegion extracts the region from the error messages of servers that do not report it
 // anywhere else.
-var expectedRegion = regexp.MustCompile(`(?:expecting|expected)[^'"/]*(?:['"]|/)([a-z0-9-]{2,32})(?:['"]|/s3/)`)
+var expectedRegion = lazyregexp.New(`(?:expecting|expected)[^'"/]*(?:['"]|/)([a-z0-9-]{2,32})(?:['"]|/s3/)`)
 
 // probe sends ListBuckets to detect the server's region and addressing style. A server that refuses
 // the region names the right one in its error, and a server that refuses path-style requests

@@ -14,12 +14,13 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/smithy-go/encoding/httpbinding"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Size limits, in bytes, of the responses that are read into memory.
@@ -156,7 +157,7 @@ func (c *Client) signerFor(secret string) *signer {
 
 // errorCode matches well-formed S3 error codes. Other codes are dropped, because callers print a
 // code without quoting it.
-var errorCode = regexp.MustCompile(`^[\w.:-]{1,100}$`)
+var errorCode = lazyregexp.New(`^[\w.:-]{1,100}$`)
 
 func (c *Client) errorOf(resp *http.Response) *Error {
 	e := &Error{Status: resp.StatusCode, ContentType: resp.Header.Get("Content-Type")}

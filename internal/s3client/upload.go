@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Upload describes an object to be written, either with one request or as a multipart upload.
@@ -174,7 +176,7 @@ func (r *detachableReader) detach() {
 
 var (
 	beginRoot    = regexp.MustCompile(`^(Initiate|Create)MultipartUpload`)
-	completeRoot = regexp.MustCompile(`^CompleteMultipartUpload`)
+	completeRoot = lazyregexp.New(`^CompleteMultipartUpload`)
 )
 
 // Begin creates a multipart upload, and returns its ID.

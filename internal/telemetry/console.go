@@ -1,6 +1,8 @@
 package telemetry
 
 import (
+	"time"
+
 	"go.uber.org/zap/buffer"
 	"go.uber.org/zap/zapcore"
 )
@@ -43,7 +45,7 @@ func (c consoleEncoder) EncodeEntry(e zapcore.Entry, fields []zapcore.Field) (*b
 	defer in.Free()
 	line := consoleLines.Get()
 	if !e.Time.IsZero() {
-		line.AppendTime(e.Time, timeLayout)
+		appendTime(line, e.Time)
 		line.AppendString(separator)
 	}
 	line.AppendString(e.Level.CapitalString())
@@ -67,4 +69,15 @@ func (c consoleEncoder) EncodeEntry(e zapcore.Entry, fields []zapcore.Field) (*b
 	}
 	line.AppendByte('\n')
 	return line, nil
+}
+
+// appendTime appends t in timeLayout. Package time is several times as fast for RFC 3339.
+func appendTime(line *buffer.Buffer, t time.Time) {
+	const secondsEnd = len("2006-01-02T15:04:05")
+	var room [len(timeLayout)]byte
+	text := t.AppendFormat(room[:0], time.RFC3339)
+	ms := t.Nanosecond() / int(time.Millisecond)
+	line.AppendBytes(text[:secondsEnd])
+	line.AppendBytes([]byte{'.', byte('0' + ms/100), byte('0' + ms/10%10), byte('0' + ms%10)})
+	line.AppendBytes(text[secondsEnd:])
 }

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Time is a point in time that a user wrote, and what its meaning depends on.
@@ -19,7 +20,7 @@ type Time struct {
 }
 
 // calendarTime matches a day, a time of day and a zone in upper case, each of which may be missing.
-var calendarTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d|YESTERDAY|TODAY|TOMORROW)?` +
+var calendarTime = lazyregexp.New(`^(\d{4}-\d\d-\d\d|YESTERDAY|TODAY|TOMORROW)?` +
 	`(?:(?:^|[T ])(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?([A-Z]{1,5}|[+-]\d\d(?::?\d\d)?)?)?$`)
 
 // dayWords maps the names of days to their distance from today.

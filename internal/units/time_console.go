@@ -3,13 +3,14 @@ package units
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"time"
+
+	"minikv/internal/lazyregexp"
 )
 
 // consoleTime matches a time as the web console shows it, in upper case. Browsers differ in the
 // word between the date and the time, and in the abbreviation of September.
-var consoleTime = regexp.MustCompile(`^(\d\d? [A-Z]{3})T? (\d{4})(?:,| AT)? (\d\d?:\d\d(?::\d\d)?)` +
+var consoleTime = lazyregexp.New(`^(\d\d? [A-Z]{3})T? (\d{4})(?:,| AT)? (\d\d?:\d\d(?::\d\d)?)` +
 	`(?: GMT([+-])(\d\d?)(:\d\d)?| ([A-Z]{1,5}))?$`)
 
 // consoleZones are the zones that the console shows by name. The browser's zone is often not that

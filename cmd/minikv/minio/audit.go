@@ -3,17 +3,17 @@ package minio
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"minikv/internal/config"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/units"
 )
 
 // auditVariable matches the variable that names the destination of one of MinIO's audit targets.
 // Its groups are the kind of the target, and the suffix with its name.
-var auditVariable = regexp.MustCompile(`^MINIO_(AUDIT_WEBHOOK|AUDIT_KAFKA|AUDIT_LOGGER_HTTP)_(?:ENDPOINT|BROKERS)(_.+)?$`)
+var auditVariable = lazyregexp.New(`^MINIO_(AUDIT_WEBHOOK|AUDIT_KAFKA|AUDIT_LOGGER_HTTP)_(?:ENDPOINT|BROKERS)(_.+)?$`)
 
 // auditTarget is one of MinIO's audit targets, from the variables or the drives' configuration.
 type auditTarget struct{ kind, suffix string }

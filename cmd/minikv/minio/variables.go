@@ -2,26 +2,26 @@ package minio
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"minikv/cmd/minikv/minio/env"
 	"minikv/gateway/iam/anonymous"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/notifyconfig"
 	"minikv/internal/object"
 )
 
 // usedVariables matches the MinIO variables that have an effect, including those that package env
 // reads.
-var usedVariables = regexp.MustCompile(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
+var usedVariables = lazyregexp.New(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
 	`^MINIO_(ADDRESS|CONSOLE_ADDRESS|CERTS_DIR|VOLUMES|CONFIG_ENV_FILE|BROWSER|SCHEME|API_PORT_NUMBER|CONSOLE_PORT_NUMBER|` +
 	`SERVER_URL|BROWSER_REDIRECT|BROWSER_REDIRECT_URL|BROWSER_SESSION_DURATION|REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|STORAGE_CLASS_STANDARD|KMS_AUTO_ENCRYPTION|` +
 	`AUDIT_.*|DISTRIBUTED_(MODE_ENABLED|NODES)|ARGS|ENDPOINTS|DATA_DIR|CONFIG|API_ROOT_ACCESS|API_STALE_UPLOADS_EXPIRY|COMPRESS|COMPRESS(ION)?_(ENABLE|ALLOW_ENCRYPTION))$`)
 
 // serviceLinkVariables matches the variables that Docker links and Kubernetes set for a service
 // named minio.
-var serviceLinkVariables = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?|NAME)$`)
+var serviceLinkVariables = lazyregexp.New(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?|NAME)$`)
 
 // unsupportedVariables lists the prefixes of MinIO settings whose effect users may depend on, with
 // advice on what to do instead.
@@ -37,7 +37,7 @@ var unsupportedVariables = []struct{ prefix, instead string }{
 
 // ignoredVariables matches the MinIO settings for features that minikv does not have or handles
 // automatically.
-var ignoredVariables = regexp.MustCompile(`^MINIO_(BROWSER_.*|CONSOLE_.*|PROMETHEUS_.*|LOG_.*|UPDATE|CI_CD|OPTS|SKIP_CLIENT|FORCE_NEW_KEYS|` +
+var ignoredVariables = lazyregexp.New(`^MINIO_(BROWSER_.*|CONSOLE_.*|PROMETHEUS_.*|LOG_.*|UPDATE|CI_CD|OPTS|SKIP_CLIENT|FORCE_NEW_KEYS|` +
 	`STARTUP_TIMEOUT|UID|GID|USERNAME|GROUPNAME|HTTP_TRACE|STORAGE_CLASS_.*|ERASURE_SET_DRIVE_COUNT|API_.*|SCANNER_.*|HEAL_.*|` +
 	`ILM_.*|BATCH_.*|CACHE.*|ETCD_.*|DRIVE_.*|FS_.*|SUBNET_.*|CALLHOME.*|LICENSE|DNS_.*|PUBLIC_IPS|WORM|DISTRIBUTED_.*|` +
 	`APACHE_.*|VERSION|DAEMON_.*|.*_OLD|RELEASE|OPERATOR_.*|ENDPOINT|IGNORE_.*|DISABLE_.*|COMPAT.*|ACCESS_KEY_.*)$`)

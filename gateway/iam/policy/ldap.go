@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"minikv/internal/lazyregexp"
 	"minikv/internal/ldap/lettercase"
 )
 
@@ -23,7 +24,7 @@ func equalFoldLDAP(a, b string) bool {
 }
 
 var (
-	dnSeparator = regexp.MustCompile(` *([,=+]) *`)
+	dnSeparator = lazyregexp.New(` *([,=+]) *`)
 	dnEscape    = regexp.MustCompile(`\\([0-9A-Fa-f]{2}|.)`)
 )
 

@@ -2,9 +2,10 @@ package policy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Problem is a part of a policy that is valid enough to be stored, but cannot do what its author
@@ -175,7 +176,7 @@ func misspelledKey(key string) string {
 }
 
 // beginsWithBucket matches the resources whose first part can be the name of a bucket.
-var beginsWithBucket = regexp.MustCompile(`^[^/: ]*[*$]|^[^/: ]+(/|$)`)
+var beginsWithBucket = lazyregexp.New(`^[^/: ]*[*$]|^[^/: ]+(/|$)`)
 
 // resourceActions returns the S3 actions that can apply to at least one of a statement's resources.
 func resourceActions(resource node) (set actionSet) {

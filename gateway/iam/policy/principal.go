@@ -1,9 +1,10 @@
 package policy
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Principal identifies the caller of a request in the terms of a policy's Principal element.
@@ -56,9 +57,9 @@ type principals struct {
 }
 
 var (
-	accountID    = regexp.MustCompile(`^[0-9]{12}$`)
-	canonicalID  = regexp.MustCompile(`^[^*?]{1,256}$`) // configured users may have arbitrary canonical IDs
-	principalARN = regexp.MustCompile(`^arn:aws:(iam::[0-9]{12}:(root|(user|role)/[^*?]+)|iam::cloudfront:user/[^*?]+|` +
+	accountID    = lazyregexp.New(`^[0-9]{12}$`)
+	canonicalID  = lazyregexp.New(`^[^*?]{1,256}$`) // configured users may have arbitrary canonical IDs
+	principalARN = lazyregexp.New(`^arn:aws:(iam::[0-9]{12}:(root|(user|role)/[^*?]+)|iam::cloudfront:user/[^*?]+|` +
 		`sts::[0-9]{12}:(assumed-role/[^*?/]+|federated-user)/[^*?/]+)$`)
 )
 

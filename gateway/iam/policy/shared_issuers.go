@@ -2,8 +2,9 @@ package policy
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
+
+	"minikv/internal/lazyregexp"
 )
 
 // sharedIssuers maps the OpenID Connect issuers that give tokens to anybody to a claim that tells
@@ -24,7 +25,7 @@ var sharedIssuers = map[string]string{
 
 // customerClaim matches the claims that no other customer of an issuer can have, as anybody can
 // have the branch main.
-var customerClaim = regexp.MustCompile(`^(sub|email|hd|(job_)?workflow_ref|(repository|repository_owner|enterprise|actor)(_id)?|` +
+var customerClaim = lazyregexp.New(`^(sub|email|hd|(job_)?workflow_ref|(repository|repository_owner|enterprise|actor)(_id)?|` +
 	`(terraform_)?(namespace|project|user|organization)_(id|path|slug|login|email)|terraform_organization_name)$`)
 
 // TrustedStrangers returns an added statement of a trust policy that admits every customer of a

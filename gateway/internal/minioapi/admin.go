@@ -12,7 +12,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +24,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/miniofolder/keystream"
 	"minikv/internal/object"
 	"minikv/sigv4"
@@ -59,7 +59,7 @@ func isAdmin(p *s3port.Port, r *http.Request) bool {
 	return errs.Is(err, errs.NoSuchBucket)
 }
 
-var otherVersion = regexp.MustCompile(`^` + minioPrefix + `(v[0-9]+)/`)
+var otherVersion = lazyregexp.New(`^` + minioPrefix + `(v[0-9]+)/`)
 
 // checkVersion refuses a call of another version of the API. After this status, clients of a later
 // version repeat the call as version 3.

@@ -3,12 +3,12 @@ package minioapi
 import (
 	"context"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/ops"
 	"minikv/sigv4"
 )
@@ -87,7 +87,7 @@ func (c *healthCall) Names() (bucket, key string) { return c.target.Bucket, c.ta
 // for MinIO silently empty.
 var Metrics = s3port.Protocol{Matches: isMetrics, New: func() s3port.Handler { return new(metricsCall) }}
 
-var metricsPaths = regexp.MustCompile(`^/minio/(v2/metrics/(cluster|node|bucket|resource)|metrics/v3(/.*)?|prometheus/metrics)$`)
+var metricsPaths = lazyregexp.New(`^/minio/(v2/metrics/(cluster|node|bucket|resource)|metrics/v3(/.*)?|prometheus/metrics)$`)
 
 // isMetrics reports whether r scrapes one of MinIO's metrics paths. A request with an S3 signature
 // addresses the bucket named minio instead.

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
-	"regexp"
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
@@ -16,6 +15,7 @@ import (
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/minioadmin"
 	"minikv/gateway/s3"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -44,7 +44,7 @@ func (c *call) importRecord(query url.Values, body []byte) error {
 	return nil
 }
 
-var importSource = regexp.MustCompile(`^[\w-]{1,32}$`)
+var importSource = lazyregexp.New(`^[\w-]{1,32}$`)
 
 // syncIAM is like importIAM for a named source. It also updates and removes the identities that
 // earlier imports from that source created.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/internal/certs"
 	"minikv/internal/errs"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/s3client"
@@ -54,9 +54,9 @@ func secretPurpose(b *metapb.BucketRow, r *remote) string {
 }
 
 var (
-	remoteName   = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,63}$`)
-	remoteBucket = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,254}$`) // other servers allow more bucket names than AWS
-	regionName   = regexp.MustCompile(`^[a-zA-Z0-9_.-]{0,64}$`)
+	remoteName   = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,63}$`)
+	remoteBucket = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,254}$`) // other servers allow more bucket names than AWS
+	regionName   = lazyregexp.New(`^[a-zA-Z0-9_.-]{0,64}$`)
 )
 
 // checkSettings validates the settings of a remote without contacting it.

@@ -3,10 +3,10 @@ package s3api
 import (
 	"net/http"
 	"net/url"
-	"regexp"
 
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
+	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -53,7 +53,7 @@ func (s *Server) entryOf(key string, row *metapb.ObjectRow) s3.Entry {
 }
 
 // elementName matches metadata names that can be used as XML element names.
-var elementName = regexp.MustCompile(`^[A-Za-z][\w.-]*$`)
+var elementName = lazyregexp.New(`^[A-Za-z][\w.-]*$`)
 
 func listingMetadata(row *metapb.ObjectRow) *s3.Described {
 	d, a := new(s3.Described), row.GetAttributes()

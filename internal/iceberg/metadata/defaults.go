@@ -3,19 +3,20 @@ package metadata
 import (
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/go-faster/jx"
+
+	"minikv/internal/lazyregexp"
 )
 
 var (
-	decimalPattern = regexp.MustCompile(`^[+-]?(?:\d+\.?(\d*)|\.(\d+))(?:[eE]([+-]?\d{1,9}))?$`)
+	decimalPattern = lazyregexp.New(`^[+-]?(?:\d+\.?(\d*)|\.(\d+))(?:[eE]([+-]?\d{1,9}))?$`)
 	// lastParameter matches the length of a fixed, and the scale of a decimal.
-	lastParameter = regexp.MustCompile(`(\d+) *[)\]]$`)
+	lastParameter = lazyregexp.New(`(\d+) *[)\]]$`)
 )
 
 // timeLayouts has the forms of the types that are written as in ISO 8601. Seconds may have a

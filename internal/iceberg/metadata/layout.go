@@ -1,8 +1,9 @@
 package metadata
 
 import (
-	"regexp"
 	"slices"
+
+	"minikv/internal/lazyregexp"
 )
 
 const (
@@ -13,7 +14,7 @@ const (
 )
 
 var (
-	transformPattern = regexp.MustCompile(`^(identity|void|year|month|day|hour|(bucket|truncate)\[[1-9]\d{0,9}\])$`)
+	transformPattern = lazyregexp.New(`^(identity|void|year|month|day|hour|(bucket|truncate)\[[1-9]\d{0,9}\])$`)
 
 	timestampTypes = []string{"timestamp", "timestamptz", "timestamp_ns", "timestamptz_ns"}
 	dateTypes      = slices.Concat(timestampTypes, []string{"date"})

@@ -2,11 +2,12 @@ package metadata
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/go-faster/jx"
+
+	"minikv/internal/lazyregexp"
 )
 
 // Parse reads a metadata file, and keeps data. It checks the syntax, the format version, the
@@ -171,7 +172,7 @@ func (d *document) danglingRef() (name string, found bool) {
 	return "", false
 }
 
-var uuidPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var uuidPattern = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 func (v value) uuid() string {
 	uuid := strings.ToLower(v.string())

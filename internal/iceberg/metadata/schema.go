@@ -3,11 +3,12 @@ package metadata
 import (
 	"hash/maphash"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/go-faster/jx"
+
+	"minikv/internal/lazyregexp"
 )
 
 // columnIDMax is the highest id that is not reserved for metadata columns.
@@ -25,9 +26,9 @@ type column struct {
 }
 
 var (
-	format1Types = regexp.MustCompile(`^(boolean|int|long|float|double|date|time|timestamp|timestamptz|string|uuid|binary|` +
+	format1Types = lazyregexp.New(`^(boolean|int|long|float|double|date|time|timestamp|timestamptz|string|uuid|binary|` +
 		`fixed\[ *\d{1,9} *\]|decimal\( *([1-9]|[12]\d|3[0-8]) *, *\d{1,9} *\))$`)
-	format3Types = regexp.MustCompile(`^(unknown|variant|timestamp_ns|timestamptz_ns|(geometry|geography)(\(.+\))?)$`)
+	format3Types = lazyregexp.New(`^(unknown|variant|timestamp_ns|timestamptz_ns|(geometry|geography)(\(.+\))?)$`)
 )
 
 func (b *builder) addTableSchema(update *object) {

@@ -11,12 +11,22 @@ import (
 
 // Between two collections, a large heap may gather as many bytes of garbage as a collection has to
 // scan, and in addition what the process allocates in collectEvery, within these bounds. A
-// collection of a busy node takes about 10 ms of CPU time, so they then cost about 2 % of a core.
+// collection of a busy node takes about 10 ms of CPU time, so they cost up to 7 % of a core.
 const (
-	collectEvery    = 500 * time.Millisecond
+	collectEvery    = 150 * time.Millisecond
 	garbageBytesMin = 24 << 20
 	garbageBytesMax = 96 << 20
 )
+
+// DelayCollector lets the heap grow to 16 MiB instead of 4 before its first collection, which most
+// commands then do without. It does nothing if GOGC is set in the environment.
+func DelayCollector() {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	usual := debug.SetGCPercent(400)
+	runtime.AddCleanup(new(*byte), func(percent int) { debug.SetGCPercent(percent) }, usual)
+}
 
 // PaceCollector makes the garbage collector run by how much it has to scan, instead of by the size
 // of the heap. By default, the heap doubles between two collections. But most of it is memtables,

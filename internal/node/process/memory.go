@@ -75,15 +75,16 @@ type Caches struct {
 }
 
 // CachesForLimit returns the cache sizes for the memory limit that LimitMemory has set.
-func CachesForLimit() Caches { return cachesFor(memlimit.Bytes()) }
+func CachesForLimit() Caches { return cachesFor(memlimit.Bytes(), memlimit.Available()) }
 
 // cachesFor returns the cache sizes for a memory limit. The first 64 MiB are left to requests and
 // the volumes. The caches get about a quarter of the rest, until they reach their default sizes.
-// The block cache also gets an eighth of any memory above 1 GiB.
-func cachesFor(limit int64) Caches {
+// The block cache also gets an eighth of any memory above 1 GiB or, without a limit, a 64th of the
+// machine's memory up to 1 GiB. It fills only as rows are read.
+func cachesFor(limit, machine int64) Caches {
 	const mib = 1 << 20
 	if limit == memlimit.None {
-		return Caches{}
+		return Caches{Blocks: 64*mib + min(machine/64, 1024*mib)}
 	}
 	part := max(limit-64*mib, 64*mib) / 16
 	return Caches{MemTable: min(part, 24*mib), Blocks: min(max(part, limit/16), 64*mib) + max(0, limit-1024*mib)/8, Log: min(part/4, 8*mib)}

@@ -15,9 +15,9 @@ func TestCachesFollowTheLimit(t *testing.T) {
 		256 * mib:     {12 * mib, 16 * mib, 3 * mib},
 		1024 * mib:    {24 * mib, 64 * mib, 8 * mib},
 		9216 * mib:    {24 * mib, 1088 * mib, 8 * mib},
-		math.MaxInt64: {},
+		math.MaxInt64: {Blocks: 320 * mib},
 	} {
-		require.Equal(t, want, cachesFor(limit), "limit %d", limit)
+		require.Equal(t, want, cachesFor(limit, min(limit, 16<<30)), "limit %d", limit)
 	}
 }
 
@@ -34,7 +34,7 @@ func TestGarbageFollowsTheCostOfCollections(t *testing.T) {
 	require.EqualValues(t, 100, percentAfter(1, 900, 880), "a heap of pointers")
 	require.EqualValues(t, 5, percentAfter(1, 64<<10, 0), "a huge block cache")
 	require.EqualValues(t, 7, percentAfter(1, 400, 4), "a heap of buffers")
-	require.EqualValues(t, 7, percentAfter(500, 400, 4), "one burst")
-	require.EqualValues(t, 25, percentAfter(500, 400, 4), "steady garbage")
-	require.EqualValues(t, 16, percentAfter(120, 400, 4), "less of it")
+	require.EqualValues(t, 7, percentAfter(1600, 400, 4), "one burst")
+	require.EqualValues(t, 25, percentAfter(1600, 400, 4), "steady garbage")
+	require.EqualValues(t, 16, percentAfter(410, 400, 4), "less of it")
 }

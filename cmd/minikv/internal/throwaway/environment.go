@@ -4,25 +4,26 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
+
+	"minikv/internal/lazyregexp"
 )
 
 // otherStores matches the variables that can lead a client to another store. It covers whole
 // prefixes, because SDKs keep adding sources of endpoints and credentials. Some settings
 // libraries ignore letter case.
-var otherStores = regexp.MustCompile(`(?i)^(AWS_|MINIKV_|MINIO_|BOTO_|FSSPEC_S3|MC_(HOST|CONFIG)|RCLONE_(S3_|CONFIG)|` +
+var otherStores = lazyregexp.New(`(?i)^(AWS_|MINIKV_|MINIO_|BOTO_|FSSPEC_S3|MC_(HOST|CONFIG)|RCLONE_(S3_|CONFIG)|` +
 	`(AMAZON|S3)_(ENDPOINT|URL|HOST|ACCESS_KEY|SECRET|SESSION_TOKEN))`)
 
 // forTests matches the variables with minikv's prefix that minikv does not read.
-var forTests = regexp.MustCompile(`^MINIKV_(BIN$|TEST_)`)
+var forTests = lazyregexp.New(`^MINIKV_(BIN$|TEST_)`)
 
 func isDropped(name string) bool { return otherStores.MatchString(name) && !forTests.MatchString(name) }
 
 // ofClients matches the dropped variables that lead to a store or sign in to it. Users expect those
 // to go.
-var ofClients = regexp.MustCompile(`(?i)KEY|SECRET|TOKEN|CREDENTIAL|PASSWORD|USER|PROFILE|ROLE|ENDPOINT|URL|HOST|REGION|CONFIG|` +
+var ofClients = lazyregexp.New(`(?i)KEY|SECRET|TOKEN|CREDENTIAL|PASSWORD|USER|PROFILE|ROLE|ENDPOINT|URL|HOST|REGION|CONFIG|` +
 	`CA_|METADATA|CONTAINER|EXECUTION_ENV|PAGER|OUTPUT|RETRY|ATTEMPTS|CHECKSUM`)
 
 // DroppedSettings returns the names of the inherited variables that a command does not get,
@@ -103,7 +104,7 @@ func (s *Store) environ() []string {
 	return environ
 }
 
-var shellName = regexp.MustCompile(`^\w+$`)
+var shellName = lazyregexp.New(`^\w+$`)
 
 // Exports returns the commands that give a POSIX shell the environment of a command.
 func (s *Store) Exports() string {

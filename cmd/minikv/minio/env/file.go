@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	"minikv/internal/lazyregexp"
 	"minikv/internal/saved"
 )
 
@@ -14,9 +15,9 @@ import (
 const fileVariable = "MINIO_CONFIG_ENV_FILE"
 
 var (
-	assignment = regexp.MustCompile(`^(?:export\s+)?([\w.-]+)\s*=(.*)$`)
+	assignment = lazyregexp.New(`^(?:export\s+)?([\w.-]+)\s*=(.*)$`)
 	// commented matches a quoted or unquoted value that is followed by a comment.
-	commented = regexp.MustCompile(`^(\s*"[^"]*"|\s*'[^']*'|.*?)\s+#`)
+	commented = lazyregexp.New(`^(\s*"[^"]*"|\s*'[^']*'|.*?)\s+#`)
 	lineEnd   = regexp.MustCompile(`\r\n|\r|\n`)
 )
 

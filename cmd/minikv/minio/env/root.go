@@ -6,10 +6,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"minikv/internal/lazyregexp"
 	"minikv/internal/saved"
 )
 
@@ -42,7 +42,7 @@ var (
 
 // rootVariable matches the variables that show an attempt to set root's credentials, including
 // misspellings such as MINIO_ROOT_USERNAME.
-var rootVariable = regexp.MustCompile(`^MINI(O|KV)_ROOT_(USER|PASS|PW)|^MINIO_(ACCESS|SECRET)_KEY(_FILE)?$`)
+var rootVariable = lazyregexp.New(`^MINI(O|KV)_ROOT_(USER|PASS|PW)|^MINIO_(ACCESS|SECRET)_KEY(_FILE)?$`)
 
 // Credential is root's user name or password.
 type Credential struct {
