@@ -11,7 +11,8 @@ import (
 
 // Between two collections, a large heap may gather as many bytes of garbage as a collection has to
 // scan, and in addition what the process allocates in collectEvery, within these bounds. A
-// collection of a busy node takes about 10 ms of CPU time, so they cost up to 7 % of a core.
+// collection of a busy node takes about 10 ms of CPU time. A full block cache makes it longer, so
+// the garbage may also be a quarter of the heap.
 const (
 	collectEvery    = 150 * time.Millisecond
 	garbageBytesMin = 24 << 20
@@ -69,6 +70,6 @@ func (p *pacer) percent(now time.Time, allocated, live, scanned uint64) uint64 {
 	// One fast cycle is usually a pool of buffers that fills, and those are no garbage.
 	steady := min(rate, p.rate)
 	*p = pacer{now, allocated, rate}
-	garbage := min(max(uint64(steady*collectEvery.Seconds()), garbageBytesMin), garbageBytesMax)
+	garbage := min(max(uint64(steady*collectEvery.Seconds()), live/4, garbageBytesMin), garbageBytesMax)
 	return min(max(100*(garbage+scanned)/max(live, 1), 5), 100)
 }

@@ -33,8 +33,9 @@ func TestGarbageFollowsTheCostOfCollections(t *testing.T) {
 	require.EqualValues(t, 100, percentAfter(1, 20, 5), "a small heap")
 	require.EqualValues(t, 100, percentAfter(1, 900, 880), "a heap of pointers")
 	require.EqualValues(t, 5, percentAfter(1, 64<<10, 0), "a huge block cache")
-	require.EqualValues(t, 7, percentAfter(1, 400, 4), "a heap of buffers")
-	require.EqualValues(t, 7, percentAfter(1600, 400, 4), "one burst")
-	require.EqualValues(t, 25, percentAfter(1600, 400, 4), "steady garbage")
-	require.EqualValues(t, 16, percentAfter(410, 400, 4), "less of it")
+	require.EqualValues(t, 25, percentAfter(1, 400, 4), "a full block cache")
+	require.EqualValues(t, 29, percentAfter(1, 96, 4), "a heap of buffers")
+	require.EqualValues(t, 29, percentAfter(1600, 96, 4), "one burst")
+	require.EqualValues(t, 100, percentAfter(1600, 96, 4), "steady garbage")
+	require.EqualValues(t, 66, percentAfter(400, 96, 4), "less of it")
 }
