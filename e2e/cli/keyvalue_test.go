@@ -75,6 +75,7 @@ func TestRevisionsTellEqualValuesApart(t *testing.T) {
 	s.run(2, "put k C --bucket photos --if-revision=")
 	s.run(2, "put k C --bucket=")
 	s.run(2, "put k C --file k")
+	s.run(2, "put k -")
 	s.run(3, "put k C --bucket missing")
 	require.Empty(t, s.keys("minikv"))
 }

@@ -158,6 +158,28 @@ func TestRESTAccessLogHasVersionID(t *testing.T) {
 	require.Equal(t, r.Header.Get("x-amz-version-id"), versions["v"])
 }
 
+func TestRESTAccessLogNamesTheKeysOfBatchesAndValues(t *testing.T) {
+	x, _ := startLogging(t)
+	x.ServeREST()
+	owner := inproc.Callers[0]
+	require.Equal(t, "200", x.Send(x.URL, owner, "PUT", "/logs", "", "x-amz-acl", "log-delivery-write"))
+	require.Equal(t, "200", x.Send(x.URL, owner, "PUT", "/bkt?logging", loggingTo("logs", "")))
+	batch := `[{"op":"put","key":"a","value":"x"},{"op":"move","from":"a","key":"b"},{"op":"get","key":"c"}]`
+	require.Equal(t, "200", x.Send(x.REST, owner, "POST", "/batch", batch))
+	require.Equal(t, "200", x.Send(x.REST, owner, "GET", "/range?prefix=b&include_values=true", ""))
+	want := []string{"BATCH.DELETE.OBJECT a", "BATCH.GET.OBJECT b", "BATCH.GET.OBJECT c", "BATCH.PUT.OBJECT a", "BATCH.PUT.OBJECT b"}
+	require.Eventually(t, func() bool {
+		var got []string
+		for _, f := range loggedLines(x, owner, "logs", "log/", 1) {
+			if strings.HasPrefix(f[6], "BATCH.") {
+				got = append(got, f[6]+" "+f[7])
+			}
+		}
+		slices.Sort(got)
+		return slices.Equal(want, got)
+	}, time.Minute, 20*time.Millisecond)
+}
+
 // TestRequesterPays checks that other accounts must send x-amz-request-payer to a Requester Pays
 // bucket, and that anonymous requests are refused even with that header.
 func TestRequesterPays(t *testing.T) {

@@ -234,7 +234,7 @@ func (b *bucket) create() {
 		st.mustSend(putXML(b.name+"?notification", "<NotificationConfiguration><QueueConfiguration><Queue>arn:aws:sqs:us-east-1:000000000000:hook</Queue>"+
 			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event></QueueConfiguration></NotificationConfiguration>"))
 	}
-	if b.replicated && b.name == s.plan.restBucket && b.mode == enabled {
+	if b.replicated && b.name == b.plan.restBucket && b.mode == enabled {
 		// The remote's gateway has already created the bucket, without versioning.
 		b.away.mustSend(b.versioningRequest(enabled))
 	}

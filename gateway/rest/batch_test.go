@@ -403,3 +403,12 @@ func TestValuesWithDisabledKMSKeyAreOmitted(t *testing.T) {
 		require.Contains(t, got.text, `"value_omitted":"its key is disabled"`)
 	}
 }
+
+func TestBatchRefusesConditionsThatItWouldIgnore(t *testing.T) {
+	f := newFixture(t)
+	for _, field := range []string{"if_revision", "if_match", "if_none_match", "version"} {
+		body := `[{"op":"delete","key":"k","` + field + `":null}]`
+		require.Contains(t, f.do("POST", "/batch", body).text, "cannot be empty or null", body)
+	}
+	require.Contains(t, f.do("POST", "/batch", `[{"op":"delete","key":"k"}]`, "If-Match", "*").text, "takes no If-Match header")
+}

@@ -32,6 +32,8 @@ type call struct {
 	// payload's signature or hash.
 	body *requestBody
 	size int64 // the length of body; -1 if unknown
+
+	accessed []access // for the access log, if the bucket has one
 }
 
 func (c *call) ctx() context.Context { return c.HTTP.Context() }

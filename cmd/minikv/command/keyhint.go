@@ -73,9 +73,7 @@ func bucketExists(ctx context.Context, cl *client.Client, name string) bool {
 
 // hintAtFile tells a user at a terminal that a value which names a file is only text.
 func (e *env) hintAtFile(value string) {
-	_, err := os.Stat(value)
-	namesInput := err == nil || value == "-"
-	if namesInput && isTerminal(e.err) {
+	if _, err := os.Stat(value); err == nil && isTerminal(e.err) {
 		fmt.Fprintf(e.err, "minikv: hint: the value is the text %q; to upload a file, use --file\n", value)
 	}
 }

@@ -81,6 +81,8 @@ func keyAndValue(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 2 && cmd.Flags().Changed("file"):
 		return usagef("%s takes either a value or --file", cmd.CommandPath())
+	case len(args) == 2 && args[1] == "-":
+		return usagef("a value cannot be -; leave it out to read standard input")
 	case len(args) == 0 || len(args) > 2:
 		return usagef("%s takes one key and at most one value; see minikv %s --help", cmd.CommandPath(), cmd.Name())
 	}

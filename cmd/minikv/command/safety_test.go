@@ -17,6 +17,7 @@ const widensIfEmpty emptyflags.Set = `
 	group help-all if-match if-none-match include key kms-key leading-slashes level limit lost-volumes max-delete max-size metadata method
 	min-size minio-access mix name node operation output parallel part-size pid policy prefix profile public quota remote secret-key since
 	size sort table to to-access-key to-profile to-secret-key trust until upload-expiry user version version-id versioning with
+	if-revision ttl
 
 	access-logs.interval acme.address acme.directory acme.domain audit.bucket audit.file backup.every backup.keep backup.limit
 	backup.lock backup.to ballast.size blob.size body.budget body.spool changes.keep changes.limit changes.unsent cluster-volumes

@@ -1,5 +1,5 @@
-// Package leases checks revisions and leases of the REST API. Clients compete for a lock with a time
-// to live, and write a second key with the lock's revision as their fencing token. They write the
+// Package leases checks revisions and leases of the REST API. Clients compete for a lock with a
+// time to live, and write a second key with its revision as their fencing token. They write the
 // same values again and again, so that only revisions tell the writes apart.
 //
 // A history needs no search, because its revisions claim an order. Check verifies that this order
