@@ -46,11 +46,6 @@ func (c *call) params(names ...string) (map[string]string, error) {
 // bucketParam selects another bucket than the API's own.
 const bucketParam = "bucket"
 
-func (c *call) noParams() error {
-	_, err := c.params()
-	return err
-}
-
 // amzHeaders are the x-amz-* headers that the REST API supports, or that it can ignore because they
 // do not affect the operation.
 var amzHeaders = map[string]bool{

@@ -426,7 +426,7 @@ type verifyingBody struct {
 
 func (c *verifyingBody) Read(p []byte) (int, error) {
 	n, err := c.hashingReader.Read(p)
-	if err == io.EOF {
+	if errors.Is(err, io.EOF) {
 		return n, cmp.Or(c.verify(c.header), io.EOF)
 	}
 	return n, err

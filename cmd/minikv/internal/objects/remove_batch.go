@@ -59,11 +59,9 @@ func (r *Run) removeMany(ctx context.Context, items []Result, describe func(*Res
 	if transfer.IsFatal(err) || errors.As(err, new(*url.Error)) {
 		return nil, stopped{fmt.Errorf("stopped at %q: %w", items[0].Source, err)}
 	}
-	if err != nil { // for example, the server lacks DeleteObjects
-		return items, nil
-	}
+	answered := err == nil // false if, for example, the server lacks DeleteObjects
 	for i := range items {
-		if outcomes[i] != nil {
+		if !answered || outcomes[i] != nil {
 			left = append(left, items[i])
 			continue
 		}
