@@ -285,7 +285,7 @@ func TestBandwidthIsLimitedAndProgressIsTrue(t *testing.T) {
 func TestSlowListingsShowProgress(t *testing.T) {
 	s := start(t, "a")
 	slow := s.stalling(func(r *http.Request) bool { return r.URL.Path == "/photos" && r.URL.Query().Has("list-type") })
-	for _, line := range []string{"du photos", "sync " + t.TempDir() + " s3://photos", "rm -r photos"} {
+	for _, line := range []string{"du photos --depth 1", "sync " + t.TempDir() + " s3://photos", "rm -r photos"} {
 		cmd := slow.command(line)
 		screen := slow.startOnTerminal(cmd)
 		for shown := ""; !strings.Contains(shown, "listing"); {
