@@ -196,7 +196,8 @@ fullTest("an object above 5 GiB is copied to a bucket that encrypts it", async (
   }
   const body = `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`;
   await store.s3("POST", "photos", "huge", { query: `uploadId=${id}`, body });
-  const rule = "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>";
+  const rule =
+    "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>";
   const encryption = `<ServerSideEncryptionConfiguration><Rule>${rule}</Rule></ServerSideEncryptionConfiguration>`;
   await store.s3("PUT", "sealed");
   await store.s3("PUT", "sealed", "", { query: "encryption", body: encryption });
