@@ -295,6 +295,7 @@ fullTest("the console's own requests push no refusal out of Requests", async ({ 
 
 test("a second Enter does not make a whole bucket public", async ({ page, store }) => {
   await open(page, store, "#/buckets/photos/access");
+  await expect(button(page, "Make public")).toBeEnabled();
   await button(page, "Make public").press("Enter");
   await dialog(page).getByLabel("Folder").press("Enter");
   await expect(dialog(page).getByLabel("Allow public access")).toBeFocused();

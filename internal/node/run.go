@@ -52,8 +52,8 @@ func (n *Node) setUpProcess() (err error) {
 		return SettingError{err}
 	}
 	n.onClose("tracing", func() error { n.spans.Close(); return nil })
-	process.LimitMemory(n.cfg.MemoryLimit, n.log)
-	process.WarnMemory(len(n.cfg.DataPaths()), n.cfg.Clustered(), n.log)
+	process.LimitMemory(n.cfg.MemoryLimit, zap.NewNop()) // main may have set the same limit already
+	process.LogMemory(len(n.cfg.DataPaths()), n.cfg.Clustered(), n.log)
 	process.PaceCollector()
 	if writesLogs(n.cfg) {
 		process.SpareProcessor()

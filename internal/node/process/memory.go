@@ -30,14 +30,19 @@ func LimitMemory(bytes int64, log *zap.Logger) {
 	}
 }
 
-// WarnMemory logs a warning if the memory limit is too low for a busy node with the given number of
-// disks, because some buffers cannot be smaller than a blob or than the memory of Argon2.
-func WarnMemory(disks int, clustered bool, log *zap.Logger) {
+// LogMemory logs the memory limit. It warns if that is too low for a busy node with the given
+// number of disks, because some buffers cannot be smaller than a blob or than the memory of Argon2.
+func LogMemory(disks int, clustered bool, log *zap.Logger) {
+	limit := memlimit.Bytes()
+	if limit == memlimit.None {
+		return
+	}
+	log.Info("memory limit", zap.Int64("bytes", limit))
 	need := int64(128+24*(disks-1)) << 20
 	if clustered {
 		need += 128 << 20
 	}
-	if limit := memlimit.Bytes(); limit < need/10*9 {
+	if limit < need/10*9 {
 		log.Warn("the memory limit is low for this node, which may exceed it under load: raise the container's limit or memory.limit",
 			zap.Int64("limit", limit), zap.Int64("needed", need))
 	}
