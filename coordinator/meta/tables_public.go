@@ -22,7 +22,7 @@ var publicFields = map[string][]string{
 	"CompletePart":        {"etag"},
 	"CompletePoint":       {"obstacle", "store"},
 	"CompletedRow":        {"bucket_id", "key", "request"},
-	"Conditions":          {"if_match", "if_none_match"},
+	"Conditions":          {"if_match", "if_none_match", "if_revision"},
 	"ConversionRow":       {"bucket"},
 	"ConversionWalk":      {"cursor", "waiting"},
 	"CopyObject":          {"etag", "key", "owner"},

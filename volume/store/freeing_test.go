@@ -154,7 +154,7 @@ func TestSnapshotOfFullDiskLeavesTheReserve(t *testing.T) {
 		s := v.Stats()
 		require.True(t, s.FreeingOverdue, "the leader is told early")
 		require.False(t, s.CompactionPaused)
-		require.Equal(t, before.Compacted+1, s.Compacted)
+		require.Equal(t, before.SegmentRemoved+1, s.SegmentRemoved, "compacted, or without live blobs")
 
 		v.pass(freeingDelayMax)
 		v.leader.freeing.Store(100 * mib)
