@@ -410,5 +410,6 @@ func TestBatchRefusesConditionsThatItWouldIgnore(t *testing.T) {
 		body := `[{"op":"delete","key":"k","` + field + `":null}]`
 		require.Contains(t, f.do("POST", "/batch", body).text, "cannot be empty or null", body)
 	}
+	require.Contains(t, f.do("POST", "/batch", `[{"op":"put","key":"k","value":"","ttl":null}]`).text, "cannot be empty or null")
 	require.Contains(t, f.do("POST", "/batch", `[{"op":"delete","key":"k"}]`, "If-Match", "*").text, "takes no If-Match header")
 }
