@@ -113,3 +113,17 @@ func TestDuListsABucketOnlyIfItsTotalsDiffer(t *testing.T) {
 	folder := `{"Effect":"Allow","Action":"s3:ListBucket","Resource":"*","Condition":{"StringLike":{"s3:prefix":"dir/*"}}}`
 	s.asUser("ann", folder).run(6, "du photos")
 }
+
+// TestMcListsKeysThatXMLCannotHold also has a page that ends at a key which the server encodes.
+func TestMcListsKeysThatXMLCannotHold(t *testing.T) {
+	s := start(t, "keep", "d/\x01 +%41", "d/sub\x01/key")
+	s.fill("d/a +%41/", 1001)
+	require.Len(t, strings.Split(strings.TrimSpace(s.mc(0, s.Node, "ls m/photos/d")), "\n"), 3)
+	for _, line := range []string{"ls -r --json m/photos/d", "ls -r --versions --json m/photos/d"} {
+		listed := s.mc(0, s.Node, line)
+		require.Equal(t, 1001, strings.Count(listed, `"key":"a +%41/`), line)
+		require.Contains(t, listed, `"key":"\u0001 +%41"`, line)
+	}
+	s.mc(0, s.Node, "rm -r --force m/photos/d")
+	require.Equal(t, []string{"keep"}, s.keys("photos"))
+}

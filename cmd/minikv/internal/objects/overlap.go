@@ -8,6 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"minikv/internal/object"
 	"minikv/internal/s3client"
@@ -89,7 +90,8 @@ func MeansOtherKey(ctx context.Context, client *s3.Client, p Path) (bool, error)
 		return false, err
 	}
 	// With a page of one key, MinIO would look the prefix up as an object.
-	page, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &p.Bucket, Prefix: &p.Key, MaxKeys: aws.Int32(2)})
+	in := &s3.ListObjectsV2Input{Bucket: &p.Bucket, Prefix: &p.Key, MaxKeys: aws.Int32(2), EncodingType: types.EncodingTypeUrl}
+	page, err := client.ListObjectsV2(ctx, in)
 	if err != nil {
 		return false, err
 	}

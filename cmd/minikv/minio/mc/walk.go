@@ -150,7 +150,7 @@ func (p place) prefixEntry(prefix *string) item {
 }
 
 func (p place) walkObjects(ctx context.Context, delimiter *string, do func(item) error) error {
-	pages := s3.NewListObjectsV2Paginator(p.store.s3, &s3.ListObjectsV2Input{Bucket: &p.bucket, Prefix: &p.key, Delimiter: delimiter})
+	pages := s3.NewListObjectsV2Paginator(encodedLister{p.store.s3}, &s3.ListObjectsV2Input{Bucket: &p.bucket, Prefix: &p.key, Delimiter: delimiter})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
@@ -175,7 +175,7 @@ func (p place) walkObjects(ctx context.Context, delimiter *string, do func(item)
 // walkVersions lists the versions of each key together, the newest first.
 func (p place) walkVersions(ctx context.Context, delimiter *string, do func(item) error) error {
 	in := &s3.ListObjectVersionsInput{Bucket: &p.bucket, Prefix: &p.key, Delimiter: delimiter}
-	pages := s3.NewListObjectVersionsPaginator(p.store.s3, in)
+	pages := s3.NewListObjectVersionsPaginator(encodedLister{p.store.s3}, in)
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
@@ -257,7 +257,7 @@ func (p place) describe(ctx context.Context) (item, error) {
 
 // hasKeys reports whether any key starts with the place's key.
 func (p place) hasKeys(ctx context.Context) (bool, error) {
-	out, err := p.store.s3.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &p.bucket, Prefix: &p.key, MaxKeys: aws.Int32(1)})
+	out, err := encodedLister{p.store.s3}.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &p.bucket, Prefix: &p.key, MaxKeys: aws.Int32(1)})
 	return err == nil && len(out.Contents) > 0, explainNoSuchBucket(err, p)
 }
 
