@@ -122,7 +122,11 @@ func retryAfter(resp *http.Response) time.Duration {
 // signOnlyWhatAllAccept removes two additions of the SDK before it signs a request. Google's front
 // end changes Accept-Encoding, which do sets afterward, and Google refuses the parameter x-id.
 func signOnlyWhatAllAccept(stack *middleware.Stack) error {
-	return stack.Finalize.Insert(additionsRemover{}, "Signing", middleware.Before)
+	signer := "Signing"
+	if _, signs := stack.Finalize.Get(signer); !signs {
+		signer = "PresignHTTPRequest"
+	}
+	return stack.Finalize.Insert(additionsRemover{}, signer, middleware.Before)
 }
 
 type additionsRemover struct{}

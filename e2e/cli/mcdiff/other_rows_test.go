@@ -46,7 +46,8 @@ var printRows = []row{
 	{line: `mc find $B --exec false`, objects: deep},
 	{line: `mc find d; mc find; mc find ./d/ --name a`, files: "d/a,d/s/b,d/e/,d/link>a", output: "text"},
 
-	{line: `mc share download --expire 2h "$B/a b" | sed -n 's/^Share: //p' | xargs curl -sf`, objects: "a b", output: "text"},
+	{line: `mc share download --expire 2h "$B/a b" | sed -n 's/^Share: //p' | xargs curl -sf`, objects: "a b", output: "text",
+		want: []string{"exit 0"}},
 	{line: `mc share download --json $B/d/`, objects: tree, output: "url timeLeft"},
 	{line: `mc share download $B/missing`},
 	{line: `mc share download -E 200h $B/k`, objects: "k", refused: "7 days"},
