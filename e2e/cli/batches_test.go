@@ -118,7 +118,7 @@ func TestDuListsABucketOnlyIfItsTotalsDiffer(t *testing.T) {
 func TestMcListsKeysThatXMLCannotHold(t *testing.T) {
 	s := start(t, "keep", "d/\x01 +%41", "d/sub\x01/key")
 	s.fill("d/a +%41/", 1001)
-	require.Len(t, strings.Split(strings.TrimSpace(s.mc(0, s.Node, "ls m/photos/d")), "\n"), 3)
+	require.Regexp(t, `^.* \\x01 \+%41\n.* a \+%41/\n.* sub\\x01/\n$`, s.mc(0, s.Node, "ls m/photos/d"))
 	for _, line := range []string{"ls -r --json m/photos/d", "ls -r --versions --json m/photos/d"} {
 		listed := s.mc(0, s.Node, line)
 		require.Equal(t, 1001, strings.Count(listed, `"key":"a +%41/`), line)

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/aws/smithy-go"
 
@@ -20,12 +21,25 @@ type fields map[string]any
 // printResult prints the formatted text or, with --json, the fields f as a line of JSON.
 func (s *session) printResult(f fields, format string, args ...any) {
 	if !s.json {
-		fmt.Fprintf(s.out, format+"\n", args...)
+		fmt.Fprintln(s.out, escapeControls(fmt.Sprintf(format, args...)))
 		return
 	}
 	line := fields{"status": "success"}
 	maps.Copy(line, f)
 	s.printJSON(line)
+}
+
+// escapeControls keeps the control characters of a key, except newlines and tabs, from the terminal.
+func escapeControls(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if unicode.IsControl(r) && r != '\n' && r != '\t' {
+			fmt.Fprintf(&b, `\x%02x`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
 }
 
 func (s *session) printJSON(v any) {
